@@ -112,16 +112,16 @@ linters:
         # Dependencies that only the excluded folders may import.
         http:
           files:
-            - "${base-path}/pkg/{protocol,store,worker,workflow,internal/runload}/**"
-            - "${base-path}/internal/{browse,dbcall}/**"
+            - "${base-path}/pkg/{protocol,store,worker,workflow}/**"
+            - "${base-path}/internal/db/{dbcall,dbquery}/**"
             - "!${base-path}/pkg/workflow/agent/internal/wire/**"
             - "!$test"
           deny: [{pkg: net/http$, desc: "a worker's effects go through the ledger, and a transaction never waits for HTTP"}]
         pgx:
           files:
             - "${base-path}/{cmd,internal,migrations,pkg}/**"
-            - "!${base-path}/{migrations,pkg/store,pkg/client,pkg/internal/runload,pkg/internal/suspects,pkg/tools/sqltool}/**"
-            - "!${base-path}/internal/{app,browse,dbcall,dbconn,localpg,pooling,recovery,rules,taskstate,testutil}/**"
+            - "!${base-path}/{migrations,pkg/store,pkg/client,internal/db/dbquery,internal/db/dbquery,pkg/tools/sqltool}/**"
+            - "!${base-path}/internal/{app,db,testutil,tool/rules}/**"
             - "!$test"
           deny: [{pkg: github.com/jackc/pgx, desc: "only the store knows which driver errors mean that a write may have happened"}]
         goose:
@@ -226,7 +226,7 @@ linters:
     rules:
       - linters: [forbidigo]
         text: the store must not use the local clock
-        path-except: ^(pkg/(store|internal/runload)|internal/(browse|dbcall))/
+        path-except: ^(pkg/store|internal/db/(dbcall|dbquery))/
       - linters: [forbidigo]
         text: use internal/control
         path-except: ^internal/(api|cli|console)/

@@ -5,11 +5,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
-	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/internal/observe/telemetry"
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -45,18 +42,11 @@ func (w *stuckWatch) run(ctx context.Context, env Env, every time.Duration) {
 	}
 }
 
-// -- name: SurveyRuns
-const surveySQL = `SELECT facts, workers, refused FROM leasehold.survey_runs()`
-
 func (w *stuckWatch) survey(ctx context.Context, st *store.Store) error {
 	ctx, stop := context.WithTimeout(ctx, surveyTimeout)
 	defer stop()
-	var (
-		facts   []browse.RunFacts
-		workers store.LiveWorkers
-		refused int
-	)
-	err := dbconn.With(ctx, st.Pool(), func(c *pgxpool.Conn) error { return c.QueryRow(ctx, surveySQL).Scan(&facts, &workers, &refused) })
+	var workers store.LiveWorkers
+	facts, refused, err := dbquery.SurveyRuns(ctx, st.Pool(), &workers)
 	if err != nil {
 		w.last.Store(nil) // its causes may be gone by now
 		return err

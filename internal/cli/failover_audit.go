@@ -13,7 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/recovery"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -150,7 +150,7 @@ type auditor struct {
 	sealer  *datapolicy.Requests
 	// applyAs is nil in a dry run.
 	applyAs  *store.Actor
-	progress recovery.Progress
+	progress dbquery.Progress
 	since    time.Time
 
 	found []*difference

@@ -2,11 +2,12 @@ package cli
 
 import (
 	"context"
+	"encoding/json"
 	"math"
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/recovery"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -30,7 +31,7 @@ func (a *auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 		if err != nil {
 			return err
 		}
-		moving := settling + len(slices.DeleteFunc(lagging, func(l recovery.Lag) bool { return !l.Moves() }))
+		moving := settling + len(slices.DeleteFunc(lagging, func(l dbquery.Lag) bool { return !l.Moves() }))
 		if recorded > 0 || moving < fewest {
 			progressed = time.Now()
 			fewest = moving + recorded
@@ -54,7 +55,11 @@ func (a *auditor) conclude(ctx context.Context) error {
 			return err
 		}
 	}
-	events, err := a.st.PossibleEvents(ctx, a.senders)
+	senders, err := json.Marshal(a.senders)
+	if err != nil {
+		return err
+	}
+	events, err := a.st.PossibleEvents(ctx, senders)
 	if err != nil {
 		return err
 	}
@@ -78,7 +83,7 @@ func (a *auditor) conclude(ctx context.Context) error {
 }
 
 // lookUpUndo queries the undo of a standing effect. One that is found holds its task, like one in a list.
-func (a *auditor) lookUpUndo(ctx context.Context, e recovery.PossibleEvent) error {
+func (a *auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error {
 	d := &difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
 	a.found = append(a.found, d)
 	settings, _ := a.cfg.Tool(e.Subject)
@@ -97,14 +102,12 @@ func (a *auditor) lookUpUndo(ctx context.Context, e recovery.PossibleEvent) erro
 	return nil
 }
 
-func (l *lookup) openUndo(e recovery.PossibleEvent) error {
+func (l *lookup) openUndo(e dbquery.PossibleEvent) error {
 	parts, err := protocol.ParseOperationID(e.Undo.ID)
 	if err != nil {
 		return err
 	}
-	l.call.ClaimedOperation = store.ClaimedOperation{
-		Claim: protocol.Claim{OperationID: e.Undo.ID}, RunID: parts.RunID, StepID: parts.StepID, Tool: e.Subject, Attempt: 1, FirstSentAt: e.Undo.EarliestSend,
-	}
+	l.call = dbquery.HeldCall{RunID: parts.RunID, StepID: parts.StepID, FirstSentAt: e.Undo.EarliestSend}
 	request, err := workflow.FillCompensation(e.Undo.Template, e.Undo.Result)
 	if err == nil {
 		l.call.Body, l.call.Digest, err = protocol.DigestRequest(request)
@@ -112,7 +115,7 @@ func (l *lookup) openUndo(e recovery.PossibleEvent) error {
 	if err != nil {
 		return err
 	}
-	return l.open()
+	return l.open(e.Subject, e.Undo.ID)
 }
 
 // recordShown lets a release cover the calls that were looked up. It also notes the kept effects that their runs have recorded meanwhile.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/recovery"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -65,7 +65,7 @@ type lookup struct {
 	*auditor
 
 	finding *difference
-	call    recovery.HeldCall
+	call    dbquery.HeldCall
 	tool    tools.Tool
 	policy  *datapolicy.Policy
 	// protects has the tool's data rules, for store.ListedEffect.
@@ -78,7 +78,11 @@ type lookup struct {
 func (a *auditor) lookUp(ctx context.Context, d *difference, entry store.LedgerEntry) error {
 	settings, _ := a.cfg.Tool(entry.Tool)
 	sender := a.senders[settings.Name]
-	call, err := a.st.ReadHeldCall(ctx, entry, sender)
+	reader, err := json.Marshal(sender)
+	if err != nil {
+		return err
+	}
+	call, err := a.st.ReadHeldCall(ctx, entry.OperationID, reader)
 	if err != nil {
 		return err
 	}
@@ -95,7 +99,7 @@ func (a *auditor) lookUp(ctx context.Context, d *difference, entry store.LedgerE
 	if l.protects, err = json.Marshal(sender.Protects); err != nil {
 		return err
 	}
-	unopened := l.open()
+	unopened := l.open(entry.Tool, entry.OperationID)
 	_, hasList := l.tool.Adapter.(tools.Lister)
 	canQuery := l.tool.Capabilities.Query && unopened == nil
 	switch {
@@ -122,16 +126,21 @@ func (a *auditor) lookUp(ctx context.Context, d *difference, entry store.LedgerE
 }
 
 // open prepares the request, unless this configuration could expose its protected fields.
-func (l *lookup) open() (err error) {
+func (l *lookup) open(tool string, id protocol.OperationID) (err error) {
 	var configured bool
-	l.tool, configured = l.reg.Get(l.call.Tool)
+	l.tool, configured = l.reg.Get(tool)
 	switch {
 	case !configured:
 		return errors.New("its tool is not configured here")
 	case l.call.LacksDataRule || l.policy != nil && l.tool.Guard == nil:
 		return errors.New("this configuration lacks a data rule or a key of its tool")
 	}
-	if l.request, err = toolcall.NewRequest(l.call.ClaimedOperation); err == nil {
+	c := l.call
+	l.request, err = toolcall.NewRequest(store.ClaimedOperation{
+		Claim: protocol.Claim{OperationID: id}, RunID: c.RunID, StepID: c.StepID, Tool: tool, Digest: c.Digest, Body: c.Body,
+		Capabilities: c.Capabilities, Attempt: 1, FirstSentAt: c.FirstSentAt, RemoteID: c.RemoteID, Fence: c.Fence,
+	})
+	if err == nil {
 		l.request, l.protect, err = toolcall.Open(l.tool, l.request)
 	}
 	return err
@@ -218,7 +227,7 @@ func (l *lookup) query(ctx context.Context) error {
 
 // ask makes one query, at the tool's rate.
 func (l *lookup) ask(ctx context.Context) tools.Outcome {
-	name := l.call.Tool
+	name := l.finding.Tool
 	querier, ok := l.tool.Adapter.(tools.Querier)
 	if !ok || l.unanswered[name] >= maxUnanswered {
 		return tools.Outcome{Kind: tools.Unknown}

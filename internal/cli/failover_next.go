@@ -5,8 +5,8 @@ import (
 	"errors"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/failover/contract"
-	"github.com/leasehold/leasehold/internal/recovery"
 )
 
 // The commands of docs/operations/failover.md.
@@ -43,7 +43,7 @@ func (e *env) sayStepAfter(ctx context.Context, st *control.Service, audit bool)
 	e.say("next: %s", step.command)
 }
 
-func nextFailoverStep(s failoverState, p recovery.Progress, afterAudit bool) failoverStep {
+func nextFailoverStep(s failoverState, p dbquery.Progress, afterAudit bool) failoverStep {
 	const fence = "make sure that the old primary cannot accept writes"
 	c := s.Contract
 	switch {

@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/recovery"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 func (e *env) failoverRelease() *cobra.Command {
@@ -37,7 +37,8 @@ than the last applied audit. Audit and release again for those.`,
 		case all == (tool != ""):
 			return usageError{errors.New("exactly one of --tool and --all must be given")}
 		}
-		done, err := st.ReleaseCaughtUp(ctx, tool, despite, e.by())
+		by := e.by()
+		done, err := st.ReleaseCaughtUp(ctx, tool, despite, by.Name, by.Reason)
 		if err != nil {
 			return err
 		}
@@ -61,7 +62,7 @@ than the last applied audit. Audit and release again for those.`,
 }
 
 // lagAdvice says why a task is catching up, and what ends that.
-func lagAdvice(l recovery.Lag) string {
+func lagAdvice(l dbquery.Lag) string {
 	switch l.Reason {
 	case "runnable":
 		return "it is running, or waits for a worker"

@@ -16,7 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -250,7 +250,7 @@ func checkProgram(ctx context.Context, dsn, program string) (build, error) {
 	if b.Protocol >= editionProtocol || state.Protocol < editionProtocol {
 		return b, nil
 	}
-	n, err := rules.UnfinishedRunsOfEdition2(ctx, dsn)
+	n, err := dbquery.UnfinishedRunsOfEdition2(ctx, dsn)
 	if n > 0 {
 		err = conflictError{fmt.Errorf("%s cannot finish %d run(s) of edition 2: remove that setting and let them finish first", program, n)}
 	}

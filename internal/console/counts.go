@@ -4,14 +4,14 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // addCounts appends the counts to the names of status tabs. The tabs "all" and "live" show sums.
-func addCounts(tabs []tab, counts []browse.StatusCount) {
+func addCounts(tabs []tab, counts []dbquery.StatusCount) {
 	for i, t := range tabs {
-		var sum browse.StatusCount
+		var sum dbquery.StatusCount
 		for _, c := range counts {
 			if t.Name == "all" || t.Name == word(c.Status) || t.Name == "live" && slices.Contains([]string{"pending", "running"}, c.Status) {
 				sum.Count, sum.Partial = sum.Count+c.Count, sum.Partial || c.Partial

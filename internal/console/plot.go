@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 // Plots are SVG rendered on the server. They need no script, and each has a text description as its
@@ -103,7 +103,7 @@ type part struct {
 	class string
 }
 
-func plotBars(title string, minutes []browse.Minute, parts func(browse.Minute) []part) bars {
+func plotBars(title string, minutes []dbquery.Minute, parts func(dbquery.Minute) []part) bars {
 	b := bars{Title: title, Width: barsWidth, Height: barsHeight}
 	var top int64
 	for _, m := range minutes {
@@ -137,19 +137,19 @@ func plotBars(title string, minutes []browse.Minute, parts func(browse.Minute) [
 	return b
 }
 
-func plotRuns(minutes []browse.Minute) bars {
+func plotRuns(minutes []dbquery.Minute) bars {
 	var ok, failed, cancelled, live int64
 	for _, m := range minutes {
 		ok, failed, cancelled, live = ok+m.Succeeded, failed+m.Failed, cancelled+m.Cancelled, live+m.Live
 	}
 	title := fmt.Sprintf("Runs created in each of the last 60 minutes: %d succeeded, %d failed, %d cancelled, %d live", ok, failed, cancelled, live)
-	return plotBars(title, minutes, func(m browse.Minute) []part {
+	return plotBars(title, minutes, func(m dbquery.Minute) []part {
 		return []part{{m.Succeeded, "ok"}, {m.Live, "busy"}, {m.Cancelled, "calm"}, {m.Failed, "bad"}}
 	})
 }
 
-func plotTakeovers(minutes []browse.Minute) bars {
-	b := plotBars("", minutes, func(m browse.Minute) []part { return []part{{m.Takeovers, "warn"}} })
+func plotTakeovers(minutes []dbquery.Minute) bars {
+	b := plotBars("", minutes, func(m dbquery.Minute) []part { return []part{{m.Takeovers, "warn"}} })
 	b.Title = fmt.Sprintf("Takeovers in each of the last 60 minutes: %d", b.Total)
 	return b
 }

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -161,7 +161,7 @@ func (c *Console) continueRun(q *request) (string, error) {
 type searchPage struct {
 	frame
 
-	Hits []browse.Hit
+	Hits []dbquery.Hit
 }
 
 func (c *Console) search(q *request) error {
@@ -179,7 +179,7 @@ func (c *Console) search(q *request) error {
 	return nil
 }
 
-func hitPath(h browse.Hit) string {
+func hitPath(h dbquery.Hit) string {
 	switch h.Kind {
 	case "operation":
 		return operationPath(protocol.OperationID(h.ID))

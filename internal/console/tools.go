@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -26,7 +26,7 @@ type toolRow struct {
 	control.ToolStatus
 
 	Ledger   store.Ledger
-	Activity browse.ToolActivity
+	Activity dbquery.ToolActivity
 	// Bottleneck is the limit that keeps its operations waiting, if any.
 	Bottleneck string
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"net/url"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 const defaultWindow = "24h"
@@ -16,7 +16,7 @@ var windows = []struct{ value, name string }{{"1h", "1 hour"}, {defaultWindow, "
 
 // workflowTable is the overview's summary of runs by workflow.
 type workflowTable struct {
-	browse.WorkflowSummary
+	dbquery.WorkflowSummary
 
 	Rows    []workflowRow
 	Windows []tab
@@ -25,7 +25,7 @@ type workflowTable struct {
 }
 
 type workflowRow struct {
-	browse.WorkflowStats
+	dbquery.WorkflowStats
 
 	// Counts has a link to the runs of each status.
 	Counts []statusLink
@@ -68,7 +68,7 @@ func (c *Console) workflowTable(q *request) (t workflowTable, err error) {
 }
 
 // failureRate leaves out cancelled runs. It shows 0 % and 100 % only if they are exact.
-func failureRate(w browse.WorkflowStats) string {
+func failureRate(w dbquery.WorkflowStats) string {
 	switch {
 	case w.Failed+w.Succeeded == 0:
 		return ""

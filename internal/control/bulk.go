@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -114,9 +114,9 @@ func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]sto
 				tasks = append(tasks, run.TaskID)
 			}
 		}
-		created, err := browse.ReadScopes(unlimited(ctx), s.store.Pool(), tasks, nil) // BrowseRuns has applied the scope
+		created, err := dbquery.ReadScopes(unlimited(ctx), s.store.Pool(), tasks, nil) // BrowseRuns has applied the scope
 		runs := slices.DeleteFunc(page.Runs, func(run store.RunView) bool {
-			return !slices.ContainsFunc(created, func(t browse.ScopeView) bool { return t.TaskID == run.TaskID && !t.CreatedAt.After(cursor) })
+			return !slices.ContainsFunc(created, func(t dbquery.ScopeView) bool { return t.TaskID == run.TaskID && !t.CreatedAt.After(cursor) })
 		})
 		if err == nil {
 			runs, err = s.keepContinued(unlimited(ctx), runs, cursor)
@@ -172,7 +172,7 @@ func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.R
 		tasks[i] = run.TaskID
 	}
 	// A failed run stays failed after a later run of its task has succeeded.
-	active, err := browse.ActiveRuns(unlimited(ctx), s.store.Pool(), tasks) // BrowseRuns has applied the scope
+	active, err := dbquery.ActiveRuns(unlimited(ctx), s.store.Pool(), tasks) // BrowseRuns has applied the scope
 	page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool { return !slices.Contains(active, run.RunID) })
 	return page, err
 }

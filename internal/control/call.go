@@ -13,10 +13,9 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control/causes"
-	"github.com/leasehold/leasehold/internal/taskstate"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/intentkey"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -49,7 +48,7 @@ const (
 
 // Call is a call of an exposed tool.
 type Call struct {
-	browse.CallView
+	dbquery.CallView
 
 	// Replayed reports that an earlier request has made the call.
 	Replayed bool
@@ -116,15 +115,15 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 	}
 	// Each further round means that another caller has created the task first.
 	for {
-		found := browse.FoundCall{NextTask: protocol.TaskID(callPrefix + uuid.NewString())}
+		found := dbquery.FoundCall{NextTask: protocol.TaskID(callPrefix + uuid.NewString())}
 		if !tool.Capabilities.ReadOnly {
-			if found, err = browse.FindCall(ctx, s.store.Pool(), q); err != nil {
+			if found, err = dbquery.FindCall(ctx, s.store.Pool(), q); err != nil {
 				return Call{}, err
 			}
 		}
 		switch earlier := found.Existing; {
 		case earlier != nil && earlier.Conflict:
-			return Call{CallView: browse.CallView{
+			return Call{CallView: dbquery.CallView{
 				ID: earlier.ID, Tool: tool.Name, Status: CallConflict, TimesDone: earlier.TimesDone, Request: earlier.Request,
 				Reason: describeConflict(earlier.Request) + " has the status " + earlier.Status,
 			}}, nil
@@ -140,7 +139,7 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 		case err != nil:
 			return Call{}, err
 		case created[0].Err == nil && !created[0].Existed:
-			return Call{CallView: browse.CallView{ID: string(task.TaskID), Tenant: tenant, Tool: tool.Name, Status: CallPending}}, nil
+			return Call{CallView: dbquery.CallView{ID: string(task.TaskID), Tenant: tenant, Tool: tool.Name, Status: CallPending}}, nil
 		case created[0].Err != nil && !errors.Is(created[0].Err, protocol.ErrTaskConflict):
 			return Call{}, created[0].Err
 		}
@@ -155,8 +154,8 @@ func describeConflict(c protocol.Comparison) string {
 }
 
 // newCallQuery checks a request and encrypts it.
-func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r CallRequest) (q browse.CallQuery, err error) {
-	q = browse.CallQuery{Tenant: tenant, Tool: tool.Name, Receipt: r.RepeatAfter}
+func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r CallRequest) (q dbquery.CallQuery, err error) {
+	q = dbquery.CallQuery{Tenant: tenant, Tool: tool.Name, Receipt: r.RepeatAfter}
 	if q.Request, err = protocol.Canonical(r.Arguments); err != nil {
 		return q, invalidField("arguments", err.Error())
 	}
@@ -176,7 +175,7 @@ func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r 
 
 // sealCall uses one purpose for all calls of a tool. Equal arguments then have equal digests, by which a
 // retry is recognized.
-func (s *Service) sealCall(ctx context.Context, q browse.CallQuery) (json.RawMessage, error) {
+func (s *Service) sealCall(ctx context.Context, q dbquery.CallQuery) (json.RawMessage, error) {
 	cfg, err := s.options.Config()
 	if err != nil {
 		return nil, err
@@ -189,7 +188,7 @@ func (s *Service) sealCall(ctx context.Context, q browse.CallQuery) (json.RawMes
 	return sealed, err
 }
 
-func checkCall(tool Tool, q browse.CallQuery) error {
+func checkCall(tool Tool, q dbquery.CallQuery) error {
 	switch {
 	case protocol.ValidateTenant(q.Tenant) != nil:
 		return invalidField("tenant", "must have 1 to 63 characters from A-Z, a-z, 0-9 and ._:-")
@@ -211,7 +210,7 @@ func checkCall(tool Tool, q browse.CallQuery) error {
 // isStorable reports whether the database accepts a caller's text as a parameter.
 func isStorable(text string) bool { return utf8.ValidString(text) && !strings.ContainsRune(text, 0) }
 
-func newCallTask(tool Tool, q browse.CallQuery, found browse.FoundCall) store.NewTask {
+func newCallTask(tool Tool, q dbquery.CallQuery, found dbquery.FoundCall) store.NewTask {
 	type step struct {
 		ID       string               `json:"id"`
 		Tool     string               `json:"tool"`
@@ -236,29 +235,29 @@ func newCallTask(tool Tool, q browse.CallQuery, found browse.FoundCall) store.Ne
 }
 
 // readCall reports a call outside the caller's scope like one that does not exist.
-func (s *Service) readCall(ctx context.Context, tenant, id string) (browse.CallView, error) {
+func (s *Service) readCall(ctx context.Context, tenant, id string) (dbquery.CallView, error) {
 	return s.readPolledCall(ctx, tenant, id, watchState{})
 }
 
 // readPolledCall is readCall without a query, if the poll has brought the call.
-func (s *Service) readPolledCall(ctx context.Context, tenant, id string, polled watchState) (browse.CallView, error) {
+func (s *Service) readPolledCall(ctx context.Context, tenant, id string, polled watchState) (dbquery.CallView, error) {
 	absent := invalidField("call", "there is no such call, or it has been purged")
 	tenant, err := callerOf(ctx).admitTenant(tenant)
 	if err != nil || !isStorable(id) {
-		return browse.CallView{}, cmp.Or(err, absent)
+		return dbquery.CallView{}, cmp.Or(err, absent)
 	}
-	var v browse.CallView
+	var v dbquery.CallView
 	if polled.Call != "" {
 		err = json.Unmarshal([]byte(polled.Call), &v)
 	} else {
-		v, err = browse.ReadCall(unlimited(ctx), s.store.Pool(), id)
+		v, err = dbquery.ReadCall(unlimited(ctx), s.store.Pool(), id)
 	}
 	if err := ignoreAbsent(err); err != nil {
-		return browse.CallView{}, err
+		return dbquery.CallView{}, err
 	}
 	// A call stays visible if its tool is no longer exposed, because it may still be sent.
 	if _, exposed := s.exposedTool(ctx, v.Tool); v.Tenant != tenant || !callerOf(ctx).mayCall(v.Tool) || v.RunID.IsZero() && !exposed {
-		return browse.CallView{}, absent
+		return dbquery.CallView{}, absent
 	}
 	return v, nil
 }
@@ -286,7 +285,7 @@ func (s *Service) AwaitCall(ctx context.Context, tenant, id string, until time.T
 }
 
 // awaitCallEnd also returns the poll that has found the end, if one has.
-func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (browse.CallView, watchState, error) {
+func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (dbquery.CallView, watchState, error) {
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
 	for u := range s.watcher.follow(waiting, subject{watchCall, id}, time.Time{}) {
@@ -298,7 +297,7 @@ func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until tim
 		}
 	}
 	if ctx.Err() != nil {
-		return browse.CallView{}, watchState{}, context.Cause(ctx)
+		return dbquery.CallView{}, watchState{}, context.Cause(ctx)
 	}
 	v, err := s.readCall(ctx, tenant, id)
 	return v, watchState{}, err
@@ -313,7 +312,7 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	case c.OperationID != "":
 		op, err := s.GetOperation(ctx, c.OperationID)
 		if errors.Is(err, protocol.ErrNotFound) {
-			op.Result, err = taskstate.ReadListedResult(ctx, s.store.Pool(), c.OperationID)
+			op.Result, err = dbquery.ReadListedResult(ctx, s.store.Pool(), c.OperationID)
 			if op.Result == nil {
 				op.Result, c.Reason = json.RawMessage(`{"$purged":true}`), "the call's result has been purged"
 			}
@@ -335,7 +334,7 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 
 // toolError returns the last error text of an unknown or failed call. That of another task's operation is
 // withheld, because it may quote a value which that task hides.
-func (s *Service) toolError(ctx context.Context, v browse.CallView) (string, error) {
+func (s *Service) toolError(ctx context.Context, v dbquery.CallView) (string, error) {
 	if v.Status != CallUnknown && v.Status != CallFailed || v.OperationID == "" || v.RunID.IsZero() || v.Stopped {
 		return "", nil
 	}

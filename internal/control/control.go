@@ -13,7 +13,7 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/recovery"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -33,7 +33,7 @@ type Options struct {
 type Service struct {
 	plainQueries
 	maintenance
-	recovery.Database
+	dbquery.Recovery
 
 	store   *store.Store
 	options Options
@@ -67,7 +67,7 @@ func New(st *store.Store, o Options) *Service {
 	s.watcher.readCauses = s.readCauses
 	if st != nil {
 		s.rules = rules.On(st.Pool())
-		s.Database = recovery.On(st.Pool())
+		s.Recovery = dbquery.RecoveryOn(st.Pool())
 	}
 	// Without a readable configuration, the policy stored with each operation still applies.
 	if cfg, err := o.Config(); err == nil {

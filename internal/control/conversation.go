@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -22,7 +22,7 @@ func (s *Service) StepsBeforeCall(ctx context.Context, run store.RunView, call p
 	if err != nil {
 		return nil, ignoreAbsent(err)
 	}
-	records, err := browse.StepRecords[store.JournalEntry](admitted, s.store.Pool(), run.RunID)
+	records, err := dbquery.StepRecords[store.JournalEntry](admitted, s.store.Pool(), run.RunID)
 	if err != nil {
 		return nil, err
 	}

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -63,7 +63,7 @@ func (s *Service) resultUses(ctx context.Context, id protocol.OperationID) (resu
 	if _, invalid := protocol.ParseOperationID(id); invalid != nil {
 		return nil, fmt.Errorf("operation %q: %w", id, protocol.ErrNotFound)
 	}
-	readers, err := browse.ResultReaders(ctx, s.store.Pool(), id)
+	readers, err := dbquery.ResultReaders(ctx, s.store.Pool(), id)
 	var uses resultUses
 	for _, r := range readers {
 		found := planUses(r)
@@ -87,7 +87,7 @@ func (s *Service) resultUses(ctx context.Context, id protocol.OperationID) (resu
 }
 
 // planUses returns the references of a plan to its step r.Step. After the plan's end, only a retry would make its other calls.
-func planUses(r browse.ResultReader) (uses resultUses) {
+func planUses(r dbquery.ResultReader) (uses resultUses) {
 	var plan struct {
 		Steps []struct {
 			ID         string

@@ -9,7 +9,7 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -25,7 +25,7 @@ func (s *Service) RequestDescription(ctx context.Context, tool string, id uuid.U
 	}
 	call = callPrefix + id.String()
 	request, _ := json.Marshal(protocol.DescribeRequest{Tool: tool}) // a string
-	task := newCallTask(Tool{Name: protocol.DescribeTool}, browse.CallQuery{Tenant: descriptionTenant, Request: request}, browse.FoundCall{NextTask: protocol.TaskID(call)})
+	task := newCallTask(Tool{Name: protocol.DescribeTool}, dbquery.CallQuery{Tenant: descriptionTenant, Request: request}, dbquery.FoundCall{NextTask: protocol.TaskID(call)})
 	created, err := s.store.CreateTasks(unlimited(ctx), store.Actor{Name: "console"}, []store.NewTask{task})
 	if err == nil && !errors.Is(created[0].Err, protocol.ErrTaskConflict) { // a repeated request has a later deadline
 		err = created[0].Err

@@ -4,9 +4,9 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -45,7 +45,7 @@ func (s *Service) AskedBy(ctx context.Context, tasks []protocol.TaskID) (map[pro
 	if err != nil || len(tasks) == 0 {
 		return nil, err
 	}
-	creators, err := browse.ReadCreators(ctx, s.store.Pool(), tasks)
+	creators, err := dbquery.ReadCreators(ctx, s.store.Pool(), tasks)
 	names := map[protocol.TaskID]string{}
 	for _, c := range creators {
 		if tenants.Allows(c.Tenant) {
@@ -70,5 +70,5 @@ func (s *Service) CountQuestions(ctx context.Context) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	return browse.CountQuestions(ctx, s.store.Pool(), tenants.List())
+	return dbquery.CountQuestions(ctx, s.store.Pool(), tenants.List())
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"encoding/json"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
@@ -32,7 +32,7 @@ func (s *Service) familyMasks(ctx context.Context, runs ...protocol.RunID) (map[
 	if len(runs) == 0 {
 		return nil, nil
 	}
-	families, err := browse.ReadHiddenValues(ctx, s.store.Pool(), runs)
+	families, err := dbquery.ReadHiddenValues(ctx, s.store.Pool(), runs)
 	masks := map[protocol.RunID]familyMask{}
 	for _, f := range families {
 		copies := &datapolicy.Copies{}

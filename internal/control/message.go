@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -20,7 +20,7 @@ func (s *Service) checkMessage(ctx context.Context, g store.Signal) error {
 		return nil
 	}
 	var (
-		target browse.ScopeView
+		target dbquery.ScopeView
 		input  json.RawMessage
 		err    error
 	)
@@ -85,7 +85,7 @@ func (s *Service) TakesMessages(ctx context.Context, run store.RunView) (bool, e
 func (s *Service) addMessages(ctx context.Context, page []store.StepView, all []*step, private bool) error {
 	var (
 		views   []*store.StepView
-		sources []browse.StepSource
+		sources []dbquery.StepSource
 	)
 	for i, st := range page {
 		switch {
@@ -99,7 +99,7 @@ func (s *Service) addMessages(ctx context.Context, page []store.StepView, all []
 	if len(views) == 0 {
 		return nil
 	}
-	outputs, err := browse.StepOutputs(ctx, s.store.Pool(), sources, All)
+	outputs, err := dbquery.StepOutputs(ctx, s.store.Pool(), sources, All)
 	for i, out := range outputs {
 		var m agent.UserMessage
 		_ = json.Unmarshal(out.Value, &m) // the agent has decoded it

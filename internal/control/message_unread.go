@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -34,7 +34,7 @@ func (t unreadTargets) addOperation(o *store.OperationView) {
 // the scope, and a sub-agent has the tenant of its conversation.
 func (s *Service) setUnread(ctx context.Context, targets unreadTargets) error {
 	for batch := range slices.Chunk(slices.Sorted(maps.Keys(targets)), unreadBatch) {
-		found, err := browse.ReadUnread(ctx, s.store.Pool(), batch)
+		found, err := dbquery.ReadUnread(ctx, s.store.Pool(), batch)
 		if err != nil {
 			return err
 		}
@@ -64,7 +64,7 @@ func (s *Service) setUnread(ctx context.Context, targets unreadTargets) error {
 	return nil
 }
 
-func maskUnread(u browse.Unread, private bool) (*store.UnreadMessages, error) {
+func maskUnread(u dbquery.Unread, private bool) (*store.UnreadMessages, error) {
 	view := &store.UnreadMessages{TaskID: u.Conversation, Total: u.Total}
 	if err := json.Unmarshal(u.Messages, &view.Messages); err != nil {
 		return nil, fmt.Errorf("decode the unread messages of task %s: %w", u.Conversation, err)

@@ -5,8 +5,8 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -28,7 +28,7 @@ func (t responseTargets) addOperation(o *store.OperationView) {
 // describeResponses sets the fields of the operations that are unknown. The caller has applied the scope.
 func (s *Service) describeResponses(ctx context.Context, targets responseTargets) error {
 	for batch := range slices.Chunk(slices.Sorted(maps.Keys(targets)), responseBatch) {
-		responses, err := browse.ReadResponses(ctx, s.store.Pool(), batch)
+		responses, err := dbquery.ReadResponses(ctx, s.store.Pool(), batch)
 		if err != nil {
 			return err
 		}
@@ -50,7 +50,7 @@ func (s *Service) describeResponses(ctx context.Context, targets responseTargets
 }
 
 // describeMasked needs no request, because the family's hidden values include the operation's own.
-func describeMasked(r browse.Response, family familyMask) string {
+func describeMasked(r dbquery.Response, family familyMask) string {
 	events := make([]store.OperationEvent, 0, len(r.Results)+2)
 	for _, result := range r.Results {
 		events = append(events, store.OperationEvent{Result: result})

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/taskstate"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -71,7 +71,7 @@ func (s *Service) readResult(ctx context.Context, id protocol.TaskID) (store.Tas
 func (s *Service) explainEnd(ctx context.Context, r store.TaskResult) (store.TaskResult, error) {
 	doc := r.Result
 	if r.Status == protocol.RunFailed {
-		code, operation, err := taskstate.ReadFailure(ctx, s.store.Pool(), r.RunID)
+		code, operation, err := dbquery.ReadFailure(ctx, s.store.Pool(), r.RunID)
 		if err != nil {
 			return r, err
 		}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -100,26 +100,26 @@ func (s *Service) admitWork(ctx context.Context, task protocol.TaskID, run proto
 
 // findInScope reads the run, or the task if run is zero. The error wraps ErrNotFound unless the
 // caller's scope covers it. A submitter's scope covers the work that it could have created.
-func (s *Service) findInScope(ctx context.Context, task protocol.TaskID, run protocol.RunID) (browse.ScopeView, error) {
+func (s *Service) findInScope(ctx context.Context, task protocol.TaskID, run protocol.RunID) (dbquery.ScopeView, error) {
 	tasks, runs, absent := []protocol.TaskID{task}, []protocol.RunID(nil), fmt.Errorf("task %q: %w", task, protocol.ErrNotFound)
 	if !run.IsZero() {
 		tasks, runs, absent = nil, []protocol.RunID{run}, fmt.Errorf("run %s: %w", run, protocol.ErrNotFound)
 	}
-	found, err := browse.ReadScopes(unlimited(ctx), s.store.Pool(), tasks, runs)
+	found, err := dbquery.ReadScopes(unlimited(ctx), s.store.Pool(), tasks, runs)
 	if err != nil {
-		return browse.ScopeView{}, err
+		return dbquery.ScopeView{}, err
 	}
 	if len(found) == 0 {
-		return browse.ScopeView{}, absent
+		return dbquery.ScopeView{}, absent
 	}
 	if covered, err := s.covers(ctx, found[0]); !covered {
-		return browse.ScopeView{}, cmp.Or(err, absent)
+		return dbquery.ScopeView{}, cmp.Or(err, absent)
 	}
 	return found[0], nil
 }
 
 // covers reports whether the caller's scope covers the run, tenant and workflow of v. It is false after an error.
-func (s *Service) covers(ctx context.Context, v browse.ScopeView) (bool, error) {
+func (s *Service) covers(ctx context.Context, v dbquery.ScopeView) (bool, error) {
 	c := callerOf(ctx)
 	if !c.Tenants.Allows(v.Tenant) || !c.Workflows.Allows(v.Workflow) {
 		return false, nil
@@ -139,7 +139,7 @@ func (s *Service) covers(ctx context.Context, v browse.ScopeView) (bool, error) 
 // admitWatched is findInScope for a task whose state has been polled.
 func (s *Service) admitWatched(ctx context.Context, id protocol.TaskID, state watchState) error {
 	if state.Status != "" {
-		covered, err := s.covers(ctx, browse.ScopeView{RunID: state.Run, Tenant: state.Tenant, Workflow: state.Workflow})
+		covered, err := s.covers(ctx, dbquery.ScopeView{RunID: state.Run, Tenant: state.Tenant, Workflow: state.Workflow})
 		if covered || err != nil {
 			return err
 		}

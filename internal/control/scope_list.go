@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -106,13 +106,13 @@ func keepRuns[T any](ctx context.Context, s *Service, tenants access.Names, rows
 
 // ownWork holds the tasks and runs that belong to a caller's tenants.
 type ownWork struct {
-	tasks map[protocol.TaskID]browse.ScopeView
+	tasks map[protocol.TaskID]dbquery.ScopeView
 	runs  map[protocol.RunID]bool
 }
 
 func (s *Service) findOwn(ctx context.Context, tenants access.Names, tasks []protocol.TaskID, runs []protocol.RunID) (ownWork, error) {
-	own := ownWork{map[protocol.TaskID]browse.ScopeView{}, map[protocol.RunID]bool{}}
-	found, err := browse.ReadScopes(ctx, s.store.Pool(), tasks, runs)
+	own := ownWork{map[protocol.TaskID]dbquery.ScopeView{}, map[protocol.RunID]bool{}}
+	found, err := dbquery.ReadScopes(ctx, s.store.Pool(), tasks, runs)
 	for _, v := range found {
 		if tenants.Allows(v.Tenant) {
 			own.tasks[v.TaskID], own.runs[v.RunID] = v, true

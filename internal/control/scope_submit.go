@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -124,7 +124,7 @@ func (s *Service) admitSignal(ctx context.Context, g *store.Signal) (context.Con
 		return ctx, forbidden("the signal %q is not one of %s", g.Name, c.Signals)
 	}
 	var (
-		target browse.ScopeView
+		target dbquery.ScopeView
 		input  json.RawMessage
 		err    error
 	)
@@ -151,7 +151,7 @@ func (s *Service) admitSignal(ctx context.Context, g *store.Signal) (context.Con
 // isAnswer reports whether a signal is known to answer a question, now or later. An agent receives no
 // other signals, except a conversation's messages. The questions of a Go workflow are known only while they are open,
 // so the worker refuses an earlier answer: see store.Signal.FromSubmitter.
-func isAnswer(signal string, target browse.ScopeView, input json.RawMessage) bool {
+func isAnswer(signal string, target dbquery.ScopeView, input json.RawMessage) bool {
 	if target.Workflow == agent.Name && signal != string(agent.NextMessage) || slices.Contains(target.Questions, signal) {
 		return true
 	}
@@ -162,7 +162,7 @@ func isAnswer(signal string, target browse.ScopeView, input json.RawMessage) boo
 
 // builtInInput returns the input of a built-in workflow's run. It is nil for other workflows and for
 // a purged task.
-func (s *Service) builtInInput(ctx context.Context, v browse.ScopeView) (json.RawMessage, error) {
+func (s *Service) builtInInput(ctx context.Context, v dbquery.ScopeView) (json.RawMessage, error) {
 	if v.Workflow != planWorkflow && v.Workflow != agent.Name && v.Workflow != compensation.Name {
 		return nil, nil
 	}

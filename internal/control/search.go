@@ -4,17 +4,17 @@ import (
 	"context"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // Search finds runs, tasks and operations by id.
-func (s *Service) Search(ctx context.Context, text string) ([]browse.Hit, error) {
+func (s *Service) Search(ctx context.Context, text string) ([]dbquery.Hit, error) {
 	ctx, tenants, err := admitFiltered(ctx)
 	if err != nil {
 		return nil, err
 	}
-	hits, err := browse.Search(ctx, s.store.Pool(), text)
+	hits, err := dbquery.Search(ctx, s.store.Pool(), text)
 	if err != nil || tenants == "" {
 		return hits, err
 	}
@@ -24,7 +24,7 @@ func (s *Service) Search(ctx context.Context, text string) ([]browse.Hit, error)
 		runs[i], _ = protocol.ParseRunID(h.ID) // another kind of id finds no run
 	}
 	own, err := s.findOwn(ctx, tenants, tasks, runs)
-	return slices.DeleteFunc(hits, func(h browse.Hit) bool {
+	return slices.DeleteFunc(hits, func(h dbquery.Hit) bool {
 		switch h.Kind {
 		case "operation":
 			return !tenants.Allows(tenantOf(protocol.OperationID(h.ID)))

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -36,11 +36,11 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 	if err != nil {
 		return page, err
 	}
-	records, err := browse.StepRecords[store.JournalEntry](ctx, s.store.Pool(), id)
+	records, err := dbquery.StepRecords[store.JournalEntry](ctx, s.store.Pool(), id)
 	if err != nil {
 		return page, err
 	}
-	var sources []browse.StepSource
+	var sources []dbquery.StepSource
 	steps := buildSteps(run, records)
 	for _, st := range steps {
 		page.Counts[st.Status]++
@@ -59,7 +59,7 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 			return page, fmt.Errorf("step %q: %w", q.StepID, protocol.ErrNotFound)
 		}
 	}
-	outputs, err := browse.StepOutputs(ctx, s.store.Pool(), sources, maxBytes)
+	outputs, err := dbquery.StepOutputs(ctx, s.store.Pool(), sources, maxBytes)
 	if err != nil {
 		return store.StepPage{}, err
 	}
@@ -93,7 +93,7 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 
 // addOutput completes and masks a step. A response follows its operation's data policy. What
 // workflow code produced follows the rule for the run's documents.
-func addOutput(st *store.StepView, out browse.StepOutput, private bool, family familyMask) {
+func addOutput(st *store.StepView, out dbquery.StepOutput, private bool, family familyMask) {
 	st.Error, st.OutputOmitted = maskText(st.Error, private), out.Omitted
 	if st.OperationID == "" {
 		st.Output = maskDocument(out.Value, private)

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -22,7 +22,7 @@ type step struct {
 
 	// run last worked on the step.
 	run    protocol.RunID
-	source browse.StepSource
+	source dbquery.StepSource
 	// noted is set for a wait whose start is journaled. It stays open while other steps begin.
 	noted bool
 	// firstOperation has the request of a call from before any amendment.
@@ -33,7 +33,7 @@ type step struct {
 	turn   int
 }
 
-// stepPayload has the members of a payload of browse.StepRecords that describe a step.
+// stepPayload has the members of a payload of dbquery.StepRecords that describe a step.
 type stepPayload struct {
 	// Package workflow writes these.
 	MS    *int64
@@ -178,7 +178,7 @@ func (b *stepBuilder) restart(st *step, e store.JournalEntry, kind string, start
 		start = st.StartedAt
 	}
 	st.StepView = store.StepView{Number: st.Number, StepID: e.StepID, Kind: kind, StartedAt: start}
-	st.run, st.source, b.attempt = e.RunID, browse.StepSource{}, nil
+	st.run, st.source, b.attempt = e.RunID, dbquery.StepSource{}, nil
 	st.isTurn = false
 	st.reply = stepReply{}
 	if e.StepID != "" {
@@ -187,8 +187,8 @@ func (b *stepBuilder) restart(st *step, e store.JournalEntry, kind string, start
 	return st
 }
 
-func entrySource(e store.JournalEntry) browse.StepSource {
-	return browse.StepSource{RunID: e.RunID, Revision: e.Revision}
+func entrySource(e store.JournalEntry) dbquery.StepSource {
+	return dbquery.StepSource{RunID: e.RunID, Revision: e.Revision}
 }
 
 // estimateStart returns the start of work that ended with e and has no recorded duration.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -39,7 +39,7 @@ func (b *stepBuilder) addChild(e store.JournalEntry, p stepPayload) {
 	case protocol.RunRunning:
 	case protocol.RunSucceeded, protocol.RunFailed, protocol.RunCancelled:
 		st.end(store.StepStatus(child.Status), child.FinishedAt)
-		st.source = browse.StepSource{RunID: *child.RunID, Revision: child.Revision}
+		st.source = dbquery.StepSource{RunID: *child.RunID, Revision: child.Revision}
 	}
 }
 

@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// stepReply is what browse.StepRecords says of a model call.
+// stepReply is what dbquery.StepRecords says of a model call.
 type stepReply struct {
 	Failure, Error string
 	Hidden         bool
@@ -23,7 +23,7 @@ type stepReply struct {
 func (st *step) setReply(reply stepReply) {
 	if reply.Limit != "" {
 		st.Detail = "not sent: a limit was reached"
-		st.source = browse.StepSource{}
+		st.source = dbquery.StepSource{}
 		return
 	}
 	st.isTurn = true

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -181,7 +181,7 @@ type runRecord struct {
 
 func (st *Stream) read(ctx context.Context) error {
 	at := st.at
-	records, err := browse.StreamRecords[store.JournalEntry](ctx, st.service.store.Pool(), st.task, at.Run, at.Revision, at.Draft.Epoch, at.Draft.Step, int(at.Draft.Bytes))
+	records, err := dbquery.StreamRecords[store.JournalEntry](ctx, st.service.store.Pool(), st.task, at.Run, at.Revision, at.Draft.Epoch, at.Draft.Step, int(at.Draft.Bytes))
 	if err != nil {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -65,7 +65,7 @@ func (st *Stream) addSteps(ctx context.Context, run runRecord) error {
 		return nil
 	}
 	began := time.Now()
-	records, err := browse.StepRecords[store.JournalEntry](ctx, st.service.store.Pool(), st.at.Run)
+	records, err := dbquery.StepRecords[store.JournalEntry](ctx, st.service.store.Pool(), st.at.Run)
 	if err != nil {
 		return err
 	}

@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -30,7 +30,7 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 		q.Tenants = tenants.List()
 	}
 	q.Tenants = slices.DeleteFunc(slices.Clone(q.Tenants), func(t string) bool { return !tenants.Allows(t) })
-	facts, err := browse.LiveRunFacts(ctx, s.store.Pool(), q.Tenants, q.Workflow, q.Queue)
+	facts, err := dbquery.LiveRunFacts(ctx, s.store.Pool(), q.Tenants, q.Workflow, q.Queue)
 	if err != nil {
 		return out, err
 	}
@@ -104,7 +104,7 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 		}
 	}
 	for batch := range slices.Chunk(ids, 1000) {
-		facts, err := browse.NamedRunFacts(ctx, s.store.Pool(), batch)
+		facts, err := dbquery.NamedRunFacts(ctx, s.store.Pool(), batch)
 		if err != nil {
 			return err
 		}
@@ -127,7 +127,7 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 }
 
 // diagnose masks facts in place, and returns their diagnosis.
-func (s *Service) diagnose(ctx context.Context, facts []browse.RunFacts) (d causes.Diagnosis, err error) {
+func (s *Service) diagnose(ctx context.Context, facts []dbquery.RunFacts) (d causes.Diagnosis, err error) {
 	if err := s.maskFacts(ctx, facts); err != nil {
 		return d, err
 	}
@@ -135,16 +135,16 @@ func (s *Service) diagnose(ctx context.Context, facts []browse.RunFacts) (d caus
 }
 
 // newDiagnosis reads the live workers if a run waits for one.
-func (s *Service) newDiagnosis(ctx context.Context, facts []browse.RunFacts) (d causes.Diagnosis, err error) {
+func (s *Service) newDiagnosis(ctx context.Context, facts []dbquery.RunFacts) (d causes.Diagnosis, err error) {
 	var workers store.LiveWorkers
-	if slices.ContainsFunc(facts, func(f browse.RunFacts) bool { return !f.DueAt.IsZero() }) {
+	if slices.ContainsFunc(facts, func(f dbquery.RunFacts) bool { return !f.DueAt.IsZero() }) {
 		workers, err = s.store.LiveWorkers(ctx)
 	}
 	return causes.NewDiagnosis(facts, workers, callerOf(ctx).hideShared), err
 }
 
 // maskFacts applies the rules of maskRuns to errors and questions, and hides the reasons of pauses.
-func (s *Service) maskFacts(ctx context.Context, facts []browse.RunFacts) error {
+func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error {
 	var tasks []protocol.TaskID
 	for _, f := range facts {
 		if len(f.Failure)+len(f.AttemptError)+len(f.StepError)+len(f.ModelError)+len(f.Operations) > 0 || f.Question != nil {
@@ -194,7 +194,7 @@ func (s *Service) sharesPauseWithPrivateTool(tool string) bool {
 }
 
 // hidePauseReasons changes the pauses that f points to. Their text may be about another tenant.
-func hidePauseReasons(f browse.RunFacts) {
+func hidePauseReasons(f dbquery.RunFacts) {
 	if p := f.QueuePause; p != nil {
 		p.Actor, p.Reason = "an operator", maskText(p.Reason, true)
 	}

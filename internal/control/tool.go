@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -100,6 +100,6 @@ func (s *Service) ReleaseTool(ctx context.Context, tool string, by store.Actor) 
 }
 
 // Bottlenecks returns the limits that hold back calls now.
-func (s *Service) Bottlenecks(ctx context.Context) ([]browse.Bottleneck, error) {
-	return browse.Bottlenecks(ctx, s.store.Pool())
+func (s *Service) Bottlenecks(ctx context.Context) ([]dbquery.Bottleneck, error) {
+	return dbquery.Bottlenecks(ctx, s.store.Pool())
 }

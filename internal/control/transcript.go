@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -20,7 +20,7 @@ const maxListedReply = 512 << 10
 func (s *Service) addTurns(ctx context.Context, run store.RunView, page []store.StepView, all []*step, private bool) error {
 	var (
 		views   []*store.StepView
-		sources []browse.StepSource
+		sources []dbquery.StepSource
 	)
 	for i, st := range page {
 		if all[st.Number-1].isTurn {
@@ -31,7 +31,7 @@ func (s *Service) addTurns(ctx context.Context, run store.RunView, page []store.
 	if len(views) == 0 {
 		return nil
 	}
-	outputs, err := browse.StepOutputs(ctx, s.store.Pool(), sources, maxListedReply)
+	outputs, err := dbquery.StepOutputs(ctx, s.store.Pool(), sources, maxListedReply)
 	if err != nil {
 		return err
 	}

@@ -6,7 +6,7 @@ import (
 	"encoding/json"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -38,14 +38,14 @@ func (s *Service) linkCalls(ctx context.Context, turns []*store.StepView, all []
 		return nil
 	}
 	steps := stepsAround(turns, all)
-	sources := make([]browse.StepSource, len(steps))
+	sources := make([]dbquery.StepSource, len(steps))
 	for i, st := range steps {
 		sources[i].OperationID = st.firstOperation
 		if st.reply.CallsTools {
 			sources[i] = st.source
 		}
 	}
-	documents, err := browse.CallDocuments(ctx, s.store.Pool(), sources)
+	documents, err := dbquery.CallDocuments(ctx, s.store.Pool(), sources)
 	if err != nil {
 		return err
 	}
@@ -81,7 +81,7 @@ func stepsAround(turns []*store.StepView, all []*step) []*step {
 	return all[start:]
 }
 
-// matchCalls returns the calls of each reply. documents has the result of browse.CallDocuments for each step.
+// matchCalls returns the calls of each reply. documents has the result of dbquery.CallDocuments for each step.
 func matchCalls(steps []*step, documents []json.RawMessage) map[protocol.StepID][]*requestedCall {
 	byReply := map[protocol.StepID][]*requestedCall{}
 	var open []*requestedCall

@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
@@ -16,7 +16,7 @@ func TestTurnAndCauseNameTheFallback(t *testing.T) {
 		t.Errorf("the turn says %q", got)
 	}
 	doc, _ := json.Marshal(reply)
-	cause := causes.Diagnosis{}.CauseOf(browse.RunFacts{Model: "main", ModelError: doc})
+	cause := causes.Diagnosis{}.CauseOf(dbquery.RunFacts{Model: "main", ModelError: doc})
 	if cause.Summary != "model main and its fallback spare are unavailable: overloaded" {
 		t.Errorf("the cause says %q", cause.Summary)
 	}

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/taskstate"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -16,7 +16,7 @@ import (
 func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after string, wait time.Duration) (store.TaskValue, error) {
 	var (
 		seen  watchState
-		found taskstate.Search
+		found dbquery.ValueSearch
 	)
 	until := time.Now().Add(min(wait, MaxResultWait))
 	for u := range s.watcher.follow(ctx, subject{watchValue, string(id)}, until) {
@@ -28,7 +28,7 @@ func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after
 		if u.Status == "" || u.watchState != seen {
 			seen = u.watchState
 			err := s.readInTurn(ctx, func(ctx context.Context) (err error) {
-				found, err = taskstate.FindValue(ctx, s.store.Pool(), id, name, found)
+				found, err = dbquery.FindValue(ctx, s.store.Pool(), id, name, found)
 				return err
 			})
 			if err != nil {
@@ -43,7 +43,7 @@ func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after
 	return store.TaskValue{}, context.Cause(ctx)
 }
 
-func (s *Service) maskValue(ctx context.Context, id protocol.TaskID, found taskstate.Search) (store.TaskValue, error) {
+func (s *Service) maskValue(ctx context.Context, id protocol.TaskID, found dbquery.ValueSearch) (store.TaskValue, error) {
 	out, e := store.TaskValue{TaskID: id, Status: found.Status}, found.Entry
 	if e == nil {
 		return out, nil

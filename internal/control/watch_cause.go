@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -53,7 +53,7 @@ func (s *Service) readCauses(ctx context.Context, runs []protocol.RunID) (map[pr
 	defer stop()
 	kinds := map[protocol.RunID]store.CauseKind{}
 	for batch := range slices.Chunk(runs, 1000) {
-		facts, err := browse.NamedRunFacts(ctx, s.store.Pool(), batch)
+		facts, err := dbquery.NamedRunFacts(ctx, s.store.Pool(), batch)
 		if err != nil {
 			return nil, err
 		}

@@ -5,8 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/taskstate"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -29,7 +28,7 @@ type subject struct {
 }
 
 // watchState has no status if the subject does not exist or the poll has failed.
-type watchState = taskstate.State
+type watchState = dbquery.TaskState
 
 // isOpen reports whether the subject is known not to have ended.
 func (s subject) isOpen(state watchState) bool {
@@ -67,12 +66,12 @@ func (s *Service) readStates(ctx context.Context, subjects []subject) ([]watchSt
 			ids[i] = sub.id
 		}
 	}
-	return taskstate.Read(ctx, s.store.Pool(), ids, kinds, s.privateTools)
+	return dbquery.ReadTaskStates(ctx, s.store.Pool(), ids, kinds, s.privateTools)
 }
 
 // polledResult returns the result that a poll has brought. It needs no masking.
 func polledResult(state watchState) json.RawMessage {
 	doc := json.RawMessage(state.Result)
-	browse.Decode(&doc)
+	dbquery.Decode(&doc)
 	return doc
 }

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
-	"github.com/leasehold/leasehold/pkg/internal/suspects"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -57,7 +57,7 @@ type adaptedStore struct {
 	// embeds *store.Store: a wrapper expects calls of its own CompleteOperations and ClaimOperations.
 	unwrapped *store.Store
 	tenants   sending.TenantPauser
-	suspects  suspects.Database
+	suspects  dbquery.Database
 	// missing maps the methods that the store lacks to the feature that needs them.
 	missing map[string]string
 }
@@ -77,7 +77,7 @@ func adaptStore(st Store) adaptedStore {
 	if s.annotations == nil {
 		s.missing["RecordReadOnlyTools"] = "trust_annotations"
 	}
-	s.suspects, _ = st.(suspects.Database)
+	s.suspects, _ = st.(dbquery.Database)
 	if s.suspects == nil {
 		s.missing["Pool"] = "probing with the newest call"
 	}

@@ -6,8 +6,8 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
-	"github.com/leasehold/leasehold/pkg/internal/suspects"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -85,7 +85,7 @@ type adaptedStore struct {
 	limiter   FleetLimiter
 	purger    PurgeStore
 	tenants   sending.TenantPauser
-	suspects  suspects.Database
+	suspects  dbquery.Database
 	// missing maps the methods that the store lacks to the feature that needs them.
 	missing map[string]string
 }
@@ -108,7 +108,7 @@ func adaptStore(st Store) adaptedStore {
 	if s.purger == nil {
 		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
 	}
-	s.suspects, _ = st.(suspects.Database)
+	s.suspects, _ = st.(dbquery.Database)
 	if s.suspects == nil {
 		s.missing["Pool"] = "probing with the newest call"
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -115,4 +115,4 @@ func columnsOf(leases []protocol.Lease) leaseColumns {
 }
 
 // decode reverses the encoding of values that jsonb cannot hold, in place.
-func decode(values ...*json.RawMessage) { browse.Decode(values...) }
+func decode(values ...*json.RawMessage) { dbquery.Decode(values...) }

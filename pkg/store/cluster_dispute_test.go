@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -23,7 +23,7 @@ func (b *bundle) dismissReports(q rules.Dismissal) rules.Dismissed {
 
 func (b *bundle) wantCause(id protocol.OperationID, texts ...string) {
 	b.t.Helper()
-	facts, err := browse.NamedRunFacts(b.ctx, b.operator.Pool(), []protocol.RunID{b.shown(id).RunID})
+	facts, err := dbquery.NamedRunFacts(b.ctx, b.operator.Pool(), []protocol.RunID{b.shown(id).RunID})
 	b.noError(err)
 	cause := fmt.Sprint(causes.NewDiagnosis(facts, store.LiveWorkers{}, false).CauseOf(facts[0]))
 	for _, text := range texts {

@@ -1,22 +1,23 @@
 package store_test
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/recovery"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func (b *bundle) recovery() recovery.Database { return recovery.On(b.operator.Pool()) }
+func (b *bundle) recovery() dbquery.Recovery { return dbquery.RecoveryOn(b.operator.Pool()) }
 
 // wantLeftOut releases a tool, and compares the tasks that are left out and their reasons.
 func (b *bundle) wantLeftOut(tool, want string) {
 	b.t.Helper()
-	done, err := b.recovery().ReleaseCaughtUp(b.ctx, tool, false, ann)
+	done, err := b.recovery().ReleaseCaughtUp(b.ctx, tool, false, ann.Name, ann.Reason)
 	b.noError(err)
 	var got []string
 	for _, l := range done.LeftOut {
@@ -39,7 +40,7 @@ func TestReleaseLeavesOutTasksThatAreCatchingUp(t *testing.T) {
 	b.asSuperuser(`UPDATE leasehold.lost_history SET since = now() - interval '1 hour'`)
 	naps.must(store.WritePark, func(w *store.Write) { w.Wait.Timeout = 10 * time.Minute })
 	sleeps.must(store.WritePark, func(w *store.Write) { w.Wait.Timeout = 2 * time.Hour })
-	if events, err := b.recovery().PossibleEvents(b.ctx, nil); err != nil || len(events) != 1 || events[0].Task != "waits" || events[0].Subject != "go" {
+	if events, err := b.recovery().PossibleEvents(b.ctx, []byte("null")); err != nil || len(events) != 1 || events[0].Task != "waits" || events[0].Subject != "go" {
 		t.Errorf("possible events: %v, %v", events, err)
 	}
 
@@ -70,7 +71,8 @@ func TestLookupNeedsTheDataRulesInForce(t *testing.T) {
 	b.reportTools("new", toolRules{"pay": {Protected: mask}})
 	b.loseHistory()
 	for _, protects := range [][]rules.Field{{}, mask} {
-		call, err := b.recovery().ReadHeldCall(b.ctx, store.LedgerEntry{OperationID: op.ID}, rules.Sender{Protects: protects})
+		reader, _ := json.Marshal(rules.Sender{Protects: protects})
+		call, err := b.recovery().ReadHeldCall(b.ctx, op.ID, reader)
 		if err != nil || call.LacksDataRule != (len(protects) == 0) || !call.Fixed {
 			t.Errorf("with %v: %+v, %v", protects, call, err)
 		}
@@ -104,7 +106,7 @@ func TestReleaseDoesNotUndoAPlanThatHasTimedOutSinceTheLoss(t *testing.T) {
 	b.loseHistory()
 	h.must(store.WriteFail, nil)
 	undo := b.acquire(parse(t, b.text(`SELECT run_id::text FROM leasehold.agent_runs WHERE workflow = 'compensation'`)), ttl).plan("undo", "refund", classNone)
-	if events, err := b.recovery().PossibleEvents(b.ctx, nil); err != nil || len(events) != 1 || events[0].Kind != "success" {
+	if events, err := b.recovery().PossibleEvents(b.ctx, []byte("null")); err != nil || len(events) != 1 || events[0].Kind != "success" {
 		t.Errorf("possible events: %v, %v", events, err)
 	}
 	b.wantLeftOut("", "late timed_out")

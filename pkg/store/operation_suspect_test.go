@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/suspects"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -40,7 +40,7 @@ func TestGoodCallsPassSuspectsUntilAnOldCallGetsAResponse(t *testing.T) {
 		b := setup(t)
 		probe := func(want protocol.OperationID, status protocol.OperationStatus) {
 			t.Helper()
-			b.noError(suspects.Mark(b.ctx, b.dispatcher, "pay", tenant))
+			b.noError(dbquery.MarkSuspects(b.ctx, b.dispatcher, "pay", tenant))
 			c := b.claimsOnly(5, want)[want]
 			b.claimsOnly(5)
 			b.finish(c, status)
@@ -63,7 +63,7 @@ func TestNewBadCallsDoNotKeepTheOldestFromAProbe(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	oldest := b.queueCalls("a", 0, 1)[0]
-	b.noError(suspects.Mark(b.ctx, b.reconciler, "pay", ""))
+	b.noError(dbquery.MarkSuspects(b.ctx, b.reconciler, "pay", ""))
 	for range 3 {
 		bad := b.queueCalls("a", 0, 1)[0]
 		b.finish(b.claimsOnly(1, bad)[bad], protocol.OperationUnknown)
@@ -80,7 +80,7 @@ func TestNewestProbeKeepsResourceOrderAndTenantPauses(t *testing.T) {
 	b.backlog("b", 0, 1, oneByAccount)
 	b.queueCalls("paused", 0, 1)
 	b.noError(b.dispatcher.PauseTenant(b.ctx, "pay", "paused", time.Hour, "429"))
-	b.noError(suspects.Mark(b.ctx, b.dispatcher, "pay", ""))
+	b.noError(dbquery.MarkSuspects(b.ctx, b.dispatcher, "pay", ""))
 	b.claimsOnly(5, first)
 }
 
@@ -90,7 +90,7 @@ func TestResponseToOneTenantReleasesNoBatchOfAnother(t *testing.T) {
 	b.queueCalls("failing", 0, 5)
 	good := b.queueCalls("recovered", 0, 3)
 	for _, tenant := range []string{"", "failing", "recovered"} {
-		b.noError(suspects.Mark(b.ctx, b.dispatcher, "pay", tenant))
+		b.noError(dbquery.MarkSuspects(b.ctx, b.dispatcher, "pay", tenant))
 	}
 	b.finish(b.claimsOnly(9, good[2])[good[2]], protocol.OperationSucceeded)
 	b.claimsOnly(9, good[0], good[1])
@@ -104,7 +104,7 @@ func TestRejectedProbeEndsThePauseOnlyIfTheServiceResponded(t *testing.T) {
 	for evidence, want := range map[string]int{`{"detail":"not sent"}`: 1, `{"answer":{"status":400}}`: 3} {
 		b := setup(t)
 		newest := b.queueCalls("a", 0, 4)[3]
-		b.noError(suspects.Mark(b.ctx, b.dispatcher, "pay", ""))
+		b.noError(dbquery.MarkSuspects(b.ctx, b.dispatcher, "pay", ""))
 		rejected := result(b.claimsOnly(9, newest)[newest], protocol.OperationFailedFinal)
 		rejected.Evidence = []byte(evidence)
 		b.complete(rejected)

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -123,7 +123,7 @@ func TestStreamReadsOnlyNewEntriesAndChunks(t *testing.T) {
 	b.noError(err)
 	_, err = tx.Exec(b.ctx, `SET LOCAL enable_seqscan = off; SET LOCAL jit = off`)
 	b.noError(err)
-	result, err := tx.Exec(b.ctx, browse.StreamRecordsSQL, task, run, int64(h.revision-1), int64(h.lease.Epoch), "s", 99)
+	result, err := tx.Exec(b.ctx, dbquery.StreamRecordsSQL, task, run, int64(h.revision-1), int64(h.lease.Epoch), "s", 99)
 	b.noError(err)
 	var read int
 	b.noError(tx.QueryRow(b.ctx, `SELECT sum(seq_tup_read + idx_tup_fetch) FROM pg_stat_xact_user_tables`).Scan(&read))

@@ -6,7 +6,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -25,6 +25,6 @@ const maxRareLabel = 1000
 // tasksWithRareLabels returns all tasks that have the labels, unless there are too many. The index of
 // labels has no order, so it cannot serve one page of a common label.
 func (s *Store) tasksWithRareLabels(ctx context.Context, labels *string) (ids []string, rare bool, err error) {
-	ids, err = query(ctx, s, retried("find labelled tasks", browse.LabelledSQL, labels, maxRareLabel+1).byKey(), pgx.RowTo[string])
+	ids, err = query(ctx, s, retried("find labelled tasks", dbquery.LabelledSQL, labels, maxRareLabel+1).byKey(), pgx.RowTo[string])
 	return ids, err == nil && len(ids) <= maxRareLabel, err
 }

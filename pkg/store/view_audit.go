@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -59,7 +59,7 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	if q.Actor != "" || q.Action != "" || q.TaskID != "" || run != nil || q.OperationID != "" {
 		walk = auditScanLimit
 	}
-	list, err := query(ctx, s, retried("browse the audit log", browse.AuditSQL,
+	list, err := query(ctx, s, retried("browse the audit log", dbquery.AuditSQL,
 		q.Before, walk, q.Actor, q.Action, string(q.TaskID), run, string(q.OperationID), q.Limit+1,
 	), func(row pgx.CollectableRow) (a AuditEntry, err error) {
 		err = row.Scan(&a.ID, &a.Actor, &a.Role, &a.Action, (*string)(&a.TaskID), &a.RunID, (*string)(&a.OperationID), &a.Reason,
@@ -72,7 +72,7 @@ func (s *Store) BrowseAudit(ctx context.Context, q AuditQuery) (AuditPage, error
 	if len(list) > q.Limit {
 		return AuditPage{Entries: list[:q.Limit], Next: list[q.Limit-1].ID}, nil
 	}
-	edge, err := query(ctx, s, retried("browse the audit log", browse.AuditEdgeSQL, q.Before, walk), pgx.RowTo[int64])
+	edge, err := query(ctx, s, retried("browse the audit log", dbquery.AuditEdgeSQL, q.Before, walk), pgx.RowTo[int64])
 	if len(edge) == 0 {
 		return AuditPage{Entries: list}, err
 	}

@@ -5,8 +5,8 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -59,8 +59,8 @@ func (s *Store) BrowseOperations(ctx context.Context, q OperationQuery) (Operati
 }
 
 func (s *Store) browseOpen(ctx context.Context, q OperationQuery) (OperationPage, error) {
-	list, err := query(ctx, s, retried("browse open operations", browse.OpenSQL,
-		browse.Summary, string(q.Status), q.Tool, q.After.at(), q.After.ID, q.Limit+1), scanOperationView)
+	list, err := query(ctx, s, retried("browse open operations", dbquery.OpenSQL,
+		dbquery.Summary, string(q.Status), q.Tool, q.After.at(), q.After.ID, q.Limit+1), scanOperationView)
 	page := OperationPage{Operations: list}
 	if len(list) > q.Limit {
 		page.Operations = list[:q.Limit]
@@ -88,8 +88,8 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 	if q.Status == "" && q.Tool == "" {
 		walk = q.Limit + 2 // with the cursor's run
 	}
-	rows, err := query(ctx, s, retried("browse operations", browse.ByRunSQL,
-		browse.Summary, q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, maxOperationsPerPage, within.At, within.ID,
+	rows, err := query(ctx, s, retried("browse operations", dbquery.ByRunSQL,
+		dbquery.Summary, q.After.at(), q.After.runID(), walk, string(q.Status), q.Tool, maxOperationsPerPage, within.At, within.ID,
 	).inOrder(), scanListedOperation)
 	if err != nil {
 		return OperationPage{}, err
@@ -111,13 +111,13 @@ func (s *Store) browseByRun(ctx context.Context, q OperationQuery) (OperationPag
 
 // lastScannedRun returns the n-th run from a cursor, or the zero Cursor if there are fewer.
 func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor, error) {
-	return s.scanEdge(ctx, retried("browse runs", browse.RunsEdgeSQL, n-1, from.at(), from.runID(), n))
+	return s.scanEdge(ctx, retried("browse runs", dbquery.RunsEdgeSQL, n-1, from.at(), from.runID(), n))
 }
 
 // BrowseInbox lists the operations that need an operator, oldest first and at most 1,000 of each
 // kind. If asleep is true, it includes snoozed ones.
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
-	return query(ctx, s, retried("browse the inbox", browse.InboxSQL, browse.Summary, asleep, dbconn.Tenants(ctx)), func(row pgx.CollectableRow) (InboxItem, error) {
+	return query(ctx, s, retried("browse the inbox", dbquery.InboxSQL, dbquery.Summary, asleep, dbconn.Tenants(ctx)), func(row pgx.CollectableRow) (InboxItem, error) {
 		l, err := scanListedOperation(row)
 		return l.InboxItem, err
 	})
@@ -126,7 +126,7 @@ func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, erro
 // BrowseRequests returns the Request and Hidden fields of the given operations. It omits requests
 // over 32 kB.
 func (s *Store) BrowseRequests(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]OperationView, error) {
-	rows, err := query(ctx, s, retried("read the requests of a page", browse.RequestsSQL, textArray(ids)),
+	rows, err := query(ctx, s, retried("read the requests of a page", dbquery.RequestsSQL, textArray(ids)),
 		func(row pgx.CollectableRow) (o OperationView, err error) {
 			err = row.Scan((*string)(&o.OperationID), (*[]byte)(&o.Request), (*[]byte)(&o.Hidden))
 			return o, err

@@ -5,11 +5,11 @@ import (
 	"encoding/json"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// These reads and their types keep their released form. The console uses those of internal/browse.
+// These reads and their types keep their released form. The console uses those of internal/db/dbquery.
 
 // StatusCount is the number of runs or operations in one status.
 type StatusCount struct {
@@ -157,9 +157,9 @@ type ToolActivity struct {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]StatusCount, error) {
-	f := browse.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since}
-	list, err := browse.CountRuns(ctx, s.pool, f, tenants)
-	return convertRows(list, func(v browse.StatusCount) StatusCount { return StatusCount(v) }), err
+	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since}
+	list, err := dbquery.CountRuns(ctx, s.pool, f, tenants)
+	return convertRows(list, func(v dbquery.StatusCount) StatusCount { return StatusCount(v) }), err
 }
 
 // CountOperations is [Store.CountRuns] for operations. The tool and the run are optional filters.
@@ -167,8 +167,8 @@ func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) CountOperations(ctx context.Context, tool string, run protocol.RunID, tenants []string) ([]StatusCount, error) {
-	list, err := browse.CountOperations(ctx, s.pool, tool, run, tenants)
-	return convertRows(list, func(v browse.StatusCount) StatusCount { return StatusCount(v) }), err
+	list, err := dbquery.CountOperations(ctx, s.pool, tool, run, tenants)
+	return convertRows(list, func(v dbquery.StatusCount) StatusCount { return StatusCount(v) }), err
 }
 
 // BrowseWorkflows summarises the live runs, and the unarchived finished runs that were created
@@ -177,8 +177,8 @@ func (s *Store) CountOperations(ctx context.Context, tool string, run protocol.R
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) BrowseWorkflows(ctx context.Context, window time.Duration, tenants []string) (WorkflowSummary, error) {
-	sum, err := browse.Workflows(ctx, s.pool, window, tenants)
-	list := convertRows(sum.Workflows, func(v browse.WorkflowStats) WorkflowStats { return WorkflowStats(v) })
+	sum, err := dbquery.Workflows(ctx, s.pool, window, tenants)
+	list := convertRows(sum.Workflows, func(v dbquery.WorkflowStats) WorkflowStats { return WorkflowStats(v) })
 	return WorkflowSummary{list, sum.LivePartial, sum.CutAt}, err
 }
 
@@ -188,8 +188,8 @@ func (s *Store) BrowseWorkflows(ctx context.Context, window time.Duration, tenan
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
-	list, err := browse.Search(ctx, s.pool, text)
-	return convertRows(list, func(v browse.Hit) Hit { return Hit(v) }), err
+	list, err := dbquery.Search(ctx, s.pool, text)
+	return convertRows(list, func(v dbquery.Hit) Hit { return Hit(v) }), err
 }
 
 // BrowseThroughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
@@ -197,24 +197,24 @@ func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
-	list, err := browse.Throughput(ctx, s.pool)
-	return convertRows(list, func(v browse.Minute) Minute { return Minute(v) }), err
+	list, err := dbquery.Throughput(ctx, s.pool)
+	return convertRows(list, func(v dbquery.Minute) Minute { return Minute(v) }), err
 }
 
 // ToolActivity counts the operations of the newest 500 runs, by tool.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) ToolActivity(ctx context.Context) ([]ToolActivity, error) {
-	list, err := browse.ReadToolActivity(ctx, s.pool)
-	return convertRows(list, func(v browse.ToolActivity) ToolActivity { return ToolActivity(v) }), err
+	list, err := dbquery.ReadToolActivity(ctx, s.pool)
+	return convertRows(list, func(v dbquery.ToolActivity) ToolActivity { return ToolActivity(v) }), err
 }
 
 // ReadScopes returns a row for each of the tasks and runs that exists, in no order.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []protocol.RunID) ([]ScopeView, error) {
-	list, err := browse.ReadScopes(ctx, s.pool, tasks, runs)
-	return convertRows(list, func(v browse.ScopeView) ScopeView {
+	list, err := dbquery.ReadScopes(ctx, s.pool, tasks, runs)
+	return convertRows(list, func(v dbquery.ScopeView) ScopeView {
 		return ScopeView{v.TaskID, v.RunID, v.Tenant, v.Workflow, v.CreatedAt, v.Questions}
 	}), err
 }
@@ -223,15 +223,15 @@ func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) ReadHiddenValues(ctx context.Context, runs []protocol.RunID) ([]HiddenValues, error) {
-	list, err := browse.ReadHiddenValues(ctx, s.pool, runs)
-	return convertRows(list, func(v browse.HiddenValues) HiddenValues { return HiddenValues(v) }), err
+	list, err := dbquery.ReadHiddenValues(ctx, s.pool, runs)
+	return convertRows(list, func(v dbquery.HiddenValues) HiddenValues { return HiddenValues(v) }), err
 }
 
 // ReadCall reads a call. The error wraps ErrNotFound.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) ReadCall(ctx context.Context, id string) (CallView, error) {
-	v, err := browse.ReadCall(ctx, s.pool, id)
+	v, err := dbquery.ReadCall(ctx, s.pool, id)
 	return releasedCall(v), err
 }
 
@@ -239,7 +239,7 @@ func (s *Store) ReadCall(ctx context.Context, id string) (CallView, error) {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) FindCall(ctx context.Context, q CallQuery) (FoundCall, error) {
-	v, err := browse.FindCall(ctx, s.pool, browse.CallQuery(q))
+	v, err := dbquery.FindCall(ctx, s.pool, dbquery.CallQuery(q))
 	found := FoundCall{NextTask: v.NextTask, Follows: v.Follows, Approval: v.Approval}
 	if v.Existing != nil {
 		found.Existing = new(releasedCall(*v.Existing))
@@ -253,15 +253,15 @@ func (s *Store) FindCall(ctx context.Context, q CallQuery) (FoundCall, error) {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) StepRecords(ctx context.Context, id protocol.RunID) ([]JournalEntry, error) {
-	return browse.StepRecords[JournalEntry](ctx, s.pool, id)
+	return dbquery.StepRecords[JournalEntry](ctx, s.pool, id)
 }
 
 // StepOutputs returns one output for each source. It omits values over maxBytes.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes int) ([]StepOutput, error) {
-	list, err := browse.StepOutputs(ctx, s.pool, mapSlice(sources, func(v StepSource) browse.StepSource { return browse.StepSource(v) }), maxBytes)
-	return convertRows(list, func(v browse.StepOutput) StepOutput { return StepOutput(v) }), err
+	list, err := dbquery.StepOutputs(ctx, s.pool, mapSlice(sources, func(v StepSource) dbquery.StepSource { return dbquery.StepSource(v) }), maxBytes)
+	return convertRows(list, func(v dbquery.StepOutput) StepOutput { return StepOutput(v) }), err
 }
 
 // StreamRecords returns, from one snapshot and unmasked, what a task's stream needs of a run after a
@@ -272,10 +272,10 @@ func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes 
 func (s *Store) StreamRecords(
 	ctx context.Context, task protocol.TaskID, run protocol.RunID, after protocol.Revision, epoch protocol.Epoch, step protocol.StepID, offset int,
 ) ([]JournalEntry, error) {
-	return browse.StreamRecords[JournalEntry](ctx, s.pool, task, run, after, epoch, step, offset)
+	return dbquery.StreamRecords[JournalEntry](ctx, s.pool, task, run, after, epoch, step, offset)
 }
 
-func releasedCall(v browse.CallView) CallView {
+func releasedCall(v dbquery.CallView) CallView {
 	return CallView{
 		ID: v.ID, Tenant: v.Tenant, Tool: v.Tool, Status: v.Status, RunID: v.RunID,
 		OperationID: v.OperationID, Stopped: v.Stopped, Unsent: v.Unsent, Receipt: v.Receipt, TimesDone: v.TimesDone,
@@ -295,20 +295,20 @@ func convertRows[T, U any](rows []T, convert func(T) U) []U {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) ActiveRuns(ctx context.Context, tasks []protocol.TaskID) ([]protocol.RunID, error) {
-	return browse.ActiveRuns(ctx, s.pool, tasks)
+	return dbquery.ActiveRuns(ctx, s.pool, tasks)
 }
 
 // CountQuestions counts the open questions of up to MaxCounted runs.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) CountQuestions(ctx context.Context) (int, error) {
-	return browse.CountQuestions(ctx, s.pool, nil)
+	return dbquery.CountQuestions(ctx, s.pool, nil)
 }
 
 // Bottlenecks returns the current reports about patterns, and about tools that have prepared operations.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {
-	list, err := browse.Bottlenecks(ctx, s.pool)
-	return convertRows(list, func(v browse.Bottleneck) Bottleneck { return Bottleneck{v.Tool, ToolLimit(v.Limit)} }), err
+	list, err := dbquery.Bottlenecks(ctx, s.pool)
+	return convertRows(list, func(v dbquery.Bottleneck) Bottleneck { return Bottleneck{v.Tool, ToolLimit(v.Limit)} }), err
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -81,7 +81,7 @@ type OperationFacts struct {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) RunFacts(ctx context.Context, runs []protocol.RunID, tools []string) ([]RunFacts, error) {
-	return query(ctx, s, retried("read the facts of runs", browse.NamedRunFactsSQL, tools, mapSlice(runs, protocol.RunID.String)).byKey(), scanFacts)
+	return query(ctx, s, retried("read the facts of runs", dbquery.NamedRunFactsSQL, tools, mapSlice(runs, protocol.RunID.String)).byKey(), scanFacts)
 }
 
 // LiveRunFacts is [Store.RunFacts] for the live runs that match the tenants, workflow and queue of q.
@@ -89,7 +89,7 @@ func (s *Store) RunFacts(ctx context.Context, runs []protocol.RunID, tools []str
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) LiveRunFacts(ctx context.Context, q StuckQuery, tools []string) ([]RunFacts, error) {
-	return query(ctx, s, retried("read the facts of live runs", browse.LiveRunFactsSQL, tools, q.Tenants, q.Workflow, q.Queue).byKey(), scanFacts)
+	return query(ctx, s, retried("read the facts of live runs", dbquery.LiveRunFactsSQL, tools, q.Tenants, q.Workflow, q.Queue).byKey(), scanFacts)
 }
 
 func scanFacts(row pgx.CollectableRow) (RunFacts, error) {
@@ -108,6 +108,6 @@ func scanFacts(row pgx.CollectableRow) (RunFacts, error) {
 
 // GetRuns reads runs without their documents, newest first. It skips ids that do not exist.
 func (s *Store) GetRuns(ctx context.Context, ids []protocol.RunID) ([]RunView, error) {
-	runs, _, err := s.readRuns(ctx, retried("read runs", browse.NamedRunsSQL, browse.Summary, mapSlice(ids, protocol.RunID.String)).byKey())
+	runs, _, err := s.readRuns(ctx, retried("read runs", dbquery.NamedRunsSQL, dbquery.Summary, mapSlice(ids, protocol.RunID.String)).byKey())
 	return runs, err
 }

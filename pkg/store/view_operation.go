@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -67,12 +67,12 @@ func (s *Store) ScanOperations(ctx context.Context, f OperationFilter, p Page) (
 	end, limit := p.bounds()
 	open, final := f.statuses()
 	if f.Tool != "" && final != nil {
-		if stop, err = s.scanEdge(ctx, retried("list operations", browse.FinalEdgeSQL, final, end.At, end.ID, scanLimit)); err != nil {
+		if stop, err = s.scanEdge(ctx, retried("list operations", dbquery.FinalEdgeSQL, final, end.At, end.ID, scanLimit)); err != nil {
 			return nil, Cursor{}, err
 		}
 	}
 	run := nullRun(f.RunID)
-	list, err = query(ctx, s, retried("list operations", browse.FilteredOperationsSQL, browse.Listed, end.At, end.ID,
+	list, err = query(ctx, s, retried("list operations", dbquery.FilteredOperationsSQL, dbquery.Listed, end.At, end.ID,
 		string(f.Status), f.Tool, run, f.NeedsPerson, f.Settled, f.NeedsApproval, f.Contradicted, f.AssignedTo, f.Unassigned, f.Awake,
 		run != nil || f.Contradicted || f.UndoFailed, limit, stop.At, stop.ID, append(open, final...), f.UndoFailed,
 	).byKey(), scanOperationView)
@@ -84,11 +84,11 @@ func (s *Store) ScanOperations(ctx context.Context, f OperationFilter, p Page) (
 
 // GetOperation reads one operation with its bodies. The error wraps ErrNotFound.
 func (s *Store) GetOperation(ctx context.Context, id protocol.OperationID) (OperationView, error) {
-	list, err := query(ctx, s, retried("read operation", browse.OperationSQL, browse.Whole, string(id)), scanOperationView)
+	list, err := query(ctx, s, retried("read operation", dbquery.OperationSQL, dbquery.Whole, string(id)), scanOperationView)
 	return one("operation "+string(id), list, err)
 }
 
-// listedOperation is a row of one of the operation queries of package browse.
+// listedOperation is a row of one of the operation queries of package dbquery.
 type listedOperation struct {
 	InboxItem
 

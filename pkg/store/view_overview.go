@@ -7,7 +7,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 // Overview summarises the platform's state. Counts stop at MaxCounted.
@@ -54,7 +54,7 @@ type Ledger struct {
 // BrowseOverview reads the overview. It costs about as much as [Store.LedgerStats], so call it
 // every few seconds and share the result among viewers.
 func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
-	rows, err := query(ctx, s, retried("read the overview", browse.OverviewSQL), func(row pgx.CollectableRow) (o Overview, err error) {
+	rows, err := query(ctx, s, retried("read the overview", dbquery.OverviewSQL), func(row pgx.CollectableRow) (o Overview, err error) {
 		var stats []byte
 		if err := row.Scan(&o.At, &o.Later, &o.Parked, &o.Leases, &o.Expired, (*milliseconds)(&o.NextExpiry), &o.TakenOver,
 			&o.Dispatching, &o.Writes, &o.Transitions, &stats); err != nil {
@@ -128,12 +128,12 @@ type WorkerLoad struct {
 // FleetSessions lists the clients that are connected to this database under a Leasehold role. Two
 // processes of one role on one machine share an entry.
 func (s *Store) FleetSessions(ctx context.Context) ([]Session, error) {
-	return query(ctx, s, retried("list sessions", browse.FleetSessionsSQL), pgx.RowToStructByPos[Session])
+	return query(ctx, s, retried("list sessions", dbquery.FleetSessionsSQL), pgx.RowToStructByPos[Session])
 }
 
 // WorkerLoads lists the workers that hold leases. It reads at most MaxCounted leases.
 func (s *Store) WorkerLoads(ctx context.Context) ([]WorkerLoad, error) {
-	return query(ctx, s, retried("list workers", browse.WorkerLoadsSQL), func(row pgx.CollectableRow) (w WorkerLoad, err error) {
+	return query(ctx, s, retried("list workers", dbquery.WorkerLoadsSQL), func(row pgx.CollectableRow) (w WorkerLoad, err error) {
 		err = row.Scan(&w.Worker, &w.Leases, &w.Expired, &w.TakenOver, (*milliseconds)(&w.NextExpiry), &w.NewestTerm)
 		return w, err
 	})

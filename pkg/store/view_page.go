@@ -9,7 +9,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 // Page selects a part of a list that is ordered by creation time and id, newest first.
@@ -38,11 +38,11 @@ func (p Page) bounds() (Cursor, int) {
 }
 
 // MaxCounted is the limit of the counts in Browse results. It means "this many or more".
-const MaxCounted = browse.MaxCounted // 10,000
+const MaxCounted = dbquery.MaxCounted // 10,000
 
 // scanLimit is how many rows one query of a filtered list reads. At the limit, the query returns its
 // matches and the position where it stopped.
-const scanLimit = browse.ScanLimit
+const scanLimit = dbquery.ScanLimit
 
 // fillPage repeats a scan until the page is full or the list ends.
 func fillPage[F, T any](ctx context.Context, f F, p Page, scan func(context.Context, F, Page) ([]T, Cursor, error)) ([]T, error) {

@@ -3,7 +3,7 @@ package store_test
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -35,7 +35,7 @@ func TestReadUnreadReadsOnlyItsConversation(t *testing.T) {
 	  SELECT run_id, task_id, 'message', '{}', now() FROM leasehold.agent_runs`)
 	b.asSuperuser(`ANALYZE`)
 	var e explained
-	if found, err := browse.ReadUnread(b.ctx, e.open(b).Pool(), []protocol.TaskID{chat.TaskID}); err != nil || len(found) != 1 {
+	if found, err := dbquery.ReadUnread(b.ctx, e.open(b).Pool(), []protocol.TaskID{chat.TaskID}); err != nil || len(found) != 1 {
 		t.Fatal(found, err)
 	}
 	e.read(t, 2)

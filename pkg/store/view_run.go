@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -70,7 +70,7 @@ func (q RunQuery) sinceMS() *int64 {
 // BrowseRuns lists runs that are not in the archive. An unknown status lists none.
 func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
 	limit := browseLimit(q.Limit)
-	runs, edge, err := s.newestRuns(ctx, browse.Summary, q, q.After.runID(), limit+1)
+	runs, edge, err := s.newestRuns(ctx, dbquery.Summary, q, q.After.runID(), limit+1)
 	if len(runs) > limit {
 		last := runs[limit-1]
 		return RunPage{Runs: runs[:limit], Next: Cursor{last.CreatedAt, last.RunID.String()}}, nil
@@ -91,26 +91,26 @@ func (s *Store) ScanRuns(ctx context.Context, f RunFilter, p Page) (runs []RunVi
 	last, _ := uuid.Parse(before.ID) // without an id, the nil UUID excludes all runs of that time
 	q := RunQuery{Status: string(f.Status), Workflow: f.Workflow, Queue: f.Queue, Tenant: f.Tenant, Since: f.Since, Labels: f.Labels, After: before}
 	if f.TaskID != "" {
-		labels, err := browse.LabelFilter(f.Labels)
+		labels, err := dbquery.LabelFilter(f.Labels)
 		if err != nil {
 			return nil, Cursor{}, err
 		}
-		return s.readRuns(ctx, retried("list runs", browse.TaskRunsSQL,
-			browse.Listed, string(f.TaskID), before.At, last, q.statuses(), q.Workflow, limit, labels, q.Queue, q.Tenant, q.sinceMS()))
+		return s.readRuns(ctx, retried("list runs", dbquery.TaskRunsSQL,
+			dbquery.Listed, string(f.TaskID), before.At, last, q.statuses(), q.Workflow, limit, labels, q.Queue, q.Tenant, q.sinceMS()))
 	}
-	return s.newestRuns(ctx, browse.Listed, q, last, limit)
+	return s.newestRuns(ctx, dbquery.Listed, q, last, limit)
 }
 
 // GetRun reads one run with its bodies. The error wraps ErrNotFound.
 func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) {
-	runs, _, err := s.readRuns(ctx, retried("read run", browse.RunSQL, browse.Whole, uuid.UUID(id)))
+	runs, _, err := s.readRuns(ctx, retried("read run", dbquery.RunSQL, dbquery.Whole, uuid.UUID(id)))
 	return one("run "+id.String(), runs, err)
 }
 
 // newestRuns reads up to limit runs that match q and precede the run last at the time of q.After.
 // The cursor is where it reached the scan limit with fewer runs.
-func (s *Store) newestRuns(ctx context.Context, detail browse.Detail, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
-	labels, err := browse.LabelFilter(q.Labels)
+func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
+	labels, err := dbquery.LabelFilter(q.Labels)
 	if err != nil {
 		return nil, Cursor{}, err
 	}
@@ -119,7 +119,7 @@ func (s *Store) newestRuns(ctx context.Context, detail browse.Detail, q RunQuery
 		walk = scanLimit
 	}
 	since := q.sinceMS()
-	runs, stop, err := s.readRuns(ctx, retried("list runs", browse.RunsSQL,
+	runs, stop, err := s.readRuns(ctx, retried("list runs", dbquery.RunsSQL,
 		detail, q.statuses(), q.After.at(), last, walk, q.Workflow, q.Queue, q.Tenant, limit, since, labels).inOrder())
 	if err != nil || len(runs) == limit {
 		return runs, Cursor{}, err
@@ -131,11 +131,11 @@ func (s *Store) newestRuns(ctx context.Context, detail browse.Detail, q RunQuery
 	if !rare {
 		return runs, stop, err
 	}
-	return s.readRuns(ctx, retried("list runs", browse.NamedTasksRunsSQL,
+	return s.readRuns(ctx, retried("list runs", dbquery.NamedTasksRunsSQL,
 		detail, q.statuses(), q.After.at(), last, limit, q.Workflow, q.Queue, q.Tenant, limit, since, ids).byKey())
 }
 
-// readRuns executes one of the run queries of package browse. edge is where its scan stopped, or
+// readRuns executes one of the run queries of package dbquery. edge is where its scan stopped, or
 // zero if it reached the end.
 func (s *Store) readRuns(ctx context.Context, c call) (runs []RunView, edge Cursor, err error) {
 	rows, err := query(ctx, s, c, scanRun)

@@ -7,7 +7,7 @@ import (
 	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -31,14 +31,14 @@ func (s *Store) FindTasks(ctx context.Context, f TaskFilter, p Page) ([]TaskView
 // full, stop is the position from which to continue.
 func (s *Store) ScanTasks(ctx context.Context, f TaskFilter, p Page) (tasks []TaskView, stop Cursor, err error) {
 	end, limit := p.bounds()
-	labels, err := browse.LabelFilter(f.Labels)
+	labels, err := dbquery.LabelFilter(f.Labels)
 	if err == nil && labels != nil {
-		stop, err = s.scanEdge(ctx, retried("list tasks", browse.TasksEdgeSQL, end.At, end.ID, scanLimit))
+		stop, err = s.scanEdge(ctx, retried("list tasks", dbquery.TasksEdgeSQL, end.At, end.ID, scanLimit))
 	}
 	if err != nil {
 		return nil, Cursor{}, err
 	}
-	tasks, err = query(ctx, s, retried("list tasks", browse.TasksSQL, end.At, end.ID, limit, stop.At, stop.ID, labels).inOrder(), scanTask)
+	tasks, err = query(ctx, s, retried("list tasks", dbquery.TasksSQL, end.At, end.ID, limit, stop.At, stop.ID, labels).inOrder(), scanTask)
 	if err != nil || len(tasks) == limit || stop.IsZero() {
 		return tasks, Cursor{}, err
 	}
@@ -46,13 +46,13 @@ func (s *Store) ScanTasks(ctx context.Context, f TaskFilter, p Page) (tasks []Ta
 	if !rare {
 		return tasks, stop, err
 	}
-	tasks, err = query(ctx, s, retried("list tasks", browse.NamedTasksSQL, end.At, end.ID, limit, ids).byKey(), scanTask)
+	tasks, err = query(ctx, s, retried("list tasks", dbquery.NamedTasksSQL, end.At, end.ID, limit, ids).byKey(), scanTask)
 	return tasks, Cursor{}, err
 }
 
 // GetTask reads one task. The error wraps ErrNotFound.
 func (s *Store) GetTask(ctx context.Context, id protocol.TaskID) (TaskView, error) {
-	list, err := query(ctx, s, retried("read task", browse.TaskSQL, string(id)), scanTask)
+	list, err := query(ctx, s, retried("read task", dbquery.TaskSQL, string(id)), scanTask)
 	return one(fmt.Sprintf("task %q", id), list, err)
 }
 

@@ -3,7 +3,7 @@ package worker
 import (
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/runload"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -31,7 +31,7 @@ func (c *congestion) recordPace(finished int64, period time.Duration) {
 }
 
 // delayed returns the calls whose runs should park. calls must include the markers that still wait.
-func (c *congestion) delayed(calls []runload.WaitingCall) (ids []protocol.OperationID) {
+func (c *congestion) delayed(calls []dbquery.WaitingCall) (ids []protocol.OperationID) {
 	longest := map[string]time.Duration{}
 	for _, call := range calls {
 		if call.Queue != "" {
@@ -52,8 +52,8 @@ func (c *congestion) delayed(calls []runload.WaitingCall) (ids []protocol.Operat
 }
 
 // renewMarkers replaces each marker that has left its queue with the newest call, which will stay longest.
-func (c *congestion) renewMarkers(calls []runload.WaitingCall) {
-	chosen := map[string]runload.WaitingCall{}
+func (c *congestion) renewMarkers(calls []dbquery.WaitingCall) {
+	chosen := map[string]dbquery.WaitingCall{}
 	for _, call := range calls {
 		marker := c.markers[call.Queue]
 		if best, ok := chosen[call.Queue]; !ok || call.ID == marker || best.ID != marker && call.Unsent < best.Unsent {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/runload"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 func TestShortQueueParksRunsOnlyWhereThatCostsNoThroughput(t *testing.T) {
@@ -24,7 +24,7 @@ func TestShortQueueParksRunsOnlyWhereThatCostsNoThroughput(t *testing.T) {
 	} {
 		queues := congestion{parkAfter: 2 * time.Second, slots: 100}
 		queues.recordPace(c.perSecond, time.Second)
-		got := queues.delayed([]runload.WaitingCall{
+		got := queues.delayed([]dbquery.WaitingCall{
 			{ID: "old", Queue: "a", Unsent: c.unsent, RateLimited: c.rateLimited},
 			{ID: "new", Queue: "a", RateLimited: c.rateLimited},
 			{ID: "other", Queue: "b"},
@@ -38,7 +38,7 @@ func TestShortQueueParksRunsOnlyWhereThatCostsNoThroughput(t *testing.T) {
 func TestMarkerIsKeptUntilItIsSent(t *testing.T) {
 	t.Parallel()
 	var queues congestion
-	calls := []runload.WaitingCall{{ID: "1", Queue: "a", Unsent: 4}, {ID: "2", Queue: "a", Unsent: 3}, {ID: "3", Queue: "a", Unsent: 2}, {ID: "held", Held: true}}
+	calls := []dbquery.WaitingCall{{ID: "1", Queue: "a", Unsent: 4}, {ID: "2", Queue: "a", Unsent: 3}, {ID: "3", Queue: "a", Unsent: 2}, {ID: "held", Held: true}}
 	for _, step := range []struct {
 		from, to int
 		want     string

@@ -9,10 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
-	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -185,7 +186,14 @@ func (e *execution) CompensatedWith(ctx context.Context, id protocol.OperationID
 	if s.worker.store.load == nil || s.ctx.Err() != nil {
 		return s.Compensated(ctx)
 	}
-	ops, err := runload.ReadOriginal(ctx, s.worker.store.load, s.lease.Lease, id)
+	found, err := dbquery.ReadOriginal(ctx, s.worker.store.load, s.lease.Lease, id)
+	var ops []store.Operation
+	for _, o := range found {
+		ops = append(ops, store.Operation{
+			ID: id, RunID: o.RunID, StepID: o.StepID, EffectVersion: o.EffectVersion, Amended: o.Amended,
+			Tool: o.Tool, Digest: o.Digest, Status: o.Status, RemoteID: o.RemoteID, Result: o.Result,
+		})
+	}
 	return operationsOf(ops), err
 }
 

@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
-	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -46,7 +46,7 @@ func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*w
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(waits)), maps.Values(queues.markers))
-	calls, err := runload.WaitingCalls(ctx, w.store.load, ids)
+	calls, err := dbquery.WaitingCalls(ctx, w.store.load, ids)
 	if err != nil {
 		w.log.DebugContext(ctx, "failed to check for held operations", "error", err)
 		return false

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/runload"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -138,7 +138,11 @@ func (w *Worker) admit(ctx context.Context, sessions []*session) {
 // measure returns the sizes of the first runs, at least one. A run that cannot be measured takes all the room
 // until it has been read.
 func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) []int64 {
-	sizes, err := runload.MeasureRuns(ctx, w.store.load, runsOf(sessions), room)
+	runs := make([]protocol.RunID, len(sessions))
+	for i, s := range sessions {
+		runs[i] = s.acquired.Lease.RunID
+	}
+	sizes, err := dbquery.MeasureRuns(ctx, w.store.load, runs, room)
 	if err != nil {
 		w.log.WarnContext(ctx, "failed to measure runs", "error", err)
 		return slices.Repeat([]int64{room}, len(sessions))
@@ -148,7 +152,7 @@ func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) [
 
 // releaseLarge returns a refused run to the queue, where the workers without memory then skip it.
 func (w *Worker) releaseLarge(ctx context.Context, lease protocol.Lease) error {
-	err := runload.ReleaseLargeRun(ctx, w.store.load, lease)
+	err := dbquery.ReleaseLargeRun(ctx, w.store.load, lease)
 	signal(w.runsQueued) // memory may have been freed since the refusal
 	return err
 }

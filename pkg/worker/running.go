@@ -6,9 +6,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
-	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -44,7 +44,7 @@ func (w *Worker) reportSteps(ctx context.Context) {
 		if len(steps) == 0 {
 			continue
 		}
-		if err := runload.ReportSteps(ctx, w.store.load, reports); err != nil {
+		if err := dbquery.ReportSteps(ctx, w.store.load, reports); err != nil {
 			w.log.DebugContext(ctx, "failed to report running steps", "error", err)
 			continue
 		}
@@ -54,7 +54,7 @@ func (w *Worker) reportSteps(ctx context.Context) {
 	}
 }
 
-func (w *Worker) unreportedSteps() (steps []*runningStep, reports []runload.StepReport) {
+func (w *Worker) unreportedSteps() (steps []*runningStep, reports []dbquery.StepReport) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for s := range w.sessions {
@@ -68,7 +68,7 @@ func (w *Worker) unreportedSteps() (steps []*runningStep, reports []runload.Step
 			// The id of a local step may have any bytes, and one that PostgreSQL refuses would fail all reports.
 			id := protocol.StepID(strings.Trim(strconv.Quote(string(step.id)), `"`))
 			steps = append(steps, step)
-			reports = append(reports, runload.StepReport{Lease: s.acquired.Lease, Revision: revision, StepID: id, Age: time.Since(step.began)})
+			reports = append(reports, dbquery.StepReport{Lease: s.acquired.Lease, Revision: revision, StepID: id, Age: time.Since(step.began)})
 		}
 	}
 	return steps, reports

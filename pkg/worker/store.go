@@ -8,8 +8,8 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
-	"github.com/leasehold/leasehold/pkg/internal/runload"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -83,7 +83,7 @@ type adaptedStore struct {
 	shapes      shapeStore
 	leases      leaseStore
 	reports     reportStore
-	load        runload.Database
+	load        dbquery.Database
 	chunks      chunkStore
 	annotations annotationStore
 	rules       *rules.Process
@@ -122,7 +122,7 @@ func adaptStore(st Store) adaptedStore {
 	if s.reports == nil {
 		s.missing["ReportWorker, WithdrawWorker"] = "reports of what this worker serves"
 	}
-	s.load, _ = st.(runload.Database)
+	s.load, _ = st.(dbquery.Database)
 	if s.load == nil {
 		s.missing["Pool"] = "the fleet's encrypt rules and input schemas, admission by bytes, early parking of held calls, and reports of running steps"
 	}

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
@@ -50,7 +50,7 @@ func (s scene) until(condition string) {
 
 // list returns the causes as an operator reads them.
 func (s scene) list() (list []store.Cause) {
-	facts, err := browse.LiveRunFacts(s.t.Context(), s.Operator.Pool(), nil, "", "")
+	facts, err := dbquery.LiveRunFacts(s.t.Context(), s.Operator.Pool(), nil, "", "")
 	s.must(err)
 	workers, err := s.Operator.LiveWorkers(s.t.Context())
 	s.must(err)
@@ -64,7 +64,7 @@ func (s scene) list() (list []store.Cause) {
 
 func (s scene) survey() causes.Survey {
 	var (
-		facts   []browse.RunFacts
+		facts   []dbquery.RunFacts
 		workers store.LiveWorkers
 	)
 	s.must(s.Reconciler.Pool().QueryRow(s.t.Context(), `SELECT facts, workers FROM leasehold.survey_runs()`).Scan(&facts, &workers))

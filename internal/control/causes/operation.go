@@ -5,12 +5,12 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func operationCause(f browse.RunFacts, o browse.OperationFacts) *store.Cause {
+func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	cause := func(kind store.CauseKind, summary, advice string) *store.Cause {
 		return newCause(kind, o.Since, summary, advice)
 	}
@@ -72,7 +72,7 @@ func operationCause(f browse.RunFacts, o browse.OperationFacts) *store.Cause {
 	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
 }
 
-func reviewAdvice(o browse.OperationFacts) string {
+func reviewAdvice(o dbquery.OperationFacts) string {
 	const resolve = "Find out at the remote service whether the call took effect, and resolve the operation."
 	if isRefusedAlone(o) && !o.DueAt.IsZero() {
 		return resolve + " It is still resent. " + resendAdvice(o)

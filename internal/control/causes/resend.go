@@ -3,7 +3,7 @@ package causes
 import (
 	"fmt"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 // HTTP statuses.
@@ -15,7 +15,7 @@ const (
 )
 
 // isRefusedAlone reports whether an unknown operation is resent because of a response to its own request, not because of an outage.
-func isRefusedAlone(o browse.OperationFacts) bool {
+func isRefusedAlone(o dbquery.OperationFacts) bool {
 	switch {
 	case o.Basis == "in_progress": // resends after a 202 poll a job
 		return o.Attempts > 1 && (o.ResponseStatus >= firstErrorStatus || o.ResponseHidden)
@@ -28,7 +28,7 @@ func isRefusedAlone(o browse.OperationFacts) bool {
 }
 
 // resendAdvice names a rule that matches the body too. The status alone also stands for faults that pass.
-func resendAdvice(o browse.OperationFacts) string {
+func resendAdvice(o dbquery.OperationFacts) string {
 	rule := "a rule for it to the tool's answers (errors for an MCP tool)"
 	if o.ResponseStatus != 0 && !o.ResponseHidden {
 		rule = fmt.Sprintf("a rule to the answers of an HTTP tool: {status: [%d], contains: [TEXT OF THE BODY], means: rejected}", o.ResponseStatus)

@@ -3,13 +3,12 @@ package causes
 import (
 	"fmt"
 
-	"github.com/leasehold/leasehold/internal/browse"
-	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // holdingRule returns the reported rule that may explain the cause of an operation.
-func holdingRule(o browse.OperationFacts, kind store.CauseKind) (rules.Source, bool) {
+func holdingRule(o dbquery.OperationFacts, kind store.CauseKind) (dbquery.RuleSource, bool) {
 	switch {
 	case o.Misfit:
 		return findRule(o.Rules, "input_schema")
@@ -26,11 +25,11 @@ func holdingRule(o browse.OperationFacts, kind store.CauseKind) (rules.Source, b
 	case kind == store.CauseNoDispatcher || kind == store.CauseNoReconciler:
 		return findRule(o.Rules, "data")
 	}
-	return rules.Source{}, false
+	return dbquery.RuleSource{}, false
 }
 
 // findRule returns the source of one of the settings, and prefers a disputed one, and then the first.
-func findRule(sources []rules.Source, settings ...string) (found rules.Source, ok bool) {
+func findRule(sources []dbquery.RuleSource, settings ...string) (found dbquery.RuleSource, ok bool) {
 	for _, setting := range settings {
 		for _, s := range sources {
 			if s.Setting == setting && (!ok || s.Disputed && !found.Disputed) {
@@ -43,7 +42,7 @@ func findRule(sources []rules.Source, settings ...string) (found rules.Source, o
 }
 
 // nameRule adds a rule's source, and the way to end it, to a cause.
-func (d Diagnosis) nameRule(c *store.Cause, s rules.Source) {
+func (d Diagnosis) nameRule(c *store.Cause, s dbquery.RuleSource) {
 	if d.hideShared {
 		s.Process = "process"
 	}

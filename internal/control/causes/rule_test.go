@@ -5,18 +5,17 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/browse"
 	"github.com/leasehold/leasehold/internal/control/causes"
-	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // An operator who stops the process that keeps the stored intents is led to a repeat.
 func TestParkedRunNamesTheProcessWithTheNewDataRule(t *testing.T) {
 	t.Parallel()
-	var f browse.RunFacts
+	var f dbquery.RunFacts
 	f.MissingTool = "pay"
-	f.Rules = []rules.Source{
+	f.Rules = []dbquery.RuleSource{
 		{Setting: "intent_sealing", Role: "worker", Process: "right", Disputed: true},
 		{Setting: "data", Role: "worker", Process: "stray", Disputed: true},
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -28,13 +28,13 @@ const (
 type Diagnosis struct {
 	workers store.LiveWorkers
 	// children maps a run to the runs that it waits for.
-	children   map[protocol.RunID][]browse.RunFacts
+	children   map[protocol.RunID][]dbquery.RunFacts
 	hideShared bool
 }
 
 // NewDiagnosis returns the diagnosis of the runs of one query. hideShared leaves out what may concern other tenants.
-func NewDiagnosis(facts []browse.RunFacts, workers store.LiveWorkers, hideShared bool) Diagnosis {
-	d := Diagnosis{workers: workers, children: map[protocol.RunID][]browse.RunFacts{}, hideShared: hideShared}
+func NewDiagnosis(facts []dbquery.RunFacts, workers store.LiveWorkers, hideShared bool) Diagnosis {
+	d := Diagnosis{workers: workers, children: map[protocol.RunID][]dbquery.RunFacts{}, hideShared: hideShared}
 	for _, f := range facts {
 		if f.AwaitedBy != nil {
 			d.children[*f.AwaitedBy] = append(d.children[*f.AwaitedBy], f)
@@ -44,7 +44,7 @@ func NewDiagnosis(facts []browse.RunFacts, workers store.LiveWorkers, hideShared
 }
 
 // CauseOf returns the most urgent cause of a run, or nil if it is not stuck.
-func (d Diagnosis) CauseOf(f browse.RunFacts) *store.Cause {
+func (d Diagnosis) CauseOf(f dbquery.RunFacts) *store.Cause {
 	if f.Status.Terminal() {
 		return nil
 	}
@@ -77,7 +77,7 @@ func newCause(kind store.CauseKind, since time.Time, summary, advice string) *st
 }
 
 // parkCause covers the reasons that a worker records when it parks a run.
-func (d Diagnosis) parkCause(f browse.RunFacts) *store.Cause {
+func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 	switch {
 	case f.FailedUndo != "":
 		c := newCause(store.CauseReview, f.Since, "waits for an undo that has failed", "Retry the undo's task, or settle the operation.")
@@ -112,7 +112,7 @@ func (d Diagnosis) parkCause(f browse.RunFacts) *store.Cause {
 const suspectAttempts = 2
 
 // crashCause covers a run that keeps losing its worker.
-func crashCause(f browse.RunFacts) *store.Cause {
+func crashCause(f dbquery.RunFacts) *store.Cause {
 	switch {
 	case f.LostLeases > suspectAttempts:
 		return newCause(store.CauseRetrying, f.Since, fmt.Sprintf("may be killing its worker: %d of its %d attempts ended with a lost lease", f.LostLeases, f.MaxAttempts),
@@ -124,7 +124,7 @@ func crashCause(f browse.RunFacts) *store.Cause {
 }
 
 // progressCause covers a run that reports no error, but may never end.
-func progressCause(f browse.RunFacts) *store.Cause {
+func progressCause(f dbquery.RunFacts) *store.Cause {
 	const hung = "Check the worker, or cancel the run. A timeout on the step's context ends such a wait."
 	step, signal := f.RunningStep, f.OtherSignal
 	switch {
@@ -144,7 +144,7 @@ func progressCause(f browse.RunFacts) *store.Cause {
 }
 
 // scheduleCause covers a run that has outlasted the next tick of its schedule.
-func scheduleCause(f browse.RunFacts) *store.Cause {
+func scheduleCause(f dbquery.RunFacts) *store.Cause {
 	if f.HoldsScheduleSince.IsZero() || f.Now.Sub(f.HoldsScheduleSince) < patience {
 		return nil
 	}
@@ -153,7 +153,7 @@ func scheduleCause(f browse.RunFacts) *store.Cause {
 }
 
 // queueCause covers a run that waits for admission or for a worker.
-func (d Diagnosis) queueCause(f browse.RunFacts) *store.Cause {
+func (d Diagnosis) queueCause(f dbquery.RunFacts) *store.Cause {
 	if c := f.Concurrency; c != nil {
 		cause := newCause(store.CauseLimit, c.Since, fmt.Sprintf("concurrency key %s is at its limit of %d", c.Key, c.Limit),
 			"The run starts when an earlier run with this key ends.")
@@ -185,7 +185,7 @@ func (d Diagnosis) queueCause(f browse.RunFacts) *store.Cause {
 }
 
 // retryCause covers errors that the run retries by itself.
-func (d Diagnosis) retryCause(f browse.RunFacts) *store.Cause {
+func (d Diagnosis) retryCause(f dbquery.RunFacts) *store.Cause {
 	since := cmp.Or(f.FailingSince, f.Since)
 	switch {
 	case f.AttemptError != nil && !f.Executing:
@@ -219,7 +219,7 @@ func (d Diagnosis) retryCause(f browse.RunFacts) *store.Cause {
 }
 
 // childCause passes on the most urgent cause among the descendants that a run waits for.
-func (d Diagnosis) childCause(f browse.RunFacts) *store.Cause {
+func (d Diagnosis) childCause(f dbquery.RunFacts) *store.Cause {
 	var causes []*store.Cause
 	for _, child := range d.children[f.RunID] {
 		c := d.CauseOf(child)

@@ -1,7 +1,7 @@
 package causes
 
 import (
-	"github.com/leasehold/leasehold/internal/browse"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -17,7 +17,7 @@ type Survey struct {
 type Count struct{ Stuck, Overdue int }
 
 // NewSurvey counts the causes of the runs of one query.
-func NewSurvey(facts []browse.RunFacts, workers store.LiveWorkers) Survey {
+func NewSurvey(facts []dbquery.RunFacts, workers store.LiveWorkers) Survey {
 	s := Survey{Counts: map[store.CauseKind]Count{}, Overdue: map[protocol.RunID]store.Cause{}}
 	d := NewDiagnosis(facts, workers, true)
 	for _, f := range facts {

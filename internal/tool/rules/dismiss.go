@@ -6,8 +6,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/jackc/pgx/v5"
-
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -60,15 +59,10 @@ func (d Dismissed) Ends() (list []string) {
 	return list
 }
 
-// -- name: DismissReports
-const dismissReportsSQL = `SELECT leasehold.dismiss_reports(@process, @tool, @intents, @dry, @actor, @reason)`
-
 // Dismiss drops reports. That of a running process returns when it restarts. The error wraps
 // protocol.ErrNotFound if the process or the tool has none.
 func (d *Database) Dismiss(ctx context.Context, q Dismissal, actor, reason string) (Dismissed, error) {
-	done, err := queryValue[Dismissed](ctx, d, "dismiss reports", dismissReportsSQL, pgx.NamedArgs{
-		"process": q.Process, "tool": q.Tool, "intents": q.ChangeIntents, "dry": q.DryRun, "actor": actor, "reason": reason,
-	})
+	done, err := dbquery.DismissReports[Dismissed](ctx, d.pool, q.Process, q.Tool, q.ChangeIntents, q.DryRun, actor, reason)
 	if err == nil && !done.Found {
 		err = fmt.Errorf("report of %q: %w", cmp.Or(q.Process, q.Tool), protocol.ErrNotFound)
 	}

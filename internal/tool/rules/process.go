@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
@@ -49,18 +49,10 @@ func encode[T Tool | Sender | Retention | map[string]json.RawMessage](v T) json.
 	return text
 }
 
-// -- name: ReportRules
-const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @edition, @rules::text::jsonb, @ttl)`
-
-// -- name: RenewReport
-const renewReportSQL = `SELECT leasehold.renew_report(@id, @role, @ttl)`
-
 // Report makes the process's report count as live for ttl, and returns the subjects in which it differs
 // from the fleet. A ttl of 0 says that the process has stopped. It sends the rules only if the database lacks them.
 func (p *Process) Report(ctx context.Context, ttl time.Duration) ([]string, error) {
-	differing, err := queryValue[[]string](ctx, p.db, "renew the report", renewReportSQL, pgx.NamedArgs{
-		"id": p.id.String(), "role": p.report.Role, "ttl": ttl.Milliseconds(),
-	})
+	differing, err := dbquery.RenewReport(ctx, p.db.pool, p.id, p.report.Role, ttl)
 	if err != nil || differing != nil {
 		return differing, err
 	}
@@ -71,9 +63,7 @@ func (p *Process) Report(ctx context.Context, ttl time.Duration) ([]string, erro
 	if p.report.Retention != nil {
 		subjects["(retention)"] = encode(*p.report.Retention)
 	}
-	return queryValue[[]string](ctx, p.db, "report the rules", reportRulesSQL, pgx.NamedArgs{
-		"id": p.id.String(), "name": p.name, "role": p.report.Role, "edition": p.report.Edition, "rules": string(encode(subjects)), "ttl": ttl.Milliseconds(),
-	})
+	return dbquery.ReportRules(ctx, p.db.pool, p.id, p.name, p.report.Role, p.report.Edition, string(encode(subjects)), ttl)
 }
 
 // Run reports before work starts, and until it has returned. differs gets the number of differing subjects.

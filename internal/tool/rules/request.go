@@ -6,14 +6,10 @@ import (
 	"errors"
 	"time"
 
-	"github.com/jackc/pgx/v5"
-
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
-
-// -- name: ReportedSchemas
-const reportedSchemasSQL = `SELECT leasehold.schemas_in_force(@tool)`
 
 // schemasInForce are the reported input schemas of a tool.
 type schemasInForce struct {
@@ -37,15 +33,10 @@ func (e MisfitError) Holds(created time.Time) bool {
 	return e.schemas.Disputed || e.schemas.ChangedAt.After(created)
 }
 
-// -- name: MappingDiffers
-const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
-  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
-    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
-
 // MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own, or
 // is of a release that does not report them.
 func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, error) {
-	return queryValue[bool](ctx, d, "compare the mappings", mappingDiffersSQL, pgx.NamedArgs{"tool": tool, "own": own})
+	return dbquery.MappingDiffers(ctx, d.pool, tool, own)
 }
 
 // CheckRequest refuses a request that fits none of the tool's reported input schemas. One is enough, so
@@ -69,7 +60,7 @@ func (d *Database) CheckRequest(ctx context.Context, tool, own string, request j
 
 // checkReported checks a request against the reported schemas. If there are none, refusal stands.
 func (d *Database) checkReported(ctx context.Context, tool string, request json.RawMessage, draft bool, refusal error) error {
-	inForce, err := queryValue[schemasInForce](ctx, d, "read the reported schemas", reportedSchemasSQL, pgx.NamedArgs{"tool": tool})
+	inForce, err := dbquery.ReportedSchemas[schemasInForce](ctx, d.pool, tool)
 	if err != nil {
 		return err
 	}
@@ -85,12 +76,6 @@ func (d *Database) checkReported(ctx context.Context, tool string, request json.
 	return refusal
 }
 
-// -- name: UncheckedMisfits
-const uncheckedMisfitsSQL = `SELECT leasehold.unchecked_misfits()`
-
-// -- name: RecordMisfits
-const recordMisfitsSQL = `SELECT leasehold.record_misfits(@checked::text::jsonb)`
-
 type heldRequest struct {
 	ID      string          `json:"id"`
 	Tool    string          `json:"tool"`
@@ -102,7 +87,7 @@ type heldRequest struct {
 // CheckHeldRequests lets the calls go on that a schema has held, and that fit one reported since. It needs the reconciler's role.
 func (d *Database) CheckHeldRequests(ctx context.Context) error {
 	for began := time.Now(); time.Since(began) < reportTimeout; {
-		held, err := queryValue[[]heldRequest](ctx, d, "read held requests", uncheckedMisfitsSQL, nil)
+		held, err := dbquery.UncheckedMisfits[heldRequest](ctx, d.pool)
 		if err != nil || len(held) == 0 {
 			return err
 		}
@@ -116,7 +101,7 @@ func (d *Database) CheckHeldRequests(ctx context.Context) error {
 			held[i].Request = nil
 		}
 		checked, _ := json.Marshal(held) // only strings are left
-		stored, err := queryValue[int](ctx, d, "record checked requests", recordMisfitsSQL, pgx.NamedArgs{"checked": string(checked)})
+		stored, err := dbquery.RecordMisfits(ctx, d.pool, string(checked))
 		if stored == 0 {
 			return err
 		}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -17,9 +18,6 @@ type senderRules struct {
 	// EverEncrypted also has the request fields whose rules have lapsed.
 	EverEncrypted []string `json:"ever_encrypted"`
 }
-
-// -- name: SenderRules
-const senderRulesSQL = `SELECT leasehold.sender_rules()`
 
 // AdoptAsSender makes the process claim the calls whose data rules it can adopt. The caller must apply
 // AdoptedFor to each call. Call it before the role starts.
@@ -67,7 +65,7 @@ func (p *Process) Senders(ctx context.Context, tools []string) *string {
 		_, _ = p.db.forSenders.get(func() (map[string]senderRules, error) {
 			ctx, stop := context.WithTimeout(ctx, reportTimeout)
 			defer stop()
-			return queryValue[map[string]senderRules](ctx, p.db, "read the data rules", senderRulesSQL, nil)
+			return dbquery.SenderRules[map[string]senderRules](ctx, p.db.pool)
 		})
 	}
 	members := make([]string, 0, len(tools))

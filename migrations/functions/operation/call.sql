@@ -97,7 +97,7 @@ LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $
                     ELSE compare_with(p_call ->> 'operation_id', p_digest, p_body) END OFFSET 0) c(request)
 $$;
 
--- call_state returns the state of a call as the members of browse.CallView, or null if there is none.
+-- call_state returns the state of a call as the members of dbquery.CallView, or null if there is none.
 CREATE OR REPLACE FUNCTION leasehold.call_state(p_call text) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

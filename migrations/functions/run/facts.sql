@@ -60,7 +60,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT x.run_id, bool_or(x.parent IS NULL), max(x.parent::text) FROM (SELECT * FROM walk LIMIT 10000) x GROUP BY 1
 $$;
 
--- run_facts returns a browse.RunFacts for each run of with_awaited_descendants. p_tools are names to look for in
+-- run_facts returns a dbquery.RunFacts for each run of with_awaited_descendants. p_tools are names to look for in
 -- the input. A run's input may be large, so it is read only where it matters.
 CREATE OR REPLACE FUNCTION leasehold.run_facts(p_runs uuid[], p_partial boolean, p_tools text[]) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

@@ -46,7 +46,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.held_operations TO leasehold_worker;
 
--- waiting_calls returns a runload.WaitingCall for each of p_ids that is held or unsent.
+-- waiting_calls returns a dbquery.WaitingCall for each of p_ids that is held or unsent.
 --
 -- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
 CREATE OR REPLACE FUNCTION leasehold.waiting_calls(p_ids text[])

@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/suspects"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -35,7 +35,7 @@ type PauserConfig struct {
 	// Tenants does that for one tenant. If it is nil, only whole tools are paused.
 	Tenants TenantPauser
 	// Suspects, if not nil, is told of each pause for stranded calls.
-	Suspects suspects.Database
+	Suspects dbquery.Database
 	// Paused is called for each pause that this process starts or extends.
 	Paused func(tool string, d time.Duration)
 	// Backoff returns the pause after n consecutive failures, starting at n = 1.
@@ -204,7 +204,7 @@ func (p *Pauser) share(ctx context.Context, s scope, d time.Duration, v Verdict)
 		err = p.cfg.Tenants.PauseTenant(ctx, s.tool, s.tenant, d, reason)
 	}
 	if err == nil && v.Stranded && p.cfg.Suspects != nil {
-		err = suspects.Mark(ctx, p.cfg.Suspects, s.tool, s.tenant)
+		err = dbquery.MarkSuspects(ctx, p.cfg.Suspects, s.tool, s.tenant)
 	}
 	if err != nil {
 		p.cfg.Logger.WarnContext(ctx, "failed to store a tool's pause", "tool", s.tool, "tenant", s.tenant, "error", err)

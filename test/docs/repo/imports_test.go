@@ -140,7 +140,7 @@ var importRules = []importRule{
 		reason:   "the worker and the configuration both import it",
 	},
 	{
-		packages: `internal/taskstate`,
+		packages: `internal/db/dbquery`,
 		only:     `internal/db/dbconn`,
 		reason:   "taskstate only reads for control",
 	},

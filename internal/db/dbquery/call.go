@@ -1,0 +1,86 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgtype/zeronull"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// CallView is the state of a call of the MCP endpoint.
+type CallView struct {
+	// ID is the call's task, or the operation of another task that has its intent.
+	ID     string `json:"call"`
+	Tenant string `json:"tenant"`
+	Tool   string `json:"tool"`
+	// Status is pending, awaiting_approval, unknown, succeeded, failed, denied, cancelled, expired, undone or conflict.
+	// With conflict, ID is that of the call that has the intent.
+	Status string `json:"status"`
+	// RunID is zero for the operation of another task. OperationID is empty until a worker registers it.
+	RunID       protocol.RunID       `json:"run_id"`
+	OperationID protocol.OperationID `json:"operation_id"`
+	// Stopped reports that the ledger has stopped the call as a repeat of OperationID.
+	Stopped bool `json:"stopped"`
+	// Unsent reports that cancelling the call's task would withdraw it.
+	Unsent  bool   `json:"unsent"`
+	Receipt string `json:"receipt"`
+	// TimesDone counts the effects of the intent inside their window.
+	TimesDone int    `json:"times_done"`
+	Reason    string `json:"reason"`
+	// Digests are those of the caller's request and of the operation's. A purged call has none.
+	Digests []string `json:"digests"`
+	// Request compares the caller's request with this call's, and Conflict reports that the caller must not take the
+	// call for its own. Request is empty unless the call was found for a request, or has stopped one.
+	Request  protocol.Comparison `json:"request"`
+	Conflict bool                `json:"conflict"`
+	// ChangedBy is a later call that has changed the resource of a succeeded call, or may.
+	ChangedBy string `json:"changed_by"`
+}
+
+// -- name: ReadCall
+const readCallSQL = `SELECT c FROM leasehold.read_call($1) c WHERE c IS NOT NULL`
+
+// ReadCall reads a call. The error wraps ErrNotFound.
+func ReadCall(ctx context.Context, pool *pgxpool.Pool, id string) (CallView, error) {
+	list, err := dbcall.Query(ctx, pool, dbcall.Retried("read call", readCallSQL, id), pgx.RowTo[CallView])
+	return one(fmt.Sprintf("call %q", id), list, err)
+}
+
+// CallQuery is a request of a tool with once_within.
+type CallQuery struct {
+	Tenant, Tool string
+	Capabilities json.RawMessage
+	// Request is canonical and encrypted, as a worker would register it.
+	Request json.RawMessage
+	Digest  string
+	// Receipt optionally names the call that the request deliberately repeats.
+	Receipt string
+}
+
+// FoundCall has either the call that answers a [CallQuery], or the task to create for it. It is zero if
+// the receipt is not one of the request's intent.
+type FoundCall struct {
+	Existing *CallView
+	NextTask protocol.TaskID
+	// Follows is the operation of the receipt.
+	Follows protocol.OperationID
+	// Approval reports that an operator may have amended the same request, in a call that is purged.
+	Approval bool
+}
+
+// -- name: FindCall
+const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows, ''), approval IS TRUE
+  FROM leasehold.find_call_v2($1, $2, $3, $4, $5, $6)`
+
+// FindCall finds the call of a request's intent. It writes nothing.
+func FindCall(ctx context.Context, pool *pgxpool.Pool, q CallQuery) (FoundCall, error) {
+	list, err := dbcall.Query(ctx, pool, dbcall.Retried("find call", findCallSQL, q.Tenant, q.Tool, zeronull.Text(q.Capabilities), zeronull.Text(q.Request), q.Digest, q.Receipt),
+		pgx.RowToStructByPos[FoundCall])
+	return one("call", list, err)
+}

@@ -1,0 +1,160 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// NamedRunFactsSQL reads the facts of the runs $2.
+//
+// -- name: RunFacts
+const NamedRunFactsSQL = `SELECT leasehold.run_facts($2, false, $1)`
+
+// LiveRunFactsSQL reads the facts of live runs of the tenants $2, workflow $3 and queue $4.
+//
+// -- name: LiveRunFacts
+const LiveRunFactsSQL = `SELECT leasehold.run_facts(s.runs, s.partial, $1) FROM leasehold.sample_live_runs($2, $3, $4) s`
+
+// NamedRunsSQL reads the runs $2.
+//
+// -- name: GetRuns
+const NamedRunsSQL = `WITH page AS (SELECT unnest($2::uuid[]) AS run_id)` + noEdge + readRuns
+
+// RunFacts is the unmasked state from which the CLI, the API and the console work out a run's cause.
+type RunFacts struct {
+	RunID protocol.RunID `json:"run_id"`
+	// Requested is false for a run that is listed only because AwaitedBy waits for it.
+	Requested bool            `json:"requested"`
+	AwaitedBy *protocol.RunID `json:"awaited_by"`
+	// Partial reports that the query left out live runs. It is the same in all rows.
+	Partial     bool               `json:"partial"`
+	TaskID      protocol.TaskID    `json:"task_id"`
+	Workflow    string             `json:"workflow"`
+	Queue       string             `json:"queue"`
+	Model       string             `json:"model"`
+	Status      protocol.RunStatus `json:"status"`
+	Attempts    int                `json:"attempts"`
+	MaxAttempts int                `json:"max_attempts"`
+	// Now is the database's time, and Gate the state of its gate.
+	Now       time.Time `json:"now"`
+	Gate      string    `json:"gate"`
+	Executing bool      `json:"executing"`
+	// DueAt is when a worker may take the run, or zero. Since is when its current wait began.
+	DueAt      time.Time `json:"due_at"`
+	Since      time.Time `json:"since"`
+	QueuePause *struct {
+		Since  time.Time `json:"since"`
+		Actor  string    `json:"actor"`
+		Reason string    `json:"reason"`
+	} `json:"queue_pause"`
+	Concurrency *struct {
+		Key   string    `json:"key"`
+		Limit int       `json:"limit"`
+		Since time.Time `json:"since"`
+	} `json:"concurrency"`
+	Blocked *protocol.Mismatch `json:"blocked"`
+	// Rules are the disputed rules of MissingTool.
+	Rules        []RuleSource       `json:"rules"`
+	MissingTool  string             `json:"missing_tool"`
+	MissingModel string             `json:"missing_model"`
+	MissingApp   string             `json:"missing_app"`
+	Question     *protocol.Question `json:"question"`
+	// Failure ended the run. The other three errors are being retried. Each is nil if there is none.
+	Failure      json.RawMessage  `json:"failure"`
+	AttemptError json.RawMessage  `json:"attempt_error"`
+	StepError    json.RawMessage  `json:"step_error"`
+	ModelError   json.RawMessage  `json:"model_error"`
+	Operations   []OperationFacts `json:"operations"`
+	// FailedUndo is an operation whose failed undo the run waits for.
+	FailedUndo protocol.OperationID `json:"failed_undo"`
+	// LostLeases counts the leases that have expired since the run's last progress.
+	LostLeases int `json:"lost_leases"`
+	// UpdatedAt is the run's last write or acquisition, and FailingSince the first of the errors that it retries.
+	UpdatedAt    time.Time `json:"updated_at"`
+	FailingSince time.Time `json:"failing_since"`
+	RunningStep  *struct {
+		StepID protocol.StepID `json:"step_id"`
+		Since  time.Time       `json:"since"`
+	} `json:"running_step"`
+	// OtherSignal is the newest signal that was sent while the run waited for one with another name.
+	OtherSignal *struct {
+		Name    string    `json:"name"`
+		Awaited string    `json:"awaited"`
+		Since   time.Time `json:"since"`
+	} `json:"other_signal"`
+	// KeyHolder is one of the runs that have the slots of Concurrency.
+	KeyHolder *struct {
+		RunID      protocol.RunID `json:"run_id"`
+		SameTenant bool           `json:"same_tenant"`
+	} `json:"key_holder"`
+	// AncestorsHoldKey reports that runs which wait for this one have all slots of Concurrency.
+	AncestorsHoldKey bool `json:"ancestors_hold_key"`
+	// HoldsScheduleSince is when a tick first waited for the run or was skipped for it, or zero.
+	HoldsScheduleSince time.Time `json:"holds_schedule_since"`
+	// NeedsNewerWorker reports that the workers of its queue cannot read the run's journal.
+	NeedsNewerWorker bool `json:"needs_newer_worker"`
+	// Creators have submitted the task. They are set only with Operations.
+	Creators []string `json:"creators"`
+}
+
+// OperationFacts describes an open operation in [RunFacts].
+type OperationFacts struct {
+	OperationID   protocol.OperationID     `json:"operation_id"`
+	Tool          string                   `json:"tool"`
+	Status        protocol.OperationStatus `json:"status"`
+	Hold          string                   `json:"hold"`
+	Attention     string                   `json:"attention"`
+	NeedsApproval bool                     `json:"needs_approval"`
+	Since         time.Time                `json:"since"`
+	Attempts      int                      `json:"attempts"`
+	// ResponseStatus is the HTTP status of the last send, or 0. ResponseHidden is set if a data policy hides it.
+	ResponseStatus int  `json:"response_status"`
+	ResponseHidden bool `json:"response_hidden"`
+	// Basis is the kind of the newest trusted evidence.
+	Basis        string `json:"basis"`
+	ResourceBusy bool   `json:"resource_busy"`
+	LimitedBy    string `json:"limited_by"`
+	// Pause is the tool's last pause, which may have run out. It is zero after a resume.
+	Pause struct {
+		Until      time.Time `json:"until"`
+		Reason     string    `json:"reason"`
+		ByOperator bool      `json:"by_operator"`
+	} `json:"pause"`
+	// Misfit is set if it is held because its request fits no input schema.
+	Misfit bool `json:"misfit"`
+	// Rules are the tool's disputed rules, and those that may cause the hold "rule".
+	Rules []RuleSource `json:"rules"`
+	// DueAt is when a reconciler should take the operation, or zero.
+	DueAt time.Time `json:"due_at"`
+	// Describes is the tool or pattern that a call of [protocol.DescribeTool] asks about.
+	Describes string `json:"describes"`
+}
+
+// NamedRunFacts returns the facts of runs, and of the live descendants that they wait for, in no order.
+func NamedRunFacts(ctx context.Context, pool *pgxpool.Pool, runs []protocol.RunID) ([]RunFacts, error) {
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read the facts of runs", NamedRunFactsSQL, nil, mapSlice(runs, protocol.RunID.String))), scanFacts)
+}
+
+// LiveRunFacts is [NamedRunFacts] for the live runs that match the tenants, workflow and queue.
+// With 1,000 or more of them, it reads a selection and sets Partial.
+func LiveRunFacts(ctx context.Context, pool *pgxpool.Pool, tenants []string, workflow, queue string) ([]RunFacts, error) {
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read the facts of live runs", LiveRunFactsSQL, nil, tenants, workflow, queue)), scanFacts)
+}
+
+func scanFacts(row pgx.CollectableRow) (RunFacts, error) {
+	f, err := pgx.RowTo[RunFacts](row)
+	for _, doc := range []*json.RawMessage{&f.Failure, &f.AttemptError, &f.StepError, &f.ModelError} {
+		if string(*doc) == "null" {
+			*doc = nil
+		}
+		Decode(doc)
+	}
+	return f, err
+}

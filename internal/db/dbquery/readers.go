@@ -1,0 +1,37 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// ResultReader is a step that gets an operation's result. It is not masked.
+type ResultReader struct {
+	Step string
+	// Own is false for a repeat that waits for the operation.
+	Own, Live bool
+	Edition   int
+	// Plan is the input of a plan. Undo is the request of another workflow's compensation for the step.
+	Plan, Undo json.RawMessage
+	// Fields are the paths of a Go workflow's result type, such as "Items.*.Price".
+	Fields []string
+}
+
+// -- name: ResultReaders
+const resultReadersSQL = `SELECT * FROM leasehold.result_readers($1)`
+
+// ResultReaders returns the readers of an operation, which need not be registered yet.
+func ResultReaders(ctx context.Context, pool *pgxpool.Pool, id protocol.OperationID) ([]ResultReader, error) {
+	return dbcall.Query(ctx, pool, dbcall.Retried("find the readers of a result", resultReadersSQL, string(id)),
+		func(row pgx.CollectableRow) (r ResultReader, err error) {
+			err = row.Scan(&r.Step, &r.Own, &r.Live, &r.Edition, (*[]byte)(&r.Plan), (*[]byte)(&r.Undo), &r.Fields)
+			Decode(&r.Plan, &r.Undo)
+			return r, err
+		})
+}

@@ -1,0 +1,174 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// recoveryTimeout allows for a statement that reads every unfinished task.
+const recoveryTimeout = 5 * time.Minute
+
+// Recovery has the calls with which an operator recovers from lost history. It needs the operator's role.
+type Recovery struct{ pool *pgxpool.Pool }
+
+// RecoveryOn returns the Recovery of a pool.
+func RecoveryOn(pool *pgxpool.Pool) Recovery { return Recovery{pool} }
+
+func queryRecovery[T any](ctx context.Context, d Recovery, c dbcall.Call, scan pgx.RowToFunc[T]) ([]T, error) {
+	c.Timeout = recoveryTimeout
+	return dbcall.Query(ctx, d.pool, c, scan)
+}
+
+// first returns the first row, or the zero value.
+func first[T any](rows []T, err error) (row T, _ error) {
+	if len(rows) > 0 {
+		row = rows[0]
+	}
+	return row, err
+}
+
+// Progress says how far the recovery from the latest loss has come.
+type Progress struct {
+	// Since is the start of the lost period.
+	Since time.Time
+	// Unfinished is set while present or future calls are held.
+	Unfinished bool
+	// Audited is set once an audit has been applied.
+	Audited bool
+}
+
+// -- name: RecoveryProgress
+const progressSQL = `SELECT greatest(l.since, 'epoch'),
+    l.released IS FALSE OR EXISTS (SELECT FROM leasehold.failover_tasks) OR EXISTS (SELECT FROM leasehold.held_by_lost_history()), l.audited_at IS NOT NULL
+  FROM (SELECT) one LEFT JOIN leasehold.lost_history l ON true`
+
+// RecoveryProgress reads the progress.
+func (d Recovery) RecoveryProgress(ctx context.Context) (Progress, error) {
+	return first(queryRecovery(ctx, d, dbcall.Retried("read the recovery's progress", progressSQL), pgx.RowToStructByPos[Progress]))
+}
+
+// HeldCall is a call that the lost history may have sent.
+type HeldCall struct {
+	RunID              protocol.RunID
+	StepID             protocol.StepID
+	Digest, RemoteID   string
+	Body, Capabilities json.RawMessage
+	Fence              protocol.Fence
+	// FirstSentAt is the earliest possible time.
+	FirstSentAt time.Time
+
+	// Task is the root of its family.
+	Task   protocol.TaskID
+	Status protocol.OperationStatus
+	// SettleLeft is the time until a query is sure to see a lost send.
+	SettleLeft time.Duration
+	// Fixed is set if its id stands for the same request in the lost history.
+	Fixed bool
+	// Settled is set if an operator has marked it compensated.
+	Settled bool
+	// OtherSender is set if it may have been sent with other settings than the reader's, and LacksDataRule
+	// if the reader lacks a data rule that is in force.
+	OtherSender, LacksDataRule bool
+}
+
+// -- name: ReadHeldCall
+const heldCallSQL = `SELECT * FROM leasehold.read_held_call($1, $2)`
+
+// ReadHeldCall returns a zero value if the call is no longer held. reader is a rules.Sender.
+func (d Recovery) ReadHeldCall(ctx context.Context, id protocol.OperationID, reader json.RawMessage) (HeldCall, error) {
+	read := dbcall.Retried("read a held call", heldCallSQL, string(id), string(reader))
+	return first(queryRecovery(ctx, d, read, func(row pgx.CollectableRow) (c HeldCall, err error) {
+		var settleMS int64
+		err = row.Scan(&c.Task, &c.Status, (*[16]byte)(&c.RunID), &c.StepID, &c.Digest, (*[]byte)(&c.Body), (*[]byte)(&c.Capabilities), &c.RemoteID,
+			&c.Fence.Incarnation, &c.Fence.Epoch, &c.FirstSentAt, &settleMS, &c.Fixed, &c.Settled, &c.OtherSender, &c.LacksDataRule)
+		c.SettleLeft = time.Duration(settleMS) * time.Millisecond
+		return c, err
+	}))
+}
+
+// PossibleEvent is something that the lost history may have done to a task, besides its held calls.
+type PossibleEvent struct {
+	// Kind is "undo", "signal" or "success".
+	Kind       string
+	Root, Task protocol.TaskID
+	// Subject is the undo's tool, or the signal's name.
+	Subject string
+	// Operation has the effect that may be undone.
+	Operation protocol.OperationID
+	// Undo is nil unless the reader can query the undo.
+	Undo *PossibleUndo
+}
+
+// PossibleUndo is the call with which a plan would have undone an effect.
+type PossibleUndo struct {
+	ID protocol.OperationID `json:"id"`
+	// Template is its request, with references to Result.
+	Template json.RawMessage `json:"template"`
+	Result   json.RawMessage `json:"result"`
+	// It was sent between these two times, if at all.
+	EarliestSend   time.Time `json:"earliest_send"`
+	AcknowledgedAt time.Time `json:"acknowledged_at"`
+}
+
+// -- name: PossibleEvents
+const possibleEventsSQL = `SELECT * FROM leasehold.possible_events($1)`
+
+// PossibleEvents returns those of all tasks that no release of all tools has covered.
+// readers is an object with the rules.Sender of each tool.
+func (d Recovery) PossibleEvents(ctx context.Context, readers json.RawMessage) ([]PossibleEvent, error) {
+	return queryRecovery(ctx, d, dbcall.Retried("list possible undos and signals", possibleEventsSQL, string(readers)), pgx.RowToStructByPos[PossibleEvent])
+}
+
+// -- name: RecordAudit
+const recordAuditSQL = `SELECT leasehold.record_audit($1)`
+
+// RecordAudit notes that an applied audit has shown the held operations. From then on, a release covers no others.
+func (d Recovery) RecordAudit(ctx context.Context, shown []string) error {
+	_, err := queryRecovery(ctx, d, dbcall.Retried("record the audit", recordAuditSQL, shown), pgx.RowTo[int64])
+	return err
+}
+
+// Lag is a task family that is still catching up with the lost history.
+type Lag struct {
+	Task protocol.TaskID `json:"task_id"`
+	// Reason is one of those in cluster/lost_release.sql.
+	Reason    string               `json:"reason"`
+	Operation protocol.OperationID `json:"operation_id,omitempty"`
+}
+
+// Moves reports whether the family gets further without an operator.
+func (l Lag) Moves() bool { return l.Reason == "runnable" || l.Reason == "sending" }
+
+// -- name: LaggingFamilies
+const laggingSQL = `SELECT task_id, reason, coalesce(operation_id, '') FROM leasehold.lagging_families('', false)`
+
+// LaggingFamilies returns those that a release of all tools would leave out.
+func (d Recovery) LaggingFamilies(ctx context.Context) ([]Lag, error) {
+	return queryRecovery(ctx, d, dbcall.Retried("list the tasks that are catching up", laggingSQL), pgx.RowToStructByPos[Lag])
+}
+
+// Release is the result of ReleaseCaughtUp.
+type Release struct {
+	// Operations counts those whose wait has ended.
+	Operations int64
+	// Lagging counts the families that were left out, and LeftOut has the first of them.
+	Lagging int64
+	LeftOut []Lag
+}
+
+// -- name: ReleaseCaughtUp
+const releaseSQL = `SELECT r.* FROM leasehold.release_failover_holds_v3($1, $2, $3, $4) r`
+
+// ReleaseCaughtUp releases a tool, or all if it is empty, for the families that have caught up.
+func (d Recovery) ReleaseCaughtUp(ctx context.Context, tool string, despiteAudit bool, actor, reason string) (Release, error) {
+	release := dbcall.Retried("release failover holds", releaseSQL, tool, despiteAudit, actor, reason)
+	release.Idempotent = false // a second release may cover more than the operator has seen
+	return first(queryRecovery(ctx, d, release, pgx.RowToStructByPos[Release]))
+}

@@ -1,0 +1,45 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Response is the unmasked latest evidence of an unknown operation.
+type Response struct {
+	textfmt.Latest
+
+	OperationID protocol.OperationID
+	// Hidden names the fields to mask. Results are those of late responses, whose hidden values the evidence may repeat.
+	Hidden  json.RawMessage
+	Results []json.RawMessage
+}
+
+// -- name: ReadResponses
+const readResponsesSQL = `SELECT i.id, leasehold.latest_evidence(i.id), o.hidden,
+    (SELECT jsonb_agg(j.result) FROM leasehold.operation_journal j
+     WHERE o.hidden ? 'result' AND j.operation_id = i.id AND j.trusted AND j.result IS NOT NULL)
+  FROM unnest($1::text[]) i(id) CROSS JOIN LATERAL (
+    SELECT x.status, x.capabilities -> 'hidden' AS hidden FROM leasehold.tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
+  WHERE o.status = 'unknown'`
+
+// ReadResponses returns an entry for each of the operations that is unknown.
+func ReadResponses(ctx context.Context, pool *pgxpool.Pool, operations []protocol.OperationID) ([]Response, error) {
+	ids := mapSlice(operations, func(id protocol.OperationID) string { return string(id) })
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read responses", readResponsesSQL, ids)),
+		func(row pgx.CollectableRow) (r Response, err error) {
+			err = row.Scan((*string)(&r.OperationID), &r.Latest, (*[]byte)(&r.Hidden), &r.Results)
+			Decode(&r.Call, &r.Query)
+			for i := range r.Results {
+				Decode(&r.Results[i])
+			}
+			return r, err
+		})
+}

@@ -1,0 +1,194 @@
+package dbquery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// These are the statements of package rules, which documents them. A type parameter is that package's type for
+// a JSON result. Each call can be repeated after a lost response, and none retries by itself.
+
+const valueTimeout = 10 * time.Second
+
+// queryValue returns the single value of a query. valueTimeout applies unless ctx has a deadline.
+func queryValue[T any](ctx context.Context, pool *pgxpool.Pool, action, sql string, args pgx.NamedArgs) (value T, err error) {
+	if _, limited := ctx.Deadline(); !limited {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, valueTimeout)
+		defer stop()
+	}
+	err = dbconn.With(ctx, pool, func(c *pgxpool.Conn) error { return c.QueryRow(ctx, sql, args).Scan(&value) })
+	refusal, refused := errors.AsType[*pgconn.PgError](err)
+	if refused && refusal.Code == "LH001" {
+		err = protocol.ErrGateClosed
+	}
+	if err != nil {
+		return value, fmt.Errorf("%s: %w", action, err)
+	}
+	return value, nil
+}
+
+// RuleSource names a process that has reported a rule in force.
+type RuleSource struct {
+	Tool    string `json:"tool"`
+	Setting string `json:"setting"`
+	Role    string `json:"role"`
+	Process string `json:"process"`
+	// Stopped is set if no running process has the rule. Others counts the further processes in that state.
+	Stopped bool `json:"stopped"`
+	Others  int  `json:"others"`
+	// Disputed is set if a running process lacks the rule.
+	Disputed bool `json:"disputed"`
+}
+
+// Origin describes the source without its tool.
+func (s RuleSource) Origin() string {
+	text := fmt.Sprintf("%s comes from %s %s", s.Setting, s.Role, s.Process)
+	if s.Others > 0 {
+		text += fmt.Sprintf(" and %d more", s.Others)
+	}
+	if s.Stopped {
+		text += " (stopped)"
+	}
+	return text
+}
+
+// -- name: RulesInForce
+const rulesInForceSQL = `SELECT leasehold.rules_in_force()`
+
+// RulesInForce reads the combination of all reports.
+func RulesInForce[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
+	return queryValue[T](ctx, pool, "read the rules in force", rulesInForceSQL, nil)
+}
+
+// -- name: FleetRules
+const fleetRulesSQL = `SELECT leasehold.rules_in_force()
+  || jsonb_build_object('sources', leasehold.fleet_rule_sources(), 'differences', (SELECT coalesce(jsonb_agg(d), '[]') FROM leasehold.differing_reports(NULL) d))`
+
+// FleetRules reads the rules in force with their sources, and at most 500 reports that differ.
+func FleetRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
+	return queryValue[T](ctx, pool, "read the fleet's rules", fleetRulesSQL, nil)
+}
+
+// -- name: SenderRules
+const senderRulesSQL = `SELECT leasehold.sender_rules()`
+
+// SenderRules reads the data rules of each tool.
+func SenderRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
+	return queryValue[T](ctx, pool, "read the data rules", senderRulesSQL, nil)
+}
+
+// -- name: ReportRules
+const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @edition, @rules::text::jsonb, @ttl)`
+
+// ReportRules stores a process's rules, which are a JSON object. It returns the subjects that differ from the fleet.
+func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, role string, edition int, rules string, ttl time.Duration) ([]string, error) {
+	return queryValue[[]string](ctx, pool, "report the rules", reportRulesSQL, pgx.NamedArgs{
+		"id": id.String(), "name": name, "role": role, "edition": edition, "rules": rules, "ttl": ttl.Milliseconds(),
+	})
+}
+
+// -- name: RenewReport
+const renewReportSQL = `SELECT leasehold.renew_report(@id, @role, @ttl)`
+
+// RenewReport returns the subjects that differ from the fleet, or nil if the database lacks the report.
+func RenewReport(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, role string, ttl time.Duration) ([]string, error) {
+	return queryValue[[]string](ctx, pool, "renew the report", renewReportSQL, pgx.NamedArgs{"id": id.String(), "role": role, "ttl": ttl.Milliseconds()})
+}
+
+// -- name: DismissReports
+const dismissReportsSQL = `SELECT leasehold.dismiss_reports(@process, @tool, @intents, @dry, @actor, @reason)`
+
+// DismissReports drops reports, and returns the rules that end with them.
+func DismissReports[T any](ctx context.Context, pool *pgxpool.Pool, process, tool string, changeIntents, dryRun bool, actor, reason string) (T, error) {
+	return queryValue[T](ctx, pool, "dismiss reports", dismissReportsSQL, pgx.NamedArgs{
+		"process": process, "tool": tool, "intents": changeIntents, "dry": dryRun, "actor": actor, "reason": reason,
+	})
+}
+
+// -- name: MappingDiffers
+const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
+  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
+    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
+
+// MappingDiffers reports whether a dispatcher may build the tool's requests with other settings than own.
+func MappingDiffers(ctx context.Context, pool *pgxpool.Pool, tool, own string) (bool, error) {
+	return queryValue[bool](ctx, pool, "compare the mappings", mappingDiffersSQL, pgx.NamedArgs{"tool": tool, "own": own})
+}
+
+// -- name: ReportedSchemas
+const reportedSchemasSQL = `SELECT leasehold.schemas_in_force(@tool)`
+
+// ReportedSchemas reads a tool's input schemas.
+func ReportedSchemas[T any](ctx context.Context, pool *pgxpool.Pool, tool string) (T, error) {
+	return queryValue[T](ctx, pool, "read the reported schemas", reportedSchemasSQL, pgx.NamedArgs{"tool": tool})
+}
+
+// -- name: UncheckedMisfits
+const uncheckedMisfitsSQL = `SELECT leasehold.unchecked_misfits()`
+
+// UncheckedMisfits reads calls that a schema has held, and that are not yet checked against a newer one.
+func UncheckedMisfits[T any](ctx context.Context, pool *pgxpool.Pool) ([]T, error) {
+	return queryValue[[]T](ctx, pool, "read held requests", uncheckedMisfitsSQL, nil)
+}
+
+// -- name: RecordMisfits
+const recordMisfitsSQL = `SELECT leasehold.record_misfits(@checked::text::jsonb)`
+
+// RecordMisfits stores the results of those checks, which are a JSON array, and counts the stored ones.
+func RecordMisfits(ctx context.Context, pool *pgxpool.Pool, checked string) (int, error) {
+	return queryValue[int](ctx, pool, "record checked requests", recordMisfitsSQL, pgx.NamedArgs{"checked": checked})
+}
+
+// -- name: HiddenTasks
+const hiddenTasksSQL = `SELECT coalesce(jsonb_agg(t), '[]') FROM leasehold.hidden_tasks(@tasks, @tools) t`
+
+// HiddenTasks returns those of the tasks that are masked whole.
+func HiddenTasks(ctx context.Context, pool *pgxpool.Pool, tasks, tools []string) ([]protocol.TaskID, error) {
+	return queryValue[[]protocol.TaskID](ctx, pool, "find hidden fields", hiddenTasksSQL, pgx.NamedArgs{"tasks": tasks, "tools": tools})
+}
+
+// -- name: InputIsHidden
+const inputIsHiddenSQL = `SELECT leasehold.input_is_hidden(@workflow, nullif(@input, '')::jsonb, @tools)`
+
+// InputIsHidden is HiddenTasks for an input that has no task yet.
+func InputIsHidden(ctx context.Context, pool *pgxpool.Pool, workflow, input string, tools []string) (bool, error) {
+	return queryValue[bool](ctx, pool, "find hidden fields", inputIsHiddenSQL, pgx.NamedArgs{"workflow": workflow, "input": input, "tools": tools})
+}
+
+// -- name: LacksEncryption
+const lacksEncryptionSQL = `SELECT leasehold.unencrypted_field('plan', @input::text::jsonb) IS NOT NULL`
+
+// LacksEncryption reports whether a plan has a plain value that a rule in force encrypts.
+func LacksEncryption(ctx context.Context, pool *pgxpool.Pool, plan string) (bool, error) {
+	return queryValue[bool](ctx, pool, "find unencrypted fields", lacksEncryptionSQL, pgx.NamedArgs{"input": plan})
+}
+
+// -- name: UnfinishedRunsOfEdition2
+const unfinishedRunsSQL = `SELECT count(*) FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id) WHERE r.journal_format IN (4, 6)`
+
+// UnfinishedRunsOfEdition2 counts the runs that workers up to protocol 3 do not take. dsn is the migrator's.
+func UnfinishedRunsOfEdition2(ctx context.Context, dsn string) (n int, err error) {
+	conn, err := dbconn.Connect(ctx, dsn)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
+		if _, err := tx.Exec(ctx, "SET LOCAL ROLE leasehold_owner"); err != nil {
+			return err
+		}
+		return tx.QueryRow(ctx, unfinishedRunsSQL).Scan(&n)
+	})
+	return n, err
+}
