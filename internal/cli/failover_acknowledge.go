@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/failover/audit"
 	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -126,7 +127,7 @@ func (e *env) nameUnauditable(ctx context.Context, st *control.Service) {
 		e.say("cannot audit any tool with this configuration: %v", err)
 		return
 	}
-	found, err := unauditable(ctx, st, reg)
+	found, err := audit.Unauditable(ctx, st, reg)
 	if err := errors.Join(err, reg.Close()); err != nil {
 		e.say("cannot determine which tools support an audit: %v", err)
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -13,51 +12,9 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/db/dbquery"
-	"github.com/leasehold/leasehold/internal/tool/rules"
-	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/internal/failover/audit"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
-
-// The verdicts of an audit.
-const (
-	auditOrphan      = "orphan"      // the effect exists, but the ledger has no such operation
-	auditUnrecorded  = "unrecorded"  // the effect exists, but the ledger does not record it
-	auditHappened    = "happened"    // the operation is held, and its effect exists
-	auditCompare     = "compare"     // an effect has the operation's id, but may be that of another request
-	auditNotListed   = "not listed"  // the operation is held, and its effect is not listed
-	auditUnauditable = "unauditable" // the tool cannot list, at least with this configuration
-
-	auditNotFound = "not found"          // the operation is held, and the tool's query does not find it
-	auditPossible = "may have happened"  // the operation is held, and only an operator can look it up
-	auditUndo     = "may be undone"      // the operation's undo can be neither listed nor queried
-	auditSignal   = "may be signalled"   // the task waits for a signal
-	auditSuccess  = "may have succeeded" // the task has timed out since the loss
-	auditLagging  = "catching up"        // a release leaves the task out
-)
-
-// difference is a disagreement between the ledger and a remote service.
-type difference struct {
-	Tool      string               `json:"tool"`
-	Verdict   string               `json:"verdict"`
-	Operation protocol.OperationID `json:"operation_id,omitempty"`
-	Status    string               `json:"status,omitempty"` // in the ledger
-	RemoteID  string               `json:"remote_id,omitempty"`
-	At        string               `json:"at,omitempty"` // by the remote clock
-	Detail    string               `json:"detail,omitempty"`
-	Task      protocol.TaskID      `json:"task_id,omitempty"` // the root of its family, if that has survived
-	// Apply is what --apply does, or has done.
-	Apply []string `json:"apply,omitempty"`
-
-	effect    *tools.Effect // nil unless the remote service has it
-	accounted bool          // it needs no row, as when another operation has recorded the effect
-	// held is set once the held operation has been looked up, and pending if that must be repeated.
-	held, pending bool
-	// again is when this audit repeats the query, or zero.
-	again time.Time
-}
 
 func (e *env) failoverAudit() *cobra.Command {
 	var since, wait time.Duration
@@ -115,8 +72,11 @@ Exits with code 1 if a listing or a query fails.`,
 		}
 		a, err := e.newAuditor(ctx, st, reg, apply)
 		if err == nil {
-			a.setPeriod(since, cmd.Flags().Changed("since"))
-			err = a.run(ctx, wait)
+			a.SetPeriod(since, cmd.Flags().Changed("since"))
+			err = e.runAudit(ctx, a, wait)
+		}
+		if err == nil {
+			e.sayStepAfter(ctx, st, apply)
 		}
 		return errors.Join(err, reg.Close())
 	})
@@ -139,121 +99,35 @@ func (e *env) remotes() (*tools.Registry, error) {
 	return reg, nil
 }
 
-// auditor is one execution of "failover audit".
-type auditor struct {
-	env *env
-	st  *control.Service
-	cfg *config.Config
-	reg *tools.Registry
-	// senders describes each configured tool to the database.
-	senders map[string]rules.Sender
-	sealer  *datapolicy.Requests
-	// applyAs is nil in a dry run.
-	applyAs  *store.Actor
-	progress dbquery.Progress
-	since    time.Time
-
-	found []*difference
-	// byCall has the first finding of each call.
-	byCall map[auditedCall]*difference
-	// listed has the tools whose whole list was read.
-	listed map[string]bool
-	// unanswered counts each tool's queries that have failed in a row.
-	unanswered map[string]int
-	// failed has the errors of tools. They do not end the audit of the others.
-	failed error
-}
-
-type auditedCall struct {
-	tool string
-	id   protocol.OperationID
-}
-
-func (e *env) newAuditor(ctx context.Context, st *control.Service, reg *tools.Registry, apply bool) (*auditor, error) {
+func (e *env) newAuditor(ctx context.Context, st *control.Service, reg *tools.Registry, apply bool) (*audit.Auditor, error) {
 	cfg, err := e.load("")
 	if err != nil {
 		return nil, err
 	}
-	a := &auditor{env: e, st: st, cfg: cfg, byCall: map[auditedCall]*difference{}, listed: map[string]bool{}, unanswered: map[string]int{}}
+	o := audit.Options{
+		Control: st, Config: cfg, Registry: reg, Factories: e.program.Tools, KMS: e.program.KMS,
+		LacksKeys: func(err error) { e.say("warning: calls with encrypted fields cannot be looked up: %v", err) },
+	}
 	if apply {
-		a.applyAs = new(e.by())
+		o.ApplyAs = new(e.by())
 	}
-	guards, lacksKeys := cfg.Guards(ctx, e.program.KMS...)
-	if lacksKeys != nil {
-		e.say("warning: calls with encrypted fields cannot be looked up: %v", lacksKeys)
-	}
-	capabilities := map[string]tools.Capabilities{}
-	for _, t := range cfg.Tools {
-		tool, _ := reg.Get(t.Name)
-		capabilities[t.Name] = tool.Capabilities
-		if t.Data != nil && lacksKeys != nil {
-			if field, _ := t.Data.Encrypts(); field != "" {
-				delete(guards, t.Name)
-			}
-		}
-	}
-	a.reg = reg.Guarded(guards)
-	report, err := cfg.Report(ctx, config.RoleDispatcher, capabilities, e.program.Tools)
-	if err != nil {
-		return nil, err
-	}
-	a.senders = report.Senders
-	if a.sealer, err = cfg.Sealer(ctx); err != nil {
-		return nil, err
-	}
-	a.progress, err = st.RecoveryProgress(ctx)
-	return a, err
+	return audit.New(ctx, o)
 }
 
-// setPeriod makes the lists cover the lost period, unless the operator has chosen another.
-func (a *auditor) setPeriod(since time.Duration, chosen bool) {
-	const clockMargin = 10 * time.Minute
-	a.since = time.Now().Add(-since)
-	if start := a.progress.Since.Add(-clockMargin); a.progress.Unfinished && !chosen && start.Before(a.since) {
-		a.since = time.Unix(max(start.Unix(), 0), 0)
-	}
-}
-
-func (a *auditor) run(ctx context.Context, wait time.Duration) error {
-	// Lists come first: an undo in one of them must stop a query's find from completing its run.
-	a.readLists(ctx)
-	err := a.judgeListed(ctx)
-	if err == nil && a.progress.Unfinished {
-		err = a.followHeldCalls(ctx, wait)
-	}
-	found := []*difference{}
+// runAudit prints the findings, and what they ask of the operator.
+func (e *env) runAudit(ctx context.Context, a *audit.Auditor, wait time.Duration) error {
+	found, err := a.Run(ctx, wait)
 	var rows [][]string
-	for _, d := range a.found {
-		if !d.accounted {
-			found = append(found, d)
-			rows = append(rows, []string{cmp.Or(string(d.Operation), "-"), d.Tool, d.Verdict, d.Status, d.RemoteID, d.At, d.Detail, string(d.Task), strings.Join(d.Apply, ", ")})
-		}
+	for _, d := range found {
+		rows = append(rows, []string{cmp.Or(string(d.Operation), "-"), d.Tool, d.Verdict, d.Status, d.RemoteID, d.At, d.Detail, string(d.Task), strings.Join(d.Apply, ", ")})
 	}
 	header := []string{"operation", "tool", "verdict", "ledger", "remote id", "at", "detail", "task", "apply"}
-	e := a.env
-	if err := errors.Join(err, a.failed, e.print(found, header, rows)); err != nil {
+	if err := errors.Join(err, e.print(found, header, rows)); err != nil {
 		e.say("the audit is incomplete: correct the error, and repeat it")
 		return err
 	}
-	a.sayRemedies()
-	e.sayStepAfter(ctx, a.st, a.applyAs != nil)
-	return nil
-}
-
-// sayRemedies says once what the findings of each verdict ask of the operator.
-func (a *auditor) sayRemedies() {
-	const resolve = "leasehold operation resolve ID --happened --remote-id REMOTE --result JSON --reason WHY"
-	const rejected = "the release sends these. If one was rejected and its workflow went on, deny it, so that the next audit shows what followed"
-	for _, remedy := range []struct{ verdict, text string }{
-		{auditPossible, `look for each request ("leasehold operation show ID") at its service, also if its tool has a key. If it took effect: ` + resolve},
-		{auditNotListed, rejected},
-		{auditNotFound, rejected},
-		{auditUndo, "look for this undo at its service. If it is there, first record the task's calls that have happened, and audit again. If this row stays, cancel the task"},
-		{auditSuccess, "look for the task's later steps at the services before you retry it, or approve its undo"},
-		{auditSignal, "if the task got this signal in the lost period, send it again now; after the release, its next calls would be repeated"},
-	} {
-		if slices.ContainsFunc(a.found, func(d *difference) bool { return d.Verdict == remedy.verdict && !d.accounted }) {
-			a.env.say("%s: %s", remedy.verdict, remedy.text)
-		}
+	for _, remedy := range audit.Remedies(found) {
+		e.say("%s", remedy)
 	}
+	return nil
 }

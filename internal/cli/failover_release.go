@@ -8,7 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/failover/audit"
 )
 
 func (e *env) failoverRelease() *cobra.Command {
@@ -44,7 +44,7 @@ than the last applied audit. Audit and release again for those.`,
 		}
 		e.nameHeld(ctx, st)
 		for _, l := range done.LeftOut {
-			e.say("left out task %s: %s", l.Task, lagAdvice(l))
+			e.say("left out task %s: %s", l.Task, audit.LagAdvice(l))
 		}
 		if done.Lagging > 0 {
 			e.say("%d tasks are still catching up, and their further calls are held", done.Lagging)
@@ -59,41 +59,4 @@ than the last applied audit. Audit and release again for those.`,
 	cmd.Flags().BoolVar(&all, "all", false, "release all held operations and stop holding new ones")
 	cmd.Flags().BoolVar(&despite, "despite-audit", false, "also drop audited effects that no operation accounts for, and cover calls that the audit could not look up; these may be repeated")
 	return cmd
-}
-
-// lagAdvice says why a task is catching up, and what ends that.
-func lagAdvice(l dbquery.Lag) string {
-	switch l.Reason {
-	case "runnable":
-		return "it is running, or waits for a worker"
-	case "sending":
-		return "its call is under way"
-	case "gate":
-		return "its call waits for the gate"
-	case "unaudited":
-		return "no audit has looked up its held call, or shown its wait"
-	case "approval":
-		return "its call is safe to send again, and waits for its approver"
-	case "unknown":
-		return "its call has an unknown outcome: resolve it if it needs review"
-	case "found":
-		return "it has an effect that no call accounts for: record, approve or deny its held call, as the service had executed, not got or rejected it"
-	case "undone":
-		return "the service has its undo, so it had failed: deny its held call, or if that has happened, cancel the task and record the call"
-	case "timed_out":
-		return "it has timed out, but may have succeeded in the lost period: deny its undo if its later steps have happened, and otherwise approve it"
-	case "keyed":
-		return "the release sends its call with its key, and the next audit looks up what follows"
-	case "ordered":
-		return "the release covers this call, and the next audit shows the agent's next one"
-	case "other_tool":
-		return "it has a held call of another tool"
-	case "repeat":
-		return "its call waits for another with the same intent"
-	case "timer":
-		return "it waits for a timer that may have ended in the lost period"
-	case "concurrency":
-		return "it waits for the concurrency key of a task that is catching up"
-	}
-	return "it is paused, blocked or held: leasehold run show says why"
 }

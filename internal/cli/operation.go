@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/failover/audit"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -260,7 +261,7 @@ func resultWarning(ctx context.Context, st ledger, d store.Decision) (string, er
 // reviewReason says why an operation needs more care than an approval.
 func reviewReason(o store.OperationView) string {
 	if o.Hold == "failover" {
-		return auditPossible + " before a failover or restore"
+		return audit.MayHaveHappened + " before a failover or restore"
 	}
 	return o.Attention
 }

@@ -110,12 +110,7 @@ func (e *env) printPairs(v any, pairs []pair) error {
 	return nil
 }
 
-func stamp(t time.Time) string {
-	if t.IsZero() {
-		return ""
-	}
-	return t.UTC().Format(time.RFC3339)
-}
+func stamp(t time.Time) string { return textfmt.Timestamp(t) }
 
 func stampOf(t *time.Time) string {
 	if t == nil {

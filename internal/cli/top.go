@@ -16,6 +16,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/internal/failover/audit"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -219,7 +220,7 @@ func (v topView) frame(c tint, before topView) []string {
 	for _, i := range v.Inbox[:min(5, len(v.Inbox))] {
 		if i.Hold == "failover" {
 			i.Waiting = "recovery"
-			i.Attention = auditPossible
+			i.Attention = audit.MayHaveHappened
 		}
 		lines = append(lines, fmt.Sprintf("  %-13s %-14s %s  %s", i.Waiting, i.Tool, i.OperationID, c.calm(cmp.Or(i.LastResponse, i.Attention))))
 	}

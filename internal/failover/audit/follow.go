@@ -1,4 +1,4 @@
-package cli
+package audit
 
 import (
 	"context"
@@ -16,7 +16,7 @@ import (
 
 // followHeldCalls looks up every held call. A recorded one lets its run register the next, so an applied
 // audit goes on until no run moves, or none has got further for the time of wait.
-func (a *auditor) followHeldCalls(ctx context.Context, wait time.Duration) error {
+func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error {
 	const shortestPause = 100 * time.Millisecond
 	fewest := math.MaxInt
 	for progressed := time.Now(); ; {
@@ -48,7 +48,7 @@ func (a *auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 }
 
 // conclude adds what a release would cover unseen or leave out, and brings the findings up to date.
-func (a *auditor) conclude(ctx context.Context) error {
+func (a *Auditor) conclude(ctx context.Context) error {
 	// A wait that begins after this is not covered, so the events are read afterwards.
 	if a.applyAs != nil {
 		if err := a.recordShown(ctx); err != nil {
@@ -66,9 +66,9 @@ func (a *auditor) conclude(ctx context.Context) error {
 	for _, e := range events {
 		switch {
 		case e.Kind == "signal":
-			a.found = append(a.found, &difference{Verdict: auditSignal, Task: e.Task, Detail: "it waits for " + e.Subject})
+			a.found = append(a.found, &Difference{Verdict: auditSignal, Task: e.Task, Detail: "it waits for " + e.Subject})
 		case e.Kind == "success":
-			a.found = append(a.found, &difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has timed out since the loss"})
+			a.found = append(a.found, &Difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has timed out since the loss"})
 		case !a.listed[e.Subject]:
 			if err := a.lookUpUndo(ctx, e); err != nil {
 				return err
@@ -77,17 +77,17 @@ func (a *auditor) conclude(ctx context.Context) error {
 	}
 	lagging, err := a.st.LaggingFamilies(ctx)
 	for _, l := range lagging {
-		a.found = append(a.found, &difference{Verdict: auditLagging, Task: l.Task, Operation: l.Operation, Detail: lagAdvice(l)})
+		a.found = append(a.found, &Difference{Verdict: auditLagging, Task: l.Task, Operation: l.Operation, Detail: LagAdvice(l)})
 	}
 	return err
 }
 
 // lookUpUndo queries the undo of a standing effect. One that is found holds its task, like one in a list.
-func (a *auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error {
-	d := &difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
+func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error {
+	d := &Difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
 	a.found = append(a.found, d)
 	settings, _ := a.cfg.Tool(e.Subject)
-	l := lookup{auditor: a, finding: d, policy: settings.Data}
+	l := lookup{Auditor: a, finding: d, policy: settings.Data}
 	if e.Undo == nil || l.openUndo(e) != nil || !l.tool.Capabilities.Query {
 		return nil
 	}
@@ -119,7 +119,7 @@ func (l *lookup) openUndo(e dbquery.PossibleEvent) error {
 }
 
 // recordShown lets a release cover the calls that were looked up. It also notes the kept effects that their runs have recorded meanwhile.
-func (a *auditor) recordShown(ctx context.Context) error {
+func (a *Auditor) recordShown(ctx context.Context) error {
 	var shown []string
 	var kept []protocol.OperationID
 	for _, d := range a.found {

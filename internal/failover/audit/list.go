@@ -1,4 +1,4 @@
-package cli
+package audit
 
 import (
 	"context"
@@ -8,14 +8,15 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // readLists compares every tool's list with the ledger.
-func (a *auditor) readLists(ctx context.Context) {
-	a.found, a.failed = unauditable(ctx, a.st, a.reg)
+func (a *Auditor) readLists(ctx context.Context) {
+	a.found, a.failed = Unauditable(ctx, a.st, a.reg)
 	for _, name := range a.reg.Names() {
 		tool, _ := a.reg.Get(name)
 		lister, ok := tool.Adapter.(tools.Lister)
@@ -34,13 +35,13 @@ func (a *auditor) readLists(ctx context.Context) {
 	}
 }
 
-// unauditable returns the tools that cannot be listed from here. It includes tools that have open
+// Unauditable returns the tools that cannot be listed from here. It includes tools that have open
 // operations but are missing from this configuration, which an audit would otherwise silently skip.
-func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) ([]*difference, error) {
+func Unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) ([]*Difference, error) {
 	used, failed := st.OpenTools(ctx)
 	names := append(reg.Names(), used...)
 	slices.Sort(names)
-	found := []*difference{}
+	found := []*Difference{}
 	for _, name := range slices.Compact(names) {
 		tool, configured := reg.Get(name)
 		if _, ok := tool.Adapter.(tools.Lister); ok {
@@ -48,7 +49,7 @@ func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) 
 		}
 		held, err := st.HeldSinceFailover(ctx, name)
 		failed = errors.Join(failed, err)
-		d := &difference{Tool: name, Verdict: auditUnauditable, Detail: "has no list"}
+		d := &Difference{Tool: name, Verdict: auditUnauditable, Detail: "has no list"}
 		if !configured {
 			d.Detail = "is not configured here"
 		}
@@ -63,7 +64,7 @@ func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) 
 // auditBatch is how many effects are looked up in the ledger at once.
 const auditBatch = 500
 
-func auditTool(ctx context.Context, st *control.Service, name string, l tools.Lister, since time.Time) (out []*difference, err error) {
+func auditTool(ctx context.Context, st *control.Service, name string, l tools.Lister, since time.Time) (out []*Difference, err error) {
 	var batch []tools.Effect
 	flush := func() error {
 		list, err := compare(ctx, st, name, batch)
@@ -82,7 +83,7 @@ func auditTool(ctx context.Context, st *control.Service, name string, l tools.Li
 }
 
 // compare looks up a batch of effects in the ledger.
-func compare(ctx context.Context, st *control.Service, name string, batch []tools.Effect) (out []*difference, err error) {
+func compare(ctx context.Context, st *control.Service, name string, batch []tools.Effect) (out []*Difference, err error) {
 	ids := make([]protocol.OperationID, len(batch))
 	for i, e := range batch {
 		ids[i] = e.OperationID
@@ -96,7 +97,7 @@ func compare(ctx context.Context, st *control.Service, name string, batch []tool
 		known[k.OperationID] = k
 	}
 	for _, e := range batch {
-		d := &difference{Tool: name, Operation: e.OperationID, RemoteID: e.RemoteID, At: stamp(e.At), effect: &e}
+		d := &Difference{Tool: name, Operation: e.OperationID, RemoteID: e.RemoteID, At: textfmt.Timestamp(e.At), effect: &e}
 		switch k, ok := known[e.OperationID]; {
 		case !ok:
 			d.Verdict = auditOrphan

@@ -1,4 +1,4 @@
-package cli
+package audit
 
 import (
 	"context"
@@ -17,7 +17,7 @@ import (
 )
 
 // judgeListed adds the database's verdict to each listed effect, and has it applied unless this is a dry run.
-func (a *auditor) judgeListed(ctx context.Context) error {
+func (a *Auditor) judgeListed(ctx context.Context) error {
 	dropSharedIntents(a.found)
 	steps := newListedSteps(a.found)
 	for _, step := range applyOrder(a.found) {
@@ -29,7 +29,7 @@ func (a *auditor) judgeListed(ctx context.Context) error {
 		}
 		if step.keepOnly {
 			effect.Result, effect.At = "", time.Time{}
-			d = &difference{}
+			d = &Difference{}
 		}
 		// The effect is applied even without its intent, because it must hold its task.
 		listed, invalid := listedEffect(tool, a.sealer, effect)
@@ -52,7 +52,7 @@ func (a *auditor) judgeListed(ctx context.Context) error {
 }
 
 // judge has the database judge or apply the effect of a finding. A result passes the check that an operator's would.
-func (a *auditor) judge(ctx context.Context, d *difference, effect store.ListedEffect) error {
+func (a *Auditor) judge(ctx context.Context, d *Difference, effect store.ListedEffect) error {
 	var unusable error
 	if effect.Result != nil {
 		_, unusable = a.st.CheckResult(ctx, effect.OperationID, effect.Result)
@@ -77,14 +77,14 @@ func (a *auditor) judge(ctx context.Context, d *difference, effect store.ListedE
 
 // auditStep is one call of AuditEffect.
 type auditStep struct {
-	finding *difference
+	finding *Difference
 	// keepOnly leaves out the result and the time, so that the effect decides no operation and takes no turn.
 	keepOnly bool
 }
 
 // applyOrder first keeps the effects of prepared operations, or an orphan would take their once_within
 // turn. They are recorded only after the orphans, because a recorded call lets its run go on to those.
-func applyOrder(found []*difference) []auditStep {
+func applyOrder(found []*Difference) []auditStep {
 	var prepared, orphans, known []auditStep
 	for _, d := range found {
 		switch {
@@ -103,8 +103,8 @@ func applyOrder(found []*difference) []auditStep {
 
 // dropSharedIntents removes the intent of an effect that several tools list. Under the wrong tool it
 // would stop a call that is no repeat.
-func dropSharedIntents(found []*difference) {
-	first := map[[2]string]*difference{}
+func dropSharedIntents(found []*Difference) {
+	first := map[[2]string]*Difference{}
 	for _, d := range found {
 		key := [2]string{string(d.Operation), d.RemoteID}
 		switch other, seen := first[key]; {
@@ -155,7 +155,7 @@ func nestAt(pointer, value string) json.RawMessage {
 }
 
 // explain sets what --apply does, and what is left to the operator.
-func (d *difference) explain(v store.EffectVerdict, intentUnknown bool) {
+func (d *Difference) explain(v store.EffectVerdict, intentUnknown bool) {
 	d.Task, d.accounted = v.TaskID, v.RecordedAs != ""
 	stopsRepeats := v.RestoresIntent || slices.Contains(d.Apply, "stop repeats")
 	d.Apply = nil

@@ -1,4 +1,4 @@
-package cli
+package audit
 
 import (
 	"encoding/json"
@@ -37,9 +37,9 @@ func TestListedEffectEncryptsItsIntent(t *testing.T) {
 
 func TestEffectThatTwoToolsListHasNoIntent(t *testing.T) {
 	t.Parallel()
-	var found []*difference
+	var found []*Difference
 	for _, row := range [][2]string{{"pay", "a"}, {"refund", "a"}, {"pay", "b"}} {
-		found = append(found, &difference{Tool: row[0], RemoteID: row[1], effect: &tools.Effect{Intent: row[1]}})
+		found = append(found, &Difference{Tool: row[0], RemoteID: row[1], effect: &tools.Effect{Intent: row[1]}})
 	}
 	dropSharedIntents(found)
 	if got := found[0].effect.Intent + found[1].effect.Intent + found[2].effect.Intent; got != "b" {

@@ -1,4 +1,4 @@
-package cli
+package audit
 
 import (
 	"cmp"
@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -22,7 +23,7 @@ const maxUnanswered = 5
 
 // lookUpHeldCalls looks up the held calls that are new or due again. It returns how many it has recorded,
 // and how many must be queried again after their tool's settle window.
-func (a *auditor) lookUpHeldCalls(ctx context.Context) (recorded, settling int, err error) {
+func (a *Auditor) lookUpHeldCalls(ctx context.Context) (recorded, settling int, err error) {
 	names, err := a.st.OpenTools(ctx)
 	slices.Sort(names)
 	for _, name := range names {
@@ -49,22 +50,22 @@ func (a *auditor) lookUpHeldCalls(ctx context.Context) (recorded, settling int, 
 }
 
 // findingOf returns the finding of a held call. An effect that another call has recorded is not its own.
-func (a *auditor) findingOf(entry store.LedgerEntry) *difference {
+func (a *Auditor) findingOf(entry store.LedgerEntry) *Difference {
 	key := auditedCall{entry.Tool, entry.OperationID}
 	if d := a.byCall[key]; d == nil || d.accounted && !d.held {
-		a.byCall[key] = &difference{Tool: entry.Tool, Operation: entry.OperationID}
+		a.byCall[key] = &Difference{Tool: entry.Tool, Operation: entry.OperationID}
 		a.found = append(a.found, a.byCall[key])
 	}
 	return a.byCall[key]
 }
 
-func (d *difference) isRecorded() bool { return slices.Contains(d.Apply, "record") }
+func (d *Difference) isRecorded() bool { return slices.Contains(d.Apply, "record") }
 
 // lookup is the search for one held call.
 type lookup struct {
-	*auditor
+	*Auditor
 
-	finding *difference
+	finding *Difference
 	call    dbquery.HeldCall
 	tool    tools.Tool
 	policy  *datapolicy.Policy
@@ -75,7 +76,7 @@ type lookup struct {
 }
 
 // lookUp looks for a held call in its tool's list, and by its query if the list gives no usable result.
-func (a *auditor) lookUp(ctx context.Context, d *difference, entry store.LedgerEntry) error {
+func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerEntry) error {
 	settings, _ := a.cfg.Tool(entry.Tool)
 	sender := a.senders[settings.Name]
 	reader, err := json.Marshal(sender)
@@ -95,7 +96,7 @@ func (a *auditor) lookUp(ctx context.Context, d *difference, entry store.LedgerE
 	}
 	d.Task = call.Task
 	d.Status = string(call.Status)
-	l := lookup{auditor: a, finding: d, call: call, policy: settings.Data}
+	l := lookup{Auditor: a, finding: d, call: call, policy: settings.Data}
 	if l.protects, err = json.Marshal(sender.Protects); err != nil {
 		return err
 	}
@@ -108,7 +109,7 @@ func (a *auditor) lookUp(ctx context.Context, d *difference, entry store.LedgerE
 			return err
 		}
 	case a.listed[entry.Tool] && !a.since.After(call.FirstSentAt):
-		l.absent(auditNotListed, "planned at "+stamp(entry.CreatedAt))
+		l.absent(auditNotListed, "planned at "+textfmt.Timestamp(entry.CreatedAt))
 		return nil
 	case hasList && !a.listed[entry.Tool]: // the list's error stands for its calls
 		d.accounted = true
@@ -218,7 +219,7 @@ func (l *lookup) query(ctx context.Context) error {
 		l.unsure("its id is not found, but the workflow or model may have used another", false)
 	case l.call.SettleLeft > 0:
 		l.finding.again = time.Now().Add(l.call.SettleLeft)
-		l.unsure("its query may not show it before "+stamp(l.finding.again)+": audit again then", true)
+		l.unsure("its query may not show it before "+textfmt.Timestamp(l.finding.again)+": audit again then", true)
 	default:
 		l.absent(auditNotFound, "")
 	}
@@ -261,7 +262,7 @@ func (l *lookup) absent(verdict, detail string) {
 
 // unsure leaves the call to the operator. If another audit can tell more, no release covers it until then.
 func (l *lookup) unsure(why string, pending bool) {
-	l.finding.Verdict = auditPossible
+	l.finding.Verdict = MayHaveHappened
 	l.finding.Detail = why
 	l.finding.pending = pending
 }

@@ -1,4 +1,4 @@
-package cli
+package audit
 
 import (
 	"context"
@@ -12,7 +12,7 @@ import (
 // listedSteps has the operations that the lists show, by tenant and step.
 type listedSteps map[[2]string]protocol.OperationID
 
-func newListedSteps(found []*difference) listedSteps {
+func newListedSteps(found []*Difference) listedSteps {
 	steps := listedSteps{}
 	for _, d := range found {
 		if parts, err := protocol.ParseOperationID(d.Operation); err == nil && d.effect != nil {
@@ -35,7 +35,7 @@ func (s listedSteps) undoOf(id protocol.OperationID) protocol.OperationID {
 
 // undoOfLostEffect returns the undo of an effect whose task is lost, or "". That effect must not get its intent
 // back, because no run would free it. A task that survives records its own undo.
-func (a *auditor) undoOfLostEffect(ctx context.Context, steps listedSteps, effect store.ListedEffect) (protocol.OperationID, error) {
+func (a *Auditor) undoOfLostEffect(ctx context.Context, steps listedSteps, effect store.ListedEffect) (protocol.OperationID, error) {
 	undo := steps.undoOf(effect.OperationID)
 	if undo == "" {
 		return "", nil
