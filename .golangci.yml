@@ -120,8 +120,9 @@ linters:
         pgx:
           files:
             - "${base-path}/{cmd,internal,migrations,pkg}/**"
-            - "!${base-path}/{migrations,pkg/store,pkg/client,internal/db/dbquery,internal/db/dbquery,pkg/tools/sqltool}/**"
-            - "!${base-path}/internal/{app,db,testutil,tool/rules}/**"
+            - "!${base-path}/{migrations,pkg/store,pkg/client,pkg/tools/sqltool}/**"
+            - "!${base-path}/internal/{db,testutil}/**"
+            - "!${base-path}/internal/{app/exposure,tool/rules/database}.go"
             - "!$test"
           deny: [{pkg: github.com/jackc/pgx, desc: "only the store knows which driver errors mean that a write may have happened"}]
         goose:
@@ -229,7 +230,7 @@ linters:
         path-except: ^(pkg/store|internal/db/(dbcall|dbquery))/
       - linters: [forbidigo]
         text: use internal/control
-        path-except: ^internal/(api|cli|console)/
+        path-except: ^internal/(api|cli|console|failover/audit)/
       # root and ledger open the store for control. The others only read: completions, probes, spans and unmasked exports.
       - linters: [forbidigo]
         text: use internal/control

@@ -146,7 +146,7 @@ func adviseRepeat(refusal error, r store.RetryTask, plan store.RetryPlan) error 
 		return fmt.Errorf("%w. There may be more. The flag --repeat-effects overrides this refusal", refusal)
 	}
 	// A server's plan.Command lacks the reason and --keep-signals.
-	command := textfmt.Retry{Task: r.TaskID, Fresh: r.Fresh, RepeatEffects: true, KeepSignals: r.KeepSignals, Steps: r.Steps, Reason: r.Actor.Reason}
+	command := textfmt.RetryCommand{Task: r.TaskID, Fresh: r.Fresh, RepeatEffects: true, KeepSignals: r.KeepSignals, Steps: r.Steps, Reason: r.Actor.Reason}
 	return fmt.Errorf("%w. To repeat them: %s", refusal, command)
 }
 

@@ -194,7 +194,7 @@ func eventMore(e store.OperationEvent) string {
 			parts = append(parts, "untrusted: it matches no recorded claim")
 		}
 	}
-	if response := textfmt.Describe(e.Evidence); response != "" && e.Basis != "succeeded" {
+	if response := textfmt.DescribeEvidence(e.Evidence); response != "" && e.Basis != "succeeded" {
 		parts = append(parts, response)
 	}
 	if e.RemoteID != "" {

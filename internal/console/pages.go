@@ -275,7 +275,7 @@ func hostOf(address string) string {
 	return u.Hostname()
 }
 
-func shellQuote(s any) string { return textfmt.Quote(fmt.Sprint(s)) }
+func shellQuote(s any) string { return textfmt.ShellQuote(fmt.Sprint(s)) }
 
 func parseRun(text string) (protocol.RunID, error) {
 	u, err := uuid.Parse(text)

@@ -30,7 +30,7 @@ func (o retryOffer) IsChosen(id protocol.StepID) bool { return slices.Contains(o
 
 // Command returns the same retry for the CLI. It leaves out --repeat-effects, so that the CLI lists the risk first.
 func (o retryOffer) Command() string {
-	return textfmt.Retry{Task: o.Task, Fresh: o.Fresh, Steps: control.ChosenSteps(o.Chosen)}.String()
+	return textfmt.RetryCommand{Task: o.Task, Fresh: o.Fresh, Steps: control.ChosenSteps(o.Chosen)}.String()
 }
 
 // mayRetry reports whether the task's latest run has ended and is not archived.

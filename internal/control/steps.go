@@ -122,7 +122,7 @@ func callError(basis string, masked json.RawMessage) string {
 	if by.Reason != "" { // a reconciler's conclusion
 		masked = nil
 	}
-	return cmp.Or(textfmt.Describe(masked), strings.ReplaceAll(basis, "_", " "))
+	return cmp.Or(textfmt.DescribeEvidence(masked), strings.ReplaceAll(basis, "_", " "))
 }
 
 func unknownCalls(steps []store.StepView) responseTargets {

@@ -93,7 +93,7 @@ func (o retryOutcome) advice(r RetryTask, plan RetryPlan) string {
 		return text + "A dry run lists the steps"
 	}
 	return fmt.Sprintf("its ancestor %q %s. %s, and may repeat an effect that this lists: leasehold run show %s",
-		subject, parentRefusals[o.Outcome], override, textfmt.Word(subject))
+		subject, parentRefusals[o.Outcome], override, textfmt.ShellWord(subject))
 }
 
 func (p RetryPlan) outdatedSteps() (ids []string) {
@@ -131,7 +131,7 @@ func (o retryOutcome) command(r RetryTask, plan RetryPlan) string {
 	default:
 		return ""
 	}
-	return textfmt.Retry{
+	return textfmt.RetryCommand{
 		Task: r.TaskID, Fresh: r.Fresh, RepeatEffects: r.RepeatEffects, KeepSignals: r.KeepSignals, Steps: r.Steps, Reason: r.Actor.Reason,
 	}.String()
 }

@@ -58,8 +58,8 @@ type sessionValues struct {
 }
 
 func (c sessionValues) Value(key any) any {
-	if key == (stepctx.Key{}) {
-		return stepctx.Opener(c.execution.openText)
+	if key == (stepctx.TextStreamKey{}) {
+		return stepctx.TextStreamOpener(c.execution.openText)
 	}
 	if key == (stepctx.LenderKey{}) {
 		return stepctx.Lender(c.execution.lendSlot)

@@ -123,7 +123,7 @@ func (r *Run) checkNewDo(id protocol.StepID) error {
 
 // awaitWorker parks the run if a local step has failed for lack of a tool or a model. It returns the step's error.
 func (r *Run) awaitWorker(ctx context.Context, err error) error {
-	lack, lacks := errors.AsType[*stepctx.Error](err)
+	lack, lacks := errors.AsType[*stepctx.MissingError](err)
 	worker, parks := r.backend.(interface{ AwaitWorker(need stepctx.Need) error })
 	if !lacks || !parks || ctx.Err() != nil {
 		return err

@@ -14,7 +14,7 @@ import (
 
 // Response is the unmasked latest evidence of an unknown operation.
 type Response struct {
-	textfmt.Latest
+	textfmt.LatestEvidence
 
 	OperationID protocol.OperationID
 	// Hidden names the fields to mask. Results are those of late responses, whose hidden values the evidence may repeat.
@@ -35,7 +35,7 @@ func ReadResponses(ctx context.Context, pool *pgxpool.Pool, operations []protoco
 	ids := mapSlice(operations, func(id protocol.OperationID) string { return string(id) })
 	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read responses", readResponsesSQL, ids)),
 		func(row pgx.CollectableRow) (r Response, err error) {
-			err = row.Scan((*string)(&r.OperationID), &r.Latest, (*[]byte)(&r.Hidden), &r.Results)
+			err = row.Scan((*string)(&r.OperationID), &r.LatestEvidence, (*[]byte)(&r.Hidden), &r.Results)
 			Decode(&r.Call, &r.Query)
 			for i := range r.Results {
 				Decode(&r.Results[i])

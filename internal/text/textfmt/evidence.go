@@ -13,8 +13,8 @@ const Hidden = "(hidden)"
 // maxPart is the number of characters that are shown of a detail, and of a body.
 const maxPart = 200
 
-// Latest is the newest evidence of an unknown operation, as the SQL function latest_evidence returns it.
-type Latest struct {
+// LatestEvidence is the newest evidence of an unknown operation, as the SQL function latest_evidence returns it.
+type LatestEvidence struct {
 	// Call is from the last send that has an outcome, and Query from the last query after it. Either may be nil.
 	Call  json.RawMessage `json:"call"`
 	Query json.RawMessage `json:"query"`
@@ -23,15 +23,15 @@ type Latest struct {
 }
 
 // Describe returns the description of the call, followed by that of the query.
-func (l Latest) Describe() string {
-	text := Describe(l.Call)
+func (l LatestEvidence) Describe() string {
+	text := DescribeEvidence(l.Call)
 	switch {
 	case text == "":
 		text = "no response recorded"
 	case l.Resent:
 		text = "no response recorded; an earlier attempt: " + text
 	}
-	if query := Describe(l.Query); query != "" {
+	if query := DescribeEvidence(l.Query); query != "" {
 		text += "; last query: " + query
 	}
 	return text
@@ -55,18 +55,18 @@ type response struct {
 	Error  string `json:"error"`
 }
 
-// Describe returns the status and the start of the body in a journal entry's evidence, or "" if it has neither.
+// DescribeEvidence returns the status and the start of the body in a journal entry's evidence, or "" if it has neither.
 // The result is one line of bounded length without invisible characters.
 //
 // Mask the evidence first: a hidden value that has been cut is no longer found.
-func Describe(doc json.RawMessage) string {
+func DescribeEvidence(doc json.RawMessage) string {
 	var e entry
 	_ = json.Unmarshal(doc, &e) // members that are masked, encrypted or of another type stay empty
 	switch {
 	case e.Masked != "":
 		return Hidden
 	case e.Asked != "":
-		return Describe(e.Answer)
+		return DescribeEvidence(e.Answer)
 	case e.Answer == nil: // a program that calls the store itself need not wrap its response
 		e.Answer = doc
 	}

@@ -22,7 +22,7 @@ func TestDescriptionHasTheStatusAndTheStartOfTheBody(t *testing.T) {
 		"controls":      {`{"detail":"a\u202e","answer":{"body":"\u001b[2J"}}`, `a\u202e; response: \u001b[2J`},
 		"long":          {`{"answer":{"body":"` + strings.Repeat("é", 500) + `"}}`, strings.Repeat("é", 199) + "…"},
 	} {
-		if got := textfmt.Describe([]byte(c.doc)); got != c.want {
+		if got := textfmt.DescribeEvidence([]byte(c.doc)); got != c.want {
 			t.Errorf("%s: got %q, want %q", name, got, c.want)
 		}
 	}

@@ -8,21 +8,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Quote returns s as one quoted word.
-func Quote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
+// ShellQuote returns s as one quoted word.
+func ShellQuote(s string) string { return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'" }
 
 var plainWord = regexp.MustCompile(`^[\w./:-]+$`)
 
-// Word quotes s only if that is needed.
-func Word(s string) string {
+// ShellWord quotes s only if that is needed.
+func ShellWord(s string) string {
 	if plainWord.MatchString(s) {
 		return s
 	}
-	return Quote(s)
+	return ShellQuote(s)
 }
 
-// Retry has the arguments of "leasehold task retry".
-type Retry struct {
+// RetryCommand has the arguments of "leasehold task retry".
+type RetryCommand struct {
 	Task                              protocol.TaskID
 	Fresh, RepeatEffects, KeepSignals bool
 	// Steps is nil if the operator has made no choice.
@@ -31,8 +31,8 @@ type Retry struct {
 }
 
 // String returns the command. It always has a reason, which a server requires.
-func (r Retry) String() string {
-	words := []string{"leasehold task retry", Word(string(r.Task))}
+func (r RetryCommand) String() string {
+	words := []string{"leasehold task retry", ShellWord(string(r.Task))}
 	add := func(given bool, flag string) {
 		if given {
 			words = append(words, flag)
@@ -44,9 +44,9 @@ func (r Retry) String() string {
 	if r.Steps != nil {
 		add(len(*r.Steps) == 0, "--step=")
 		for _, step := range *r.Steps {
-			words = append(words, "--step", Word(string(step)))
+			words = append(words, "--step", ShellWord(string(step)))
 		}
 	}
-	words = append(words, "--reason", Word(cmp.Or(r.Reason, "retry")))
+	words = append(words, "--reason", ShellWord(cmp.Or(r.Reason, "retry")))
 	return strings.Join(words, " ")
 }

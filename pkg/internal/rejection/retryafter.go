@@ -6,15 +6,15 @@ import (
 	"time"
 )
 
-// MaxDelay limits the delay, so that one wrong header cannot stall an operation forever.
-const MaxDelay = 24 * time.Hour
+// MaxRetryAfter limits the delay, so that one wrong header cannot stall an operation forever.
+const MaxRetryAfter = 24 * time.Hour
 
-// Read returns the delay in Retry-After, which is a number of seconds or a date. A date is relative
+// RetryAfter returns the delay in Retry-After, which is a number of seconds or a date. A date is relative
 // to the response's Date header, or to now if there is none.
-func Read(h http.Header, now time.Time) time.Duration {
+func RetryAfter(h http.Header, now time.Time) time.Duration {
 	value := h.Get("Retry-After")
 	if seconds, err := strconv.ParseInt(value, 10, 64); err == nil {
-		return time.Duration(min(max(seconds, 0), int64(MaxDelay/time.Second))) * time.Second
+		return time.Duration(min(max(seconds, 0), int64(MaxRetryAfter/time.Second))) * time.Second
 	}
 	until, err := http.ParseTime(value)
 	if err != nil {
@@ -23,5 +23,5 @@ func Read(h http.Header, now time.Time) time.Duration {
 	if sent, err := http.ParseTime(h.Get("Date")); err == nil {
 		now = sent
 	}
-	return min(max(until.Sub(now), 0), MaxDelay)
+	return min(max(until.Sub(now), 0), MaxRetryAfter)
 }

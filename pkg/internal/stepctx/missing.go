@@ -7,15 +7,15 @@ type Need struct {
 	App   string `json:"missing_app,omitempty"`
 }
 
-// Error is the error of a local step whose worker lacks a tool or a model. During a rollout another worker
+// MissingError is the error of a local step whose worker lacks a tool or a model. During a rollout another worker
 // may have it, so the run waits for one instead of using an attempt. The workflow gets the error only if
 // that wait ends without a worker.
-type Error struct {
+type MissingError struct {
 	Need
 	Err error
 }
 
-func (e *Error) Error() string { return e.Err.Error() }
+func (e *MissingError) Error() string { return e.Err.Error() }
 
 // Unwrap returns Err.
-func (e *Error) Unwrap() error { return e.Err }
+func (e *MissingError) Unwrap() error { return e.Err }

@@ -63,7 +63,7 @@ func delay(kind tools.Kind, raw []byte) time.Duration {
 	if json.Unmarshal(raw, &said) != nil || !(said.RetryAfter > 0) {
 		return 0
 	}
-	return time.Duration(min(said.RetryAfter, rejection.MaxDelay.Seconds()) * float64(time.Second))
+	return time.Duration(min(said.RetryAfter, rejection.MaxRetryAfter.Seconds()) * float64(time.Second))
 }
 
 // evidence returns the details of an execution that are stored for operators.

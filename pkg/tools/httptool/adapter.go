@@ -161,7 +161,7 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 		return byHTTP(status, a.caps.Class, attempt)
 	}))
 	o.Replayed = replayed
-	o.RetryAfter = rejection.Read(x.Header, x.Began.Add(x.Took))
+	o.RetryAfter = rejection.RetryAfter(x.Header, x.Began.Add(x.Took))
 	return o
 }
 
@@ -169,7 +169,7 @@ func (e endpoint) judgeQuery(x response, v values, http func(int) (tools.Kind, s
 	o, over := unanswered(x)
 	if !over {
 		o = e.judge(x, v, distrustProxy(x, http))
-		o.RetryAfter = rejection.Read(x.Header, x.Began.Add(x.Took))
+		o.RetryAfter = rejection.RetryAfter(x.Header, x.Began.Add(x.Took))
 	}
 	// A query that was not sent or not executed says nothing about the operation.
 	if o.Kind == tools.NotSent || o.Kind == tools.NotExecuted {

@@ -150,7 +150,7 @@ func wantQueryFactsOnly(t *testing.T, x sendonce.Exchange, o tools.Outcome) {
 
 func wantShape(t *testing.T, o tools.Outcome) {
 	t.Helper()
-	if o.Detail == "" || o.RetryAfter < 0 || o.RetryAfter > rejection.MaxDelay || o.Result != nil && !json.Valid(o.Result) {
+	if o.Detail == "" || o.RetryAfter < 0 || o.RetryAfter > rejection.MaxRetryAfter || o.Result != nil && !json.Valid(o.Result) {
 		t.Fatalf("outcome %+v", o)
 	}
 }

@@ -246,7 +246,7 @@ func (a *adapter) pollJob(ctx context.Context, req tools.Request) (tools.Outcome
 	o, over := unanswered(x)
 	if !over {
 		o = a.poll.judge(x, v, distrustProxy(x, a.poll.byHTTP))
-		o.RetryAfter = rejection.Read(x.Header, x.Began.Add(x.Took))
+		o.RetryAfter = rejection.RetryAfter(x.Header, x.Began.Add(x.Took))
 	}
 	o.Answer = a.answer(hreq, x)
 	said := x.Status != http.StatusNotFound && x.Status != http.StatusGone

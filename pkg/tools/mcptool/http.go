@@ -106,7 +106,7 @@ func (r *remote) RoundTrip(req *http.Request) (*http.Response, error) {
 	x, body := r.client.Stream(ctx, out)
 	if f != nil {
 		f.setResponse(httpResponse{
-			status: x.Status, after: rejection.Read(x.Header, time.Now()), proxied: x.Proxied, unprocessed: x.Unprocessed,
+			status: x.Status, after: rejection.RetryAfter(x.Header, time.Now()), proxied: x.Proxied, unprocessed: x.Unprocessed,
 		})
 		if !x.Sent {
 			f.markUnsent()

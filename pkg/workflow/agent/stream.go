@@ -13,5 +13,5 @@ func streamText(ctx context.Context, step protocol.StepID, private bool) (onText
 	if private {
 		return nil, func() {}
 	}
-	return stepctx.Open(ctx, step)
+	return stepctx.OpenTextStream(ctx, step)
 }

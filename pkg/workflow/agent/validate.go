@@ -79,9 +79,9 @@ func (v *validator) requireTool(field, name string) {
 }
 
 func (v *validator) lacks(field string, need stepctx.Need, err error) {
-	v.errs = append(v.errs, &protocol.FieldError{Field: field, Err: &stepctx.Error{Need: need, Err: err}})
+	v.errs = append(v.errs, &protocol.FieldError{Field: field, Err: &stepctx.MissingError{Need: need, Err: err}})
 }
 
 func errNoModel(name string) error {
-	return &stepctx.Error{Need: stepctx.Need{Model: name}, Err: fmt.Errorf("%q is not configured on this worker", name)}
+	return &stepctx.MissingError{Need: stepctx.Need{Model: name}, Err: fmt.Errorf("%q is not configured on this worker", name)}
 }

@@ -30,7 +30,7 @@ type event struct {
 	// Lost is set if a lost history may have sent the call.
 	Lost bool `json:"lost"`
 	// Response is nil unless the event is about an unknown operation whose response may be quoted.
-	Response *textfmt.Latest `json:"response"`
+	Response *textfmt.LatestEvidence `json:"response"`
 }
 
 // Messages returns one message for each event, or their summary.
