@@ -1,9 +1,10 @@
 package repo_test
 
 import (
+	"maps"
 	"os"
-	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -27,29 +28,19 @@ func TestArchitecturePageLinksFunctionsToTheirFiles(t *testing.T) {
 	}
 }
 
-func TestImportsPointDownTheArchitectureTable(t *testing.T) {
+func TestArchitectureTableHasEachFolderOfTheTree(t *testing.T) {
 	t.Parallel()
 	_, table, _ := strings.Cut(architecturePage(t), "\n## Packages\n")
-	rows := map[string]int{}
-	for i, row := range regexp.MustCompile(`(?m)^\| (\x60[^|]+) \|`).FindAllStringSubmatch(table, -1) {
-		for path := range strings.SplitSeq(row[1], ", ") {
-			rows[strings.Trim(path, "`")] = i
-		}
+	var listed []string
+	for _, row := range regexp.MustCompile(`(?m)^\| (\x60[^|]+) \|`).FindAllStringSubmatch(table, -1) {
+		listed = append(listed, strings.Split(strings.ReplaceAll(row[1], "`", ""), ", ")...)
 	}
-	rowOf := func(pkg string) int {
-		for path := pkg; path != "."; path = filepath.Dir(path) {
-			if row, ok := rows[path]; ok {
-				return row
-			}
-		}
-		t.Fatalf("%s is not in the table", pkg)
-		return 0
+	folders := map[string]bool{}
+	for name := range files(t, `^(cmd|internal|migrations|pkg)/.*\.go$`) {
+		folders[regexp.MustCompile(`^((internal|pkg)/)?\w+`).FindString(name)] = true
 	}
-	for pkg, imports := range productImports(t) {
-		for _, imported := range imports {
-			if rowOf(imported) < rowOf(pkg) {
-				t.Errorf("%s imports %s, which is above it", pkg, imported)
-			}
-		}
+	slices.Sort(listed)
+	if tree := slices.Sorted(maps.Keys(folders)); !slices.Equal(listed, tree) {
+		t.Errorf("the table has %v,\nand the tree has %v", listed, tree)
 	}
 }

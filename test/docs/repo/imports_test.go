@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// importRule narrows what the architecture table allows. Each pattern matches a whole path or its
+// importRule says what some packages may import. Each pattern matches a whole path or its
 // parent folder; with $, only the path.
 type importRule struct{ packages, only, never, reason string }
 
@@ -31,13 +31,23 @@ var importRules = []importRule{
 	{packages: `internal/cli`},
 	{
 		packages: `internal/(api|console|mcpserver)`,
-		never:    `internal/app|pkg/(runner|devdb|worker|dispatcher|reconciler)`,
+		never:    `internal/app$|pkg/(runner|devdb|worker|dispatcher|reconciler)`,
 		reason:   "operator code starts no process or role",
 	},
 	{
-		packages: `internal/(control|taskspec)`,
-		never:    `internal/(app|control)|pkg/(runner|devdb|worker|dispatcher|reconciler|client)`,
+		packages: `internal/failover/audit`,
+		only:     `internal/(config$|control$|db/dbquery|text/textfmt|tool/(intentkey|rules|toolcall))|pkg/(store|tools$|tools/datapolicy|workflow$)`,
+		reason:   "an audit queries tools, and acts only through control",
+	},
+	{
+		packages: `internal/control$|internal/control/taskspec`,
+		never:    `internal/(app|control$)|pkg/(runner|devdb|worker|dispatcher|reconciler|client)`,
 		reason:   "operator code starts no process or role, and the client is for applications",
+	},
+	{
+		packages: `internal/control/causes`,
+		only:     `internal/(db/dbquery|text/textfmt|tool/rules)|pkg/store`,
+		reason:   "operators and reconcilers share the causes",
 	},
 	{
 		packages: `pkg/devdb`,
@@ -46,33 +56,13 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/runner`,
-		only:     `internal/(app|config)|pkg/(tools|workflow)`,
+		only:     `internal/(app|config)$|pkg/(tools|workflow)`,
 		reason:   "runner only adds the user's tools and workflows, and calls app",
 	},
 	{
-		packages: `internal/app`,
-		never:    `pkg/client`,
-		reason:   "the client is for applications",
-	},
-	{
-		packages: `internal/config`,
-		only:     `internal/(dbconn|document|intentkey|rules|schemas|spelling)|pkg/(tools|workflow/agent$)`,
-		reason:   "configuration is loaded before the store and the roles start",
-	},
-	{
-		packages: `internal/tool/toolimport`,
-		only:     `internal/(document|schemas|spelling|visible)|pkg/tools/httptool`,
-		reason:   "the importer only converts a document to text",
-	},
-	{
-		packages: `internal/(telemetry|otlp)`,
-		only:     `internal/app/httpserver|pkg/tracing`,
-		reason:   "telemetry must not depend on the code that it observes",
-	},
-	{
-		packages: `internal/(callbacks|contract)`,
-		only:     `internal/(configmap|httpserver)|pkg/(store|tools$|tools/callback)`,
-		reason:   "callbacks and failover detection are independent of the roles",
+		packages: `internal/app$`,
+		never:    `internal/(api|console|mcpserver|control$|control/taskspec|failover/audit)|pkg/client`,
+		reason:   "a role takes no operator's action, and the client is for applications",
 	},
 	{
 		packages: `internal/app/prefilter`,
@@ -80,13 +70,33 @@ var importRules = []importRule{
 		reason:   "the prefilter only reduces polling and has no access to runs",
 	},
 	{
+		packages: `internal/config$`,
+		only:     `internal/(db/dbconn|text|tool/(intentkey|rules|schemas))|pkg/(tools|workflow/agent$)`,
+		reason:   "configuration is loaded before the store and the roles start",
+	},
+	{
+		packages: `internal/tool/toolimport`,
+		only:     `internal/(text|tool/schemas)|pkg/tools/httptool`,
+		reason:   "the importer only converts a document to text",
+	},
+	{
+		packages: `internal/observe`,
+		only:     `internal/app/httpserver|pkg/tracing`,
+		reason:   "telemetry must not depend on the code that it observes",
+	},
+	{
+		packages: `internal/(tool/callbacks|failover/contract)`,
+		only:     `internal/(failover/configmap|app/httpserver)|pkg/(store|tools$|tools/callback)`,
+		reason:   "callbacks and failover detection are independent of the roles",
+	},
+	{
 		packages: `pkg/worker`,
-		only:     `internal/(python/hosting|intentkey|rules)|pkg/internal/(batch|contexts|missing|runload|stepctx|textstream)|pkg/(store|tools$|tracing|workflow$)`,
+		only:     `internal/(db/dbquery|python/hosting|tool/(intentkey|rules))|pkg/internal/(batch|contexts|stepctx)|pkg/(store|tools$|tracing|workflow$)`,
 		reason:   "a worker imports no adapter and no other role, so its effects go through the ledger",
 	},
 	{
 		packages: `pkg/(dispatcher|reconciler)|pkg/internal/(sending|ledgerwriter)`,
-		only:     `internal/(cron|toolcall)|pkg/(internal|store|tools$|tracing)`,
+		only:     `internal/(db/dbquery|tool/toolcall)|pkg/(internal|store|tools$|tracing)`,
 		reason:   "roles communicate only through the database, and senders run no workflows",
 	},
 	{
@@ -96,7 +106,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `pkg/workflow`,
-		only:     `internal/(python/(hosting|relay)|intentkey|schemas)|pkg/internal/(contexts|missing|redact|rejection|retryafter|stepctx|textstream)|pkg/(tracing|workflow)`,
+		only:     `internal/(python/(hosting|relay)|tool/(intentkey|schemas))|pkg/internal/(contexts|redact|rejection|stepctx)|pkg/(tracing|workflow)`,
 		reason:   "a workflow, built-in or not, never sees the store or an adapter",
 	},
 	{
@@ -106,52 +116,37 @@ var importRules = []importRule{
 	},
 	{
 		packages: `internal/python/appconfig`,
-		only:     `internal/(document|spelling)`,
+		only:     `internal/text`,
 		reason:   "it only rewrites a configuration file",
 	},
 	{
 		packages: `pkg/tools|internal/tool/httppreview`,
-		only:     `internal/(dbconn|httppreview|intentkey)|pkg/internal/(redact|rejection|retryafter)|pkg/tools`,
+		only:     `internal/(db/dbconn|tool/(httppreview|intentkey))|pkg/internal/(redact|rejection)|pkg/tools`,
 		reason:   "code that holds tool credentials must not write the ledger",
 	},
 	{
+		packages: `internal/tool/toolcall`,
+		only:     `pkg/(store|tools$)`,
+		reason:   "the audit shares it with the roles",
+	},
+	{
 		packages: `pkg/store$|migrations`,
-		only:     `internal/(browse|cron|dbcall|dbconn|pooling|shell)|pkg/internal/batch|pkg/store/internal`,
+		only:     `internal/(db/(dbcall|dbconn|dbquery)|text/textfmt)|pkg/internal/(batch|cron)|pkg/store/internal`,
 		reason:   "tools, workflows and roles reach the store only as data",
 	},
 	{
-		packages: `internal/(browse|dbcall)`,
-		only:     `internal/(dbcall|dbconn|evidence|rules)`,
-		reason:   "the store imports them",
-	},
-	{
-		packages: `pkg/internal/(runload|suspects)`,
-		only:     `internal/db/dbcall|pkg/store`,
-		reason:   "they only call the database for a role",
-	},
-	{
-		packages: `internal/(recovery|toolcall)`,
-		only:     `internal/(dbcall|rules)|pkg/(store|tools$)`,
-		reason:   "the audit shares them with the roles or with control",
-	},
-	{
 		packages: `internal/tool/rules`,
-		only:     `internal/(dbconn|intentkey|schemas)`,
+		only:     `internal/(db/dbquery|tool/(intentkey|schemas))`,
 		reason:   "the worker and the configuration both import it",
 	},
 	{
-		packages: `internal/db/dbquery`,
-		only:     `internal/db/dbconn`,
-		reason:   "taskstate only reads for control",
+		packages: `internal/db/(dbquery|dbcall)`,
+		only:     `internal/(db/(dbcall|dbconn)|text/textfmt)`,
+		reason:   "the store imports them",
 	},
 	{
-		packages: `internal/control/causes`,
-		only:     `internal/(browse|evidence|rules|spelling)|pkg/store`,
-		reason:   "operators and reconcilers share the causes",
-	},
-	{
-		packages: `internal/text/textfmt|pkg/store/internal/chat`,
-		only:     `internal/(evidence|visible)`,
+		packages: `pkg/store/internal/chat`,
+		only:     `internal/text/textfmt`,
 		reason:   "views and notifications share one description of a response, which reads no database",
 	},
 	{packages: `.*`, only: sharedImports, reason: "a package without a rule is a leaf, which every layer may import"},

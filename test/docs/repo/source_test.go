@@ -134,3 +134,16 @@ func TestCorePackagesHaveNoIndirectDatabaseAccess(t *testing.T) {
 		}
 	}
 }
+
+func TestStatementsAreInTheStoreOrInPackageDB(t *testing.T) {
+	t.Parallel()
+	// The SQL adapter queries a user's database.
+	homes := regexp.MustCompile(`^(pkg/store|internal/db|migrations|pkg/tools/sqltool)/`)
+	statement := regexp.MustCompile(`^.(\s|\(|--.*\n)*(SELECT|WITH|INSERT|UPDATE|DELETE|MERGE|CALL|SET|SHOW|LISTEN)\s`)
+	inspectProduct(t, func(at token.Position, n ast.Node) bool {
+		if literal, ok := n.(*ast.BasicLit); ok && statement.MatchString(literal.Value) && !homes.MatchString(at.Filename) {
+			t.Errorf("%s: move this statement to internal/db/dbquery", at)
+		}
+		return true
+	})
+}
