@@ -45,8 +45,13 @@ test-more: ## Run the other product tests, system suites and examples
 	@.ci/setup.sh test
 	@.ci/test.sh more
 
+.PHONY: test-race
+test-race: ## Run the quick tests of the concurrent packages with the race detector
+	@.ci/setup.sh test
+	@.ci/test.sh race
+
 .PHONY: test-rare
-test-rare: ## Run the race detector, the browser, and the suites that rarely fail
+test-rare: ## Run all tests with the race detector, the browser, and the suites that rarely fail
 	@.ci/setup.sh test
 	@.ci/test.sh rare
 
@@ -150,11 +155,12 @@ fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
 	@FUZZTIME='$(or $(FUZZTIME),20s)' .ci/fuzz.sh
 
 .PHONY: lint
-lint: ## Run go vet and golangci-lint
+lint: ## Run go vet, golangci-lint and ShellCheck
+	@.ci/setup.sh lint
 	@.ci/lint.sh
 
 .PHONY: lint-clients
-lint-clients: ## Run ruff, mypy, ESLint and tsc, and check that the clients' types are current
+lint-clients: ## Lint and type-check all Python, TypeScript and JavaScript, and check that the clients' types are current
 	@.ci/setup.sh clients
 	@.ci/clients.sh lint
 

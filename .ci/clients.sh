@@ -16,8 +16,9 @@ export PATH=$venv/bin:$PWD/typescript/node_modules/.bin:$PATH RUFF_NO_CACHE=true
 
 new=$(mktemp -d)
 trap 'rm -rf "$new"' EXIT
-go run ../test/clients/internal/tool/schemas >"$new/openapi.json"
+go run ../test/clients/internal/schemas >"$new/openapi.json"
 openapi-typescript "$new/openapi.json" --root-types --root-types-no-schema-prefix --default-non-nullable=false >"$new/types.ts"
+# shellcheck disable=SC2016 # the backquotes are text
 (cd python && datamodel-codegen --input "$new/openapi.json" --input-file-type openapi --output-model-type typing.TypedDict \
 	--target-python-version 3.11 --enum-field-as-literal all --no-use-closed-typed-dict --strict-nullable \
 	--use-field-description --use-schema-description --use-single-line-docstring --formatters builtin \
@@ -39,10 +40,14 @@ if [[ $1 == lint ]]; then
 	ruff check --config python/pyproject.toml "${others[@]}" || failed=1
 	ruff format --diff --config python/pyproject.toml "${others[@]}" || failed=1
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/python || failed=1
-	# The example and test clients of the MCP endpoint need the packages of their tests.
-	mcp=(../examples/mcp-agent/agent.py ../test/e2e/mcpendpoint/testdata/client.py)
+	# The other examples, and the test client of the MCP endpoint, import agent frameworks. Their environment
+	# lacks some dependencies of our package, which is checked above.
+	mapfile -t agents < <(find ../examples -name '*.py' -not -path '../examples/python/*' -not -path '*venv/*')
 	frameworks=$(../.ci/venv.sh ../test/e2e/mcpendpoint/testdata/requirements.txt --no-deps)
-	mypy --config-file python/pyproject.toml --python-executable "$frameworks/bin/python" "${mcp[@]}" || failed=1
+	MYPYPATH=python/src mypy --config-file python/pyproject.toml --python-executable "$frameworks/bin/python" --follow-imports silent \
+		"${agents[@]}" ../test/e2e/mcpendpoint/testdata/client.py || failed=1
 	(cd typescript && tsc && eslint --max-warnings 0) || failed=1
+	# The console's script, and the JavaScript of examples and tests.
+	(cd .. && eslint --max-warnings 0 --config clients/typescript/eslint.scripts.js examples internal test) || failed=1
 fi
 exit "$failed"

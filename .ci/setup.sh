@@ -2,6 +2,7 @@
 # Installs the programs that a goal needs on a bare Debian machine:
 #
 #   .ci/setup.sh demo    a PostgreSQL server
+#   .ci/setup.sh lint    ShellCheck
 #   .ci/setup.sh k8s     PostgreSQL and openssl
 #   .ci/setup.sh bench   PostgreSQL and Python 3.11 with venv
 #   .ci/setup.sh clients PostgreSQL, git, npm (with Node 20) and Python 3.11 with venv
@@ -31,7 +32,8 @@ have_server() {
 }
 
 missing=()
-have_server || missing+=(postgresql)
+[[ $goal == lint ]] || have_server || missing+=(postgresql)
+[[ $goal != lint && $goal != test ]] || have shellcheck || missing+=(shellcheck)
 [[ $goal != k8s ]] || have openssl || missing+=(openssl)
 if [[ $goal == test || $goal == clients ]]; then
 	have git || missing+=(git)

@@ -3,8 +3,12 @@
 #
 #   .ci/test.sh quick    every product package and one end-to-end install; needs only Go
 #   .ci/test.sh more     the other product tests, system suites and examples
-#   .ci/test.sh rare     the race detector, the browser, and the suites that rarely fail
+#   .ci/test.sh race     the quick tests of the concurrent packages, with the race detector
+#   .ci/test.sh rare     all other tests with the race detector, the browser, and the suites that rarely fail
 #   .ci/test.sh matrix   other PostgreSQL versions, query modes and modules
+#
+# Lists of packages and files are split into words on purpose. None of their paths has a space.
+# shellcheck disable=SC2046,SC2086,SC2207
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -16,6 +20,7 @@ step() {
 	echo "== $name"
 	time "$@" || failed=1
 }
+# shellcheck disable=SC2317 # step calls it
 testcluster() { go run ./internal/testutil/pgtest/cmd/testcluster "$@"; }
 
 # packages EXCLUDE PATTERN... lists the packages with tests in the order of the patterns, so that
@@ -58,6 +63,15 @@ runbooks=$(tests_in test/docs/{moving,readme,release,runbook}_test.go)
 rare_files='^(internal/console/|internal/cli/cost|pkg/store/doctor_size)'
 files_without_race() { grep -rlx --include='*_test.go' '//go:build full && !race' pkg internal; }
 
+# concurrent lists the product packages that start a goroutine or use a lock.
+concurrent() {
+	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=testutil '^\s*go [a-z]|\.Go\(|"sync(/atomic)?"' ./pkg ./internal |
+		xargs -n 1 dirname | sort -ru
+}
+# These two have long suites, of which only the files below run concurrent code.
+mostly_sequential='internal/cli|pkg/store'
+concurrent_files=(internal/cli/{console,screen,server,task_wait}*_test.go pkg/store/{connect,notify,call_,operation_lanes,run_locking}*_test.go)
+
 more() {
 	flags+=(-tags full)
 	only test/e2e/install/recommended_test.go $(files_without_race | grep -Ev "$rare_files") \
@@ -69,13 +83,20 @@ more() {
 	step "system suites and examples" testcluster -- go test "${flags[@]}" -skip "$generated|$runbooks" $(packages "$elsewhere" ./test/{docs,querymodes} ./...)
 }
 
+race() {
+	flags+=(-p "$(($(getconf _NPROCESSORS_ONLN) + 1))" -skip "$(tests_in $scenarios)")
+	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$mostly_sequential" $(concurrent))
+	only "${concurrent_files[@]}"
+	step "race detector, CLI and store" testcluster -- "${race[@]}" "${flags[@]}" "${selected[@]}"
+}
+
 rare() {
 	flags+=(-tags full)
 	# These start no goroutines, except in the files of the second step.
 	local sequential='internal/(cli|config(/sizing)?|control/(archivefile|taskspec)|text/document)|pkg/internal/cron|migrations|pkg/store'
 	# test/e2e/observability also builds the worker, dispatcher and reconciler with the race detector.
 	step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(packages "$sequential" "${product[@]}" ./test/e2e/observability)
-	only internal/cli/{console,screen,server,task_wait}*_test.go pkg/store/{connect,notify,call_,operation_lanes,run_locking}*_test.go
+	only "${concurrent_files[@]}"
 	step "race detector, CLI and store" testcluster -- "${race[@]}" "${flags[@]}" "${selected[@]}"
 	only $(files_without_race | grep -E "$rare_files")
 	step "browser and large databases" testcluster -- go test "${flags[@]}" "${selected[@]}"
@@ -108,12 +129,17 @@ matrix() {
 		step "module $module" in_folder "$module" "${test[@]}" "${flags[@]}" ./...
 	done
 }
+# shellcheck disable=SC2317 # step calls it
 in_folder() (cd "$1" && "${@:2}")
 
 case ${1:-} in
-quick | more | rare | matrix) "$1" ;;
+quick) quick ;;
+more) more ;;
+race) race ;;
+rare) rare ;;
+matrix) matrix ;;
 *)
-	echo "usage: $0 quick|more|rare|matrix" >&2
+	echo "usage: $0 quick|more|race|rare|matrix" >&2
 	exit 2
 	;;
 esac

@@ -28,6 +28,7 @@ echo "$report"
 # The other modules are not shipped, so their findings are only listed.
 for module in $(.ci/modules.sh | tail -n +2); do
 	found=$(scan -C "$module" -scan module "$@" | advisories)
+	# shellcheck disable=SC2086 # it joins the lines
 	echo "not shipped: $module:" ${found:-none}
 done
 

@@ -39,6 +39,7 @@ metadata=$(echo "$tree"/*.dist-info/WHEEL)
 {
 	grep -E '^(Wheel-Version|Generator):' "$metadata"
 	echo 'Root-Is-Purelib: false'
+	# shellcheck disable=SC2086 # one line for each word
 	printf 'Tag: py3-none-%s\n' ${platform/./ }
 } >"$work/WHEEL"
 mv "$work/WHEEL" "$metadata"

@@ -6,7 +6,7 @@ import sys
 from http.server import BaseHTTPRequestHandler, HTTPServer
 
 
-def reply(messages):
+def reply(messages: list[dict[str, str]]) -> dict[str, object]:
     last = messages[-1]
     if last["role"] == "tool":
         return {"content": last["content"]}
@@ -19,7 +19,7 @@ def reply(messages):
 
 
 class Handler(BaseHTTPRequestHandler):
-    def do_POST(self):
+    def do_POST(self) -> None:
         request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
         message = {"role": "assistant", **reply(request["messages"])}
         choice = {"index": 0, "message": message, "finish_reason": "tool_calls" if "tool_calls" in message else "stop"}

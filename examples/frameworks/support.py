@@ -1,5 +1,5 @@
 import leasehold
-from pydantic_ai import Agent
+from pydantic_ai import Agent, ModelMessage
 from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.providers.openai import OpenAIProvider
 
@@ -17,7 +17,7 @@ def refund(customer: str, order: int) -> str:
 @app.workflow
 async def chat(run: leasehold.Run, customer: str) -> None:
     tools = [refund.for_model_with(customer=customer)]
-    history = []
+    history: list[ModelMessage] = []
     number = 1
     while text := await run.signal(f"message-{number}", "say", str):
         provider = OpenAIProvider(base_url=run.model_url(f"reply-{number}", "main"), api_key="unused")

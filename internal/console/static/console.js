@@ -61,7 +61,7 @@
       }
       document.title = next.title
       if (stored && stored.isConnected) showDraft('', '')
-    } catch (_) {
+    } catch {
       // The next tick tries again.
     } finally {
       busy = false

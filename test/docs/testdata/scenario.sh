@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # Functions for the scenarios in guides/. A scenario runs in a folder that has its guide's commands as
 # command-1, command-2 and so on, and the guide's other blocks as yaml-N and text-N.
 set +x -o pipefail
@@ -56,6 +57,7 @@ await() {
 }
 
 # submit TASK WORKFLOW INPUT [FIELDS] and plan TASK STEPS [FIELDS] create a task, and set run to its run's id.
+# shellcheck disable=SC2034 # the scenarios read it
 submit() { run=$(leasehold task create -f - <<<"{task_id: $1, workflow: $2, input: $3, ${4:-}}" | tail -n 1 | cut -f 2); }
 plan() { submit "$1" plan "{steps: [$2]}" "${3:-}"; }
 

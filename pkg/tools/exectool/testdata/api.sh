@@ -1,3 +1,4 @@
+# shellcheck shell=sh
 # A tool over somebody's API: the operation is its key.
 operation=$(cat)
 id=$(printf '%s' "$operation" | sed 's/.*"operation_id":"\([^"]*\)".*/\1/')

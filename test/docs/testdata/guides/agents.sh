@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154 # scenario.sh sets run
 cp yaml-2 task.yaml
 inline 'leasehold task create -f task.yaml --wait'
 for field in answer turns usage; do prints "\"$field\""; done

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 respond ship 422
 plan shown '{id: invoice, tool: charge, request: shown}, {id: parcel, tool: ship, request: shown, needs: [invoice]}'
 reaches shown failed

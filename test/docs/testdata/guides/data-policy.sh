@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 guide 'keys new'
 ls -ld keys >out
 prints '^drwx------'
@@ -9,6 +10,7 @@ leasehold config validate "${settings[@]}"
 
 echo '{"pointer": "private", "other": "public"}' >input.json
 inline 'leasehold keys seal --task ID --at /pointer < input.json' "ID=sealed ${settings[*]}"
+# shellcheck disable=SC2016 # the dollar sign is in the output
 prints '"pointer": ?\{"\$sealed"'
 prints public
 omits private

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154 # scenario.sh sets run
 # charged TASK starts a plan that makes a charge with an undo, and then waits.
 charged() {
 	plan "$1" "{id: charge, tool: charge, request: $1, compensate: {tool: refund, request: $1}}, {id: wait, signal: go, needs: [charge]}"

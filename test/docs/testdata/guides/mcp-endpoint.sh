@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 guide new-token
 token=$(<stdout)
 cp stderr tokens

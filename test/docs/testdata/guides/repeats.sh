@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154 # scenario.sh sets run
 step='{id: refund, tool: payments.refund, request: {charge: ch_9}}'
 plan holder "$step"
 holder=default/$run/refund/1

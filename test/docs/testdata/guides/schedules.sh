@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 cp yaml-1 task.yaml
 guide create
 guide show

@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154 # scenario.sh sets run
 # unknown TASK sends a mail whose outcome needs manual review.
 unknown() {
 	plan "$1" "{id: mail, tool: mail, request: $1}"

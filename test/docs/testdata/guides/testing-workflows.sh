@@ -1,3 +1,4 @@
+# shellcheck shell=bash disable=SC2154 # scenario.sh sets run
 submit other import file
 submit exported refund order-41
 reaches exported running

@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 submit old-release import file
 guide 'rollout canary'
 submit new-release import file
