@@ -90,6 +90,24 @@ func loadCases(t *testing.T) map[string]scenario {
 	return merged
 }
 
+// After the restore the model lists the denied call last, so the agent registers it only after the release. The
+// other call had been cancelled by that denial, and is now sent. That violation is excluded, so this is no case for testdata.
+func TestLostDenialIsRepeatedAfterTheRelease(t *testing.T) {
+	t.Parallel()
+	steps := []script.Step{{ID: "s1", Tool: "post"}, {ID: "s2", Tool: "wire"}, {ID: "s3", Tool: "mail"}}
+	tr := runTrial(t, scenario{
+		Jobs:   map[string]job{"job": {Kind: agentJob, Steps: steps}},
+		Rounds: [][]string{{"pause post", "job submit"}, {"backup", "resume post"}, {"job deny"}, {"restore"}},
+		fixed:  true,
+	})
+	if v, found := find(tr.violations(), func(v violation) bool { return v.exception() == "" }); found {
+		t.Error(v)
+	}
+	if denials := tr.history.where(func(e event) bool { return e.is("deny") }); len(denials) != 2 {
+		t.Errorf("want the lost denial and its repeat, got %v", denials)
+	}
+}
+
 func TestOverrideExcusesOnlyWhatWasToldOfAnotherCall(t *testing.T) {
 	t.Parallel()
 	request := script.Request{Step: "s1"}

@@ -134,6 +134,9 @@ func (j *activeJob) reapply(e event) bool {
 	case e.is("give-up"):
 		return onOperation(func(o operation) bool { return o.undoFailed && o.Request == e.request }, (*activeJob).giveUpAgain)(j)
 	case !open:
+		if e.is("deny") {
+			j.pendingDenials = append(j.pendingDenials, e)
+		}
 		return false
 	case e.is("amend"):
 		return j.amend(o)
@@ -144,6 +147,21 @@ func (j *activeJob) reapply(e event) bool {
 		return j.stop(o)
 	}
 	return false
+}
+
+// pendingDenial returns the index of the lost denial that o must get again, or -1.
+func (j *activeJob) pendingDenial(o operation) int {
+	return slices.IndexFunc(j.pendingDenials, func(e event) bool { return e.tool == o.Tool && e.request.Step == o.Request.Step })
+}
+
+// denyAgain repeats a lost denial once its call is registered.
+func (j *activeJob) denyAgain(o operation) bool {
+	i := j.pendingDenial(o)
+	if !j.deny(o) {
+		return false
+	}
+	j.pendingDenials = without(j.pendingDenials, i)
+	return true
 }
 
 // cancelBeforeLastCall ends a task that a lost rejection had failed, before its last effect is recorded. The rejected call

@@ -27,6 +27,8 @@ func (j *activeJob) decide(o operation) bool {
 		return j.confirm(o, effect)
 	case o.Status == "unknown", o.heldForLoss() && j.idIsTaken(o):
 		return j.deny(o)
+	case o.needsApproval() && j.pendingDenial(o) >= 0:
+		return j.denyAgain(o)
 	}
 	return o.needsApproval() && j.do(about("approve", o), "operation approve", o.ID, "--digest", o.Digest)
 }
@@ -110,7 +112,7 @@ func (j *activeJob) allowRepeat(o operation) bool {
 
 // decideByFilter is decide with a filter. That cannot give the workflow the result of a call that happened.
 func (j *activeJob) decideByFilter(o operation) bool {
-	if _, happened := j.effectOf(o); happened || o.Request.Undoes != "" {
+	if _, happened := j.effectOf(o); happened || o.Request.Undoes != "" || j.pendingDenial(o) >= 0 {
 		return false
 	}
 	if o.needsReview() {
