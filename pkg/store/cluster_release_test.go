@@ -112,3 +112,54 @@ func TestReleaseDoesNotUndoAPlanThatHasTimedOutSinceTheLoss(t *testing.T) {
 	b.wantLeftOut("", "late timed_out")
 	b.wantHolds("failover", undo.ID)
 }
+
+func TestReleaseDoesNotUndoARunThatHasRacedSinceTheLoss(t *testing.T) {
+	t.Parallel()
+	const selection = `{"select":{"winner":"go"}}`
+	for _, tt := range []struct {
+		name, entry               string
+		inChild, beforeLoss, sent bool
+	}{
+		{name: "a selection", entry: selection},
+		{name: "a selection in a child", entry: selection, inChild: true},
+		{name: "a cancellation", entry: `{"cancel":{"steps":["slow"]}}`},
+		{name: "a handled timeout", entry: `{"note":{"expired":{"step_id":"slow","depth":1}}}`},
+		{name: "a returned timeout", entry: `{"note":{"final":true,"overdue":true}}`},
+		{name: "a signal that was not there", entry: `{"note":{"empty":true}}`},
+		{name: "a selection before the loss", entry: selection, beforeLoss: true, sent: true},
+		{name: "no race", entry: `{"do":1}`, sent: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			h := b.runningAs("order")
+			h.effect("pay", `"compensate": {"tool": "refund", "request": {}}`)
+			racer := h
+			if tt.inChild {
+				_, racer = b.child(h, "child")
+			}
+			if !tt.beforeLoss {
+				b.loseHistory()
+			}
+			racer.record(store.WriteStep, "race", tt.entry)
+			if tt.beforeLoss {
+				b.loseHistory()
+			}
+			h.must(store.WriteFail, nil)
+			b.relay()
+			undo := b.acquire(parse(t, b.text(`SELECT run_id::text FROM leasehold.agent_runs WHERE workflow = 'compensation'`)), ttl).plan("undo", "refund", classNone)
+			events, err := b.recovery().PossibleEvents(b.ctx, []byte("null"))
+			b.noError(err)
+			if tt.sent {
+				b.wantLeftOut("", "")
+				b.wantHolds("", undo.ID)
+			} else {
+				b.wantLeftOut("", "order timed_out")
+				b.wantHolds("failover", undo.ID)
+			}
+			if reported := len(events) == 1 && events[0].Kind == "success"; reported == tt.sent {
+				t.Errorf("possible events: %v", events)
+			}
+		})
+	}
+}

@@ -68,7 +68,7 @@ func (a *Auditor) conclude(ctx context.Context) error {
 		case e.Kind == "signal":
 			a.found = append(a.found, &Difference{Verdict: auditSignal, Task: e.Task, Detail: "it waits for " + e.Subject})
 		case e.Kind == "success":
-			a.found = append(a.found, &Difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has timed out since the loss"})
+			a.found = append(a.found, &Difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has failed since the loss, after a timeout or a race"})
 		case !a.listed[e.Subject]:
 			if err := a.lookUpUndo(ctx, e); err != nil {
 				return err

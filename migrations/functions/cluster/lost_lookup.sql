@@ -34,7 +34,7 @@ $$ SELECT a.name FROM run_waits w, unnest(w.operations) AS a(name) WHERE w.run_i
 -- possible_events lists what the lost history may have done to a task without making one of its held calls:
 --   undo     it undid the effect of an operation by the tool subject; undo has what a query needs, if the id is certain
 --   signal   it received the signal subject
---   success  it finished before the time at which the task has now failed
+--   success  it succeeded, where a timeout or a race has now failed it
 -- p_senders describes the caller's tools.
 CREATE OR REPLACE FUNCTION leasehold.possible_events(p_senders jsonb)
 RETURNS TABLE (kind text, root_task text, task_id text, subject text, operation_id text, undo jsonb)
@@ -52,7 +52,7 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
     UNION ALL
     SELECT 'signal', awaited_signals(t.active_run_id), '', NULL
     UNION ALL
-    SELECT 'success', '', '', NULL WHERE timed_out_since_loss(t.active_run_id)) e(kind, subject, operation_id, undo)
+    SELECT 'success', '', '', NULL WHERE may_have_succeeded(t.active_run_id)) e(kind, subject, operation_id, undo)
   ORDER BY 2, 3, 1, 5
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.possible_events TO leasehold_operator, leasehold_auditor;

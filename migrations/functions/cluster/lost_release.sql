@@ -22,6 +22,31 @@ BEGIN
       OR r.workflow = 'plan' AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p_run AND o.status <> 'succeeded' AND o.amended_version IS NULL)));
 END $$;
 
+-- raced_since_loss reports whether timing has decided a step in a task's family since the loss. A recovery repeats events in
+-- another order than the lost history had them: it records calls first, and signals follow. So a child that a signal had
+-- cancelled can now finish first. The members of the payload are those of pkg/workflow/record.go and note.go.
+CREATE OR REPLACE FUNCTION leasehold.raced_since_loss(p_task text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_since timestamptz := (SELECT l.acknowledged_at FROM lost_history l);
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM family_runs(p_task) f, LATERAL (SELECT x.payload, x.created_at FROM all_run_journal x WHERE x.run_id = f.run_id OFFSET 0) j
+    WHERE j.created_at >= v_since
+      AND (j.payload ? 'select' OR j.payload -> 'cancel' ? 'steps' OR j.payload -> 'note' ?| '{expired,overdue,empty}'));
+END $$;
+
+-- may_have_succeeded reports whether a run that has failed since the loss may have had better timing in the lost history.
+-- Its undos could then take back what its caller was given. Even a rejected call does not exclude that after a race,
+-- because the lost history may not have made that call. A plan has only one path, so only a timeout changes its outcome.
+CREATE OR REPLACE FUNCTION leasehold.may_have_succeeded(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN timed_out_since_loss(p_run) OR (
+    SELECT raced_since_loss(r.task_id) FROM agent_runs r, lost_history l
+    WHERE r.run_id = p_run AND r.status = 'failed' AND r.finished_at >= l.acknowledged_at AND r.workflow <> 'plan') IS TRUE;
+END $$;
+
 -- has_unseen_calls reports whether an agent's newest reply is ordered, may date from after the loss, and has calls that are
 -- not registered yet. The lost history's reply may have had them first, so an earlier call's absence says nothing about them.
 CREATE OR REPLACE FUNCTION leasehold.has_unseen_calls(p_run uuid) RETURNS boolean
@@ -43,9 +68,9 @@ DECLARE
   v_task agent_tasks := (SELECT t FROM agent_tasks t WHERE t.task_id = run_task(p.run_id));
 BEGIN
   keeps_holds := 'failover' <> ALL (holds_of(p.operation_id));
-  IF NOT keeps_holds AND timed_out_since_loss(v_task.compensates)
+  IF NOT keeps_holds AND may_have_succeeded(v_task.compensates)
      AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p.run_id AND o.attempts > 0) THEN
-    reason := 'timed_out';
+    reason := 'timed_out';  -- also after a race, because released programs know only this name
     keeps_holds := true;
     RETURN;
   END IF;

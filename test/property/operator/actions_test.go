@@ -112,8 +112,8 @@ func onOperation(match func(operation) bool, act func(*activeJob, operation) boo
 func onRun(verb string, member, state func(run) bool) func(*activeJob) bool {
 	return func(j *activeJob) bool {
 		r, ok := find(j.runs, func(r run) bool { return member(r) && state(r) })
-		// The operator knows that a retry could register these effects again.
-		if !ok || r.failed() && len(j.unauditable()) > 0 {
+		// The operator knows that a retry could register these effects again, or undo those that must stay.
+		if !ok || r.failed() && (len(j.unauditable()) > 0 || j.keepsEffects()) {
 			return false
 		}
 		return j.actOnTask(verb, r.Task)

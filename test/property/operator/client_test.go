@@ -179,7 +179,7 @@ func (j *activeJob) readOutcome() {
 }
 
 // readFailure reads a failed task whose compensations have succeeded. Each call with a compensation
-// is then undone, unless the run reports its effect as standing.
+// is then undone, unless the run reports its effect as standing, or the audit has led the operator to it.
 func (j *activeJob) readFailure(root run) {
 	var standing []operation
 	for _, r := range filter(j.runs, run.failed) {
@@ -188,7 +188,8 @@ func (j *activeJob) readFailure(root run) {
 		}](j.get("/runs/"+r.ID)).Effects...)
 	}
 	for _, s := range script.Calls(j.Steps) {
-		if s.Undo != "" && !j.gaveUp(s.ID) && !slices.ContainsFunc(standing, func(o operation) bool { return path.Base(path.Dir(o.ID)) == s.ID }) {
+		stands := slices.ContainsFunc(standing, func(o operation) bool { return path.Base(path.Dir(o.ID)) == s.ID })
+		if s.Undo != "" && !stands && !j.gaveUp(s.ID) && !j.foundLater(s.ID) {
 			j.history.tell(j.name, submitter, script.Report{Step: s.ID, Outcome: script.Undone})
 		}
 	}

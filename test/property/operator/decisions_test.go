@@ -29,6 +29,8 @@ func (j *activeJob) decide(o operation) bool {
 		return j.deny(o)
 	case o.needsApproval() && j.pendingDenial(o) >= 0:
 		return j.denyAgain(o)
+	case o.needsApproval() && run{Task: o.Task}.isUndo() && j.keepsEffects():
+		return j.deny(o)
 	}
 	return o.needsApproval() && j.do(about("approve", o), "operation approve", o.ID, "--digest", o.Digest)
 }

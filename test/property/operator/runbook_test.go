@@ -104,6 +104,7 @@ func (t *trial) followRunbook() {
 		t.note("open")
 	}
 	t.repeat((*activeJob).catchUp)
+	t.lookForLaterSteps()
 	t.releaseHolds()
 	t.repeat(onOperation(func(o operation) bool { return o.heldForLoss() && o.Hold != "repeat" }, (*activeJob).decide))
 	for _, j := range t.jobs {
@@ -121,6 +122,31 @@ func (t *trial) repeat(step func(*activeJob) bool) {
 		t.refresh()
 		return len(filter(t.jobs, step)) == 0
 	})
+}
+
+// lookForLaterSteps follows the audit's finding "may have succeeded". If the services have effects that the failed
+// task has not reached, the operator gives up its undos and does not retry it.
+func (t *trial) lookForLaterSteps() {
+	overtaken := filter(t.jobs, func(j *activeJob) bool { return j.root().failed() && len(j.lostEffects()) > 0 })
+	if len(overtaken) == 0 || !t.appliesAudit {
+		return
+	}
+	findings := fromJSON[[]finding](t.must("failover audit"))
+	for _, j := range overtaken {
+		if slices.ContainsFunc(findings, func(f finding) bool { return f.Verdict == "may have succeeded" && f.Task == j.root().Task }) {
+			for _, e := range j.lostEffects() {
+				j.history.add(event{kind: acted, job: j.name, verb: "find-later-step", request: e.request, effect: e.effect, recovery: true})
+			}
+		}
+	}
+}
+
+// keepsEffects reports whether the operator has found later steps of the job's failed task.
+func (j *activeJob) keepsEffects() bool { return j.has("find-later-step") }
+
+// foundLater reports whether the operator has found that step among them.
+func (j *activeJob) foundLater(step string) bool {
+	return slices.ContainsFunc(j.events(), func(e event) bool { return e.is("find-later-step") && e.request.Step == step })
 }
 
 // releaseHolds releases every tool, except those with an unlisted effect that a live run may register again.

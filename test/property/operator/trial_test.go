@@ -166,6 +166,9 @@ func (j *activeJob) followAdvice(inbox []operation) bool {
 	if j.signal() || onOperation(listed, (*activeJob).decide)(j) {
 		return true
 	}
+	if j.keepsEffects() && onOperation(operation.hasFailedUndo, (*activeJob).giveUpAgain)(j) {
+		return true
+	}
 	return onOperation(j.cannotBeUndone, (*activeJob).markUndone)(j) || slices.ContainsFunc(j.runs, func(r run) bool {
 		return r.Cause.Kind == "blocked" && j.actOnTask("cancel", r.Task) || r.isUndo() && r.failed() && j.undoCanPass(r) && j.actOnTask("retry", r.Task)
 	})

@@ -143,6 +143,11 @@ func (j *activeJob) unrecorded() []event {
 	})
 }
 
+// lostEffects returns the unrecorded effects of a lost history, without the undos.
+func (j *activeJob) lostEffects() []event {
+	return filter(j.unrecorded(), func(e event) bool { return e.lostAt > 0 && e.isEffect() })
+}
+
 // effectOf looks for an operation's request among the unrecorded effects. The undo of a compensation
 // run shows that the workflow had ended, so it does not stand for the workflow's own undo.
 func (j *activeJob) effectOf(o operation) (event, bool) {
