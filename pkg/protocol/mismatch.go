@@ -15,3 +15,34 @@ func (m Mismatch) String() string {
 	}
 	return m.Reason + " (recorded: " + m.Recorded + "; requested: " + m.Requested + ")"
 }
+
+// MismatchDetail says more about a [Mismatch]. An operator's permission to continue names only the mismatch.
+type MismatchDetail struct {
+	// Fields has the JSON Pointers at which a changed request differs from the recorded one, without their values.
+	Fields []string `json:"fields,omitempty"`
+	// Sends describes the new call or child that the run would start if it continued.
+	Sends string `json:"sends,omitempty"`
+	// Skips has the recorded effects that stand or may, and that the code has not come to.
+	Skips []SkippedEffect `json:"skips,omitempty"`
+	// Repeats is set if the new call is a skipped one under another tool's name. To continue, an operator must allow the repeat.
+	Repeats bool `json:"repeats,omitempty"`
+	// Error and Traceback describe a bug in the code. They can quote values, so data rules apply to them.
+	Error     string `json:"error,omitempty"`
+	Traceback string `json:"traceback,omitempty"`
+}
+
+// SkippedEffect is a recorded call or child. A child has only StepID and TaskID.
+type SkippedEffect struct {
+	StepID      StepID          `json:"step_id"`
+	OperationID OperationID     `json:"operation_id,omitempty"`
+	Tool        string          `json:"tool,omitempty"`
+	Status      OperationStatus `json:"status,omitempty"`
+	TaskID      TaskID          `json:"task_id,omitempty"`
+}
+
+func (e SkippedEffect) String() string {
+	if e.TaskID != "" {
+		return "child " + string(e.TaskID)
+	}
+	return e.Tool + " " + string(e.OperationID) + " (" + string(e.Status) + ")"
+}

@@ -40,6 +40,8 @@ type Outcome struct {
 	Unreached []protocol.StepID
 	// FailedSteps lists failed steps that the journal may not show, for the dry run of a task retry.
 	FailedSteps []protocol.StepID
+	// Detail accompanies a [*MismatchError].
+	Detail protocol.MismatchDetail
 }
 
 var errGoexit = errors.New("workflow called runtime.Goexit")
