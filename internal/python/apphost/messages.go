@@ -69,19 +69,19 @@ func decodeAs[T any, M interface {
 // first, so a large value is not parsed here as well.
 func opOf(line []byte) string {
 	members := json.NewDecoder(bytes.NewReader(line))
-	_, err := members.Token() // the opening brace
-	for err == nil {
-		var name json.Token
-		if name, err = members.Token(); name == "op" {
+	// Decoding the whole line reports invalid JSON, so no error is needed here.
+	_, _ = members.Token() // the opening brace
+	for {
+		name, err := members.Token()
+		if name == "op" {
 			var op string
-			_ = members.Decode(&op) // decoding the whole line reports invalid JSON
+			_ = members.Decode(&op)
 			return op
 		}
-		if err == nil {
-			err = members.Decode(new(raw))
+		if err != nil || members.Decode(new(raw)) != nil {
+			return ""
 		}
 	}
-	return ""
 }
 
 // unrecorded is embedded in a message that has no place in the recorded order.
