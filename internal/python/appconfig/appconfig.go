@@ -150,6 +150,9 @@ func (d Description) Warnings(file *yaml.Node) (warnings []string) {
 		case i >= 0 && d.Tools[i].Lookup && get(entry, "config", "query").IsZero():
 			warnings = append(warnings, "tool "+name+" has class none, so its lookup is not used: give it class operation_query")
 		}
+		if i := slices.Index(d.toolNames(), name); i >= 0 && d.Tools[i].keepsOldSchema(entry) {
+			warnings = append(warnings, "the input_schema of tool "+name+" was printed from another signature: remove it to get the current one")
+		}
 	}
 	return warnings
 }

@@ -90,3 +90,24 @@ func TestDataRuleMustNameAField(t *testing.T) {
 		}
 	}
 }
+
+func TestEntryDiffersOnlyByItsPrintedSignature(t *testing.T) {
+	t.Parallel()
+	for schema, want := range map[string]struct{ differs, known bool }{
+		`{"$comment": "leasehold-signature:new", "maxProperties": 3}`: {false, true},
+		`{"$comment": "leasehold-signature:old"}`:                     {true, true},
+		`{"$comment": "by hand"}`:                                     {false, false},
+	} {
+		app, file := setup(t, `tools: [{name: ship, input_schema: `+schema+`}]`)
+		app.Tools = []Tool{{Name: "ship", InputSchema: []byte(`{"$comment": "leasehold-signature:new"}`)}}
+		if differs, known := app.Tools[0].EntryDiffers([]byte(schema)); differs != want.differs || known != want.known {
+			t.Errorf("%s: differs %t, known %t", schema, differs, known)
+		}
+		if _, err := app.AddTools(file, Server{}); err != nil {
+			t.Fatal(err)
+		}
+		if warnings := app.Warnings(file); (warnings != nil) != want.differs {
+			t.Errorf("%s: warnings %q", schema, warnings)
+		}
+	}
+}

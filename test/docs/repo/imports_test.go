@@ -116,7 +116,7 @@ var importRules = []importRule{
 	},
 	{
 		packages: `internal/python/appconfig`,
-		only:     `internal/text`,
+		only:     `internal/(text|tool/schemas)`,
 		reason:   "it only rewrites a configuration file",
 	},
 	{

@@ -108,7 +108,7 @@ def describe(app: App) -> dict[str, Any]:
         {
             "name": tool.name,
             "description": inspect.getdoc(tool.function) or "",
-            "input_schema": {key: value for key, value in tool.request.schema.items() if key != "title"},
+            "input_schema": tool.input_schema,
             "result_schema": tool.result.schema,
             "undo": tool.undo and {"tool": tool.undo.name, "parameters": list(tool.undo.signature.parameters)},
             "lookup": tool.lookup is not None,

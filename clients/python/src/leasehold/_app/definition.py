@@ -1,7 +1,9 @@
 """A tool's function, and how its arguments become the request of a call."""
 
 import functools
+import hashlib
 import inspect
+import json
 import typing
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -70,6 +72,17 @@ class Definition:
         return Codec(self._model)
 
     @functools.cached_property
+    def digest(self) -> str:
+        """Identifies the signature, so that the processes of two releases notice that they differ."""
+        text = json.dumps(_constraints(self.request.schema), sort_keys=True)
+        return hashlib.sha256(text.encode()).hexdigest()[:16]
+
+    @property
+    def input_schema(self) -> dict[str, object]:
+        schema = {key: value for key, value in self.request.schema.items() if key != "title"}
+        return {**schema, "$comment": f"leasehold-signature:{self.digest}"}
+
+    @functools.cached_property
     def result(self) -> Codec:
         return result_of(self.function)
 
@@ -89,6 +102,17 @@ class Definition:
         known = {**_quote(request), "result": {"$ref": "result"}}
         template = {name: known[name] for name in self.undo.signature.parameters if name in known}
         return Undo(self.undo.name, template, inherited)
+
+
+def _constraints(schema: object, has_names: bool = False) -> object:
+    """Drop the keywords that refuse no request. A default, such as a time, can differ between two processes."""
+    if isinstance(schema, dict):
+        return {
+            key: _constraints(value, not has_names and key in ("properties", "$defs"))
+            for key, value in schema.items()
+            if has_names or key not in ("title", "description", "default", "examples")
+        }
+    return [_constraints(item) for item in schema] if isinstance(schema, list) else schema
 
 
 def _quote(data: Any) -> Any:

@@ -1,0 +1,21 @@
+package schemas
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// A Python app puts the digest of a function's signature into the $comment of its schema, which every release accepts.
+const signaturePrefix = "leasehold-signature:"
+
+// Signature returns the digest of the signature that a schema was printed from. It is empty for a handwritten schema.
+func Signature(schema json.RawMessage) string {
+	var root struct {
+		Comment string `json:"$comment"`
+	}
+	_ = json.Unmarshal(schema, &root) // a schema may be absent, or a boolean
+	if digest, printed := strings.CutPrefix(root.Comment, signaturePrefix); printed {
+		return digest
+	}
+	return ""
+}
