@@ -45,7 +45,7 @@ func TestAdapterGuideRunsAsWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	runMarkdown(t, doctest.Read(t, toolsPage), userEnviron(t))
+	doctest.Run(t, doctest.Read(t, toolsPage), userEnviron(t))
 }
 
 func goEnv(t *testing.T, name string) string {

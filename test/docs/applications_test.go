@@ -22,5 +22,5 @@ func TestApplicationGuideRunsAsWritten(t *testing.T) {
 	const lastHeading = "\n## HTTP\n"
 	const checkRole = "\n```sh\ncurl -s -H \"Authorization: Bearer $TOKEN\" $SERVER/api/v1/me | grep 'submitter.*cancel_own'\n```\n"
 	before, after, _ := strings.Cut(doctest.Read(t, "../../docs/guides/applications.md"), lastHeading)
-	runMarkdown(t, strings.ReplaceAll(before+checkRole+after, "127.0.0.1:8088", freeAddress(t)), environ)
+	doctest.Run(t, strings.ReplaceAll(before+checkRole+after, "127.0.0.1:8088", freeAddress(t)), environ)
 }

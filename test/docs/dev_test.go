@@ -3,6 +3,8 @@ package docs_test
 import (
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
 func TestDevInstancesDoNotDisturbEachOther(t *testing.T) {
@@ -29,5 +31,5 @@ code=0; timeout 60 leasehold dev --ephemeral --dir . --config leasehold.yaml || 
 test $code = 2
 grep -F CONSOLE leasehold.yaml
 `
-	runMarkdown(t, "```sh\n"+strings.ReplaceAll(commands, "CONSOLE", freeAddress(t))+"```\n", userEnviron(t))
+	doctest.Run(t, "```sh\n"+strings.ReplaceAll(commands, "CONSOLE", freeAddress(t))+"```\n", userEnviron(t))
 }

@@ -37,7 +37,7 @@ func TestGuideCommandsDoWhatTheGuidesSay(t *testing.T) {
 				}
 			}
 			fmt.Fprintf(&text, "```sh\n%sall_commands_ran\n```\n", doctest.Read(t, "testdata/scenario.sh", scenarios+file.Name()))
-			runMarkdown(t, text.String(), slices.Concat(environ, []string{"CONSOLE=" + freeAddress(t), "GUIDE=" + name}))
+			doctest.Run(t, text.String(), slices.Concat(environ, []string{"CONSOLE=" + freeAddress(t), "GUIDE=" + name}))
 		})
 	}
 }
@@ -80,7 +80,7 @@ func TestEveryShellBlockOfTheGuidesHasATest(t *testing.T) {
 			t.Errorf("no test runs the commands of %s; write %s%[1]s.sh", name, scenarios)
 		case !strings.Contains(doctest.Read(t, by.file), "func "+by.test+"("):
 			t.Errorf("%s relies on %s, which is not in %s", name, by.test, by.file)
-		case by.section != "" && (len(blocks) > 1 || !strings.Contains(readSection(t, page, by.section), blocks[0])):
+		case by.section != "" && (len(blocks) > 1 || !strings.Contains(doctest.Section(t, page, by.section), blocks[0])):
 			t.Errorf("%s has other commands than the block in %q, which %s runs", name, by.section, by.test)
 		}
 	}

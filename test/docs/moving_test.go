@@ -64,7 +64,7 @@ func TestDumpAndRestoreRunbookLosesNothing(t *testing.T) {
 		p.Wait()
 	}
 	waiting := r.w.Submit(store.NewTask{Input: lab.Chain("mail", 1)})
-	r.run(readSection(t, "../../docs/operations/moving.md", "Dump and restore"))
+	r.run(doctest.Section(t, "../../docs/operations/moving.md", "Dump and restore"))
 	r.start()
 	r.w.UntilRun(waiting, protocol.RunSucceeded)
 	r.runTask("after")

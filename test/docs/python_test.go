@@ -19,7 +19,7 @@ func TestPythonGuideRunsAsWritten(t *testing.T) {
 			t.Errorf("the guide's %s differs from the example's", name)
 		}
 	}
-	runMarkdown(t, guide, append(userEnviron(t), "PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE="))
+	doctest.Run(t, guide, append(userEnviron(t), "PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE="))
 }
 
 func TestReadmeQuickStartRunsFromTheWheel(t *testing.T) {
@@ -28,6 +28,6 @@ func TestReadmeQuickStartRunsFromTheWheel(t *testing.T) {
 WHEEL=$(echo dist/*.whl)` + "\n```\n"
 	const usedTheWheel = "```sh\ntest \"$(command -v leasehold)\" -ef venv/bin/leasehold\n```\n"
 	program := filepath.Join(programs.Folder(t, "leasehold"), "leasehold")
-	runMarkdown(t, build+readSection(t, "../../README.md", "Quick start")+usedTheWheel,
+	doctest.Run(t, build+doctest.Section(t, "../../README.md", "Quick start")+usedTheWheel,
 		append(userEnviron(t), "PROGRAM="+program, "PIP_COMPILE=false"))
 }

@@ -10,24 +10,24 @@ import (
 
 func TestGoQuickStartRunsAsWritten(t *testing.T) {
 	t.Parallel()
-	runMarkdown(t, doctest.Read(t, "../../docs/quickstart-go.md"), userEnviron(t))
+	doctest.Run(t, doctest.Read(t, "../../docs/quickstart-go.md"), userEnviron(t))
 }
 
 func TestGettingStartedResolvesALostResponse(t *testing.T) {
 	t.Parallel()
 	environ := userEnviron(t)
-	runMarkdown(t, strings.ReplaceAll(doctest.Read(t, "../../docs/getting-started.md"), "127.0.0.1:8090", freeAddress(t)), environ)
+	doctest.Run(t, strings.ReplaceAll(doctest.Read(t, "../../docs/getting-started.md"), "127.0.0.1:8090", freeAddress(t)), environ)
 }
 
 func TestConnectYourAPIRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	environ := userEnviron(t)
-	runMarkdown(t, strings.ReplaceAll(doctest.Read(t, "../../docs/guides/connect-your-api.md"), "127.0.0.1:8090", freeAddress(t)), environ)
+	doctest.Run(t, strings.ReplaceAll(doctest.Read(t, "../../docs/guides/connect-your-api.md"), "127.0.0.1:8090", freeAddress(t)), environ)
 }
 
 func TestGoTutorialReplaysAfterAKill(t *testing.T) {
 	t.Parallel()
-	runMarkdown(t, doctest.Read(t, "../../docs/tutorial-go.md"), userEnviron(t))
+	doctest.Run(t, doctest.Read(t, "../../docs/tutorial-go.md"), userEnviron(t))
 }
 
 func TestManualReviewWalkthroughRunsAsWritten(t *testing.T) {
@@ -40,7 +40,7 @@ func TestManualReviewWalkthroughRunsAsWritten(t *testing.T) {
 		text.WriteString(withFiles(t, "```yaml file=examples/decide/"+name+"\n```\n", "../.."))
 	}
 	text.WriteString(doctest.Read(t, "../../examples/decide/README.md"))
-	runMarkdown(t, strings.ReplaceAll(text.String(), "127.0.0.1:8091", freeAddress(t)), environ)
+	doctest.Run(t, strings.ReplaceAll(text.String(), "127.0.0.1:8091", freeAddress(t)), environ)
 }
 
 // freeAddress replaces a page's fixed port, which may belong to another program on this machine.

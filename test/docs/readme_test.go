@@ -12,7 +12,7 @@ const readme = "../../README.md"
 // The test runs every command outside the quick start, which has its own test.
 func TestReadmeMakeTargetsRunAsWritten(t *testing.T) {
 	t.Parallel()
-	commands := shellCommands(strings.Replace(doctest.Read(t, readme), readSection(t, readme, "Quick start"), "", 1))
+	commands := shellCommands(strings.Replace(doctest.Read(t, readme), doctest.Section(t, readme, "Quick start"), "", 1))
 	// CI runs `make test` as a stage of its own.
 	const setUp = `cd "$LEASEHOLD"
 unset LEASEHOLD MAKEFLAGS
@@ -26,7 +26,7 @@ make wheel
 test -s dist/wheel/leasehold-*.whl
 `
 	gopath := t.TempDir()
-	out := runMarkdown(t, "```sh\n"+setUp+strings.Join(commands, "")+check+"```\n",
+	out := doctest.Run(t, "```sh\n"+setUp+strings.Join(commands, "")+check+"```\n",
 		append(userEnviron(t), "GOPATH="+gopath, "GOBIN="+gopath+"/bin", "GOMODCACHE="+goEnv(t, "GOMODCACHE")))
 	if !strings.Contains(out, `"demo":"ok"`) {
 		t.Error("the demo did not report success")

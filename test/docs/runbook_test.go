@@ -139,12 +139,12 @@ func (r *site) runTask(id string) protocol.RunID {
 // follow runs one procedure of the failover page and returns its output.
 func (r *site) follow(heading string) string {
 	r.t.Helper()
-	return r.run(readSection(r.t, failoverPage, heading))
+	return r.run(doctest.Section(r.t, failoverPage, heading))
 }
 
 func (r *site) run(markdown string) string {
 	r.t.Helper()
-	return runMarkdown(r.t, markdown, append([]string{"HOME=" + r.t.TempDir(), "USER=runbook", "LC_ALL=C"}, r.environ...))
+	return doctest.Run(r.t, markdown, append([]string{"HOME=" + r.t.TempDir(), "USER=runbook", "LC_ALL=C"}, r.environ...))
 }
 
 // checkAudit checks that the audit ran before anything could be sent, and reported both the lost
@@ -165,7 +165,7 @@ func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	r.runTask("before")
 	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
 	r.run(doctest.Read(t, "../../docs/operations/replacing-a-platform.md"))
-	r.run(readSection(t, "../../docs/guides/stuck.md", "Pausing"))
+	r.run(doctest.Section(t, "../../docs/guides/stuck.md", "Pausing"))
 	r.follow("Planned switchover")
 	r.runTask("after")
 }

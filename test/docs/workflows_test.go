@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
 // The program of the workflow guide and the declarations of all three guides form one package.
@@ -23,7 +25,7 @@ import ("context"; "errors"; "fmt"; "testing"; "time"
 		if err != nil {
 			t.Fatal(err)
 		}
-		for _, block := range fence.FindAllStringSubmatch(string(text), -1) {
+		for _, block := range doctest.Fence.FindAllStringSubmatch(string(text), -1) {
 			if block[1] == "go" && strings.Contains(block[3], "func ") {
 				files[cmp.Or(block[2], "guide_test.go")] += block[3]
 			}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
 	"github.com/leasehold/leasehold/test/clients"
 )
 
@@ -37,7 +38,7 @@ trap 'kill $(jobs -p); wait' EXIT
 		blocks := doctest.Blocks(guide, "sh")
 		commands := blocks[0] + afterInstall + strings.Join(blocks[1:], "\n")
 		commands = strings.Replace(commands, "python3 model.py 8099", `sed -i "s/8099/$PORT/" leasehold.yaml; python3 model.py $PORT`, 1)
-		_, port, _ := net.SplitHostPort((&site{t: t}).reserveAddress())
+		_, port, _ := net.SplitHostPort(pythontest.ReserveAddress(t))
 		clients.Installation{Dir: t.TempDir()}.Start(t, setUp+commands+"\n"+`[[ $(cat refunds.log) == "$OUTPUT" ]]`,
 			"LEASEHOLD="+programs.Root, "PROGRAMS="+programs.Folder(t, "leasehold"),
 			"PORT="+port, "OUTPUT="+strings.TrimSpace(doctest.Blocks(guide, "text")[0])).Wait()

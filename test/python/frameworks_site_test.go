@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -25,7 +26,7 @@ type billingSite struct {
 
 func frameworkVenv(t *testing.T, requirements string) string {
 	t.Helper()
-	return venvOf(t, "test/python/testdata/frameworks/requirements/"+requirements+".txt", "--no-deps")
+	return pythontest.Venv(t, programs.Root, "test/python/testdata/frameworks/requirements/"+requirements+".txt", "--no-deps")
 }
 
 func newBillingSite(t *testing.T, f framework) *billingSite {

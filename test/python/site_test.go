@@ -5,12 +5,12 @@ package python_test
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/test/lab"
@@ -39,13 +39,7 @@ func newSiteIn(t *testing.T, environment, app, workflows, rules string) *site {
 	t.Helper()
 	bin := filepath.Join(environment, "bin")
 	s := &site{World: labtest.New(t, &programs), t: t, service: startService(t), python: filepath.Join(bin, "python3"), app: app}
-	s.environ = []string{
-		"PATH=" + bin + ":" + os.Getenv("PATH"),
-		"PYTHONPATH=" + filepath.Join(programs.Root, "clients/python/src") + ":" + filepath.Join(programs.Root, "test/python/testdata"),
-		"SERVICE=" + s.service.address,
-		// The tests start Python dozens of times, and the environment has no bytecode.
-		"PYTHONDONTWRITEBYTECODE=", "PYTHONPYCACHEPREFIX=" + filepath.Join(programs.Root, "bin/pycache"),
-	}
+	s.environ = append(pythontest.Environ(environment, programs.Root, filepath.Join(programs.Root, "test/python/testdata")), "SERVICE="+s.service.address)
 	s.workflows = s.newServer("workflows")
 	s.tools = s.newServer("tools")
 	entries := s.Leasehold(s.environ, "tool", "entries", "--app", app, "--config", s.File("tools: "+rules),

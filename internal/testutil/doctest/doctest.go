@@ -1,4 +1,4 @@
-// Package doctest reads examples from Markdown pages and checks generated tables.
+// Package doctest reads and runs the examples of Markdown pages, and checks generated tables.
 package doctest
 
 import (
@@ -28,6 +28,17 @@ func Read(t *testing.T, patterns ...string) string {
 		}
 	}
 	return string(text)
+}
+
+// Section returns the text below a level-2 heading.
+func Section(t *testing.T, file, heading string) string {
+	t.Helper()
+	_, rest, ok := strings.Cut(Read(t, file), "\n## "+heading+"\n")
+	if !ok {
+		t.Fatalf("%s has no section %q", file, heading)
+	}
+	text, _, _ := strings.Cut(rest, "\n## ")
+	return text
 }
 
 // Blocks returns the contents of text's fenced code blocks in a language.
