@@ -13,11 +13,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-func TestReleasedWorkersLeaveOrderedAndInterruptedAgentsAlone(t *testing.T) {
-	t.Parallel()
-	forEachReleaseSince(t, 4, testAgentsInAMixedFleet)
-}
-
+// testAgentsInAMixedFleet is for a release that cannot read ordered or interrupted agents.
 // The model pays twice in its first reply. A task's prompt is its id.
 func testAgentsInAMixedFleet(t *testing.T, release *tree) {
 	proceed := make(chan struct{})

@@ -17,12 +17,17 @@ import (
 
 // agentConversation leaves an agent in its second turn, with a question and a call that needs approval.
 func agentConversation(u *upgrade) continuation {
-	u.old.create("agent", "agent", `{model: main, system: Be brief., prompt: Refund order 7, tools: [quick, pay, ask_user], approve: [pay]}`)
-	u.old.awaitWaiting("agent", "turn-2.call-2")
+	run := u.old.create("agent", "agent", `{model: main, system: Be brief., prompt: Refund order 7, tools: [quick, pay, ask_user], approve: [pay]}`)
+	u.old.awaitApproval("agent")
+	// Under format 6 the reply is ordered, so its question is asked only after the call.
+	if u.old.journalFormat(run) != 6 {
+		u.old.awaitWaiting("agent", "turn-2.call-2")
+	}
 	u.expect("agent", `succeeded {"turns": 3, "usage": {"input_tokens": 30, "output_tokens": 6}, "answer": "Refunded."}`, "lookup", "refund")
 	return continuation{resume: func() {
-		u.new.signal("agent", "turn-2.call-2", `{"answer": "the blue card"}`)
 		u.new.approve("agent", "turn-2.call-1")
+		u.new.awaitWaiting("agent", "turn-2.call-2")
+		u.new.signal("agent", "turn-2.call-2", `{"answer": "the blue card"}`)
 		u.new.awaitOutcome("agent")
 		requests := u.model.received()
 		if len(requests) != len(modelReplies) {

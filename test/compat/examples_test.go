@@ -67,8 +67,12 @@ func testReleasedQuickStartsRun(t *testing.T, release *tree) {
 	programs := newWorkspace(t, release)
 	dir := filepath.Join(programs.Root, "guides", "shop")
 	writeFile(t, filepath.Join(dir, "order.json"), `{"task_id": "order-1", "workflow": "order"}`)
+	results := map[string]string{"order.json": `("amount":1\d\d)`}
+	if release.goQuickStart == "README.md" { // it also had a plan
+		results["task.yaml"] = `("goodbye":"world")`
+	}
 	withDev(t, programs, "shop", devFolder(t), []string{"--config", filepath.Join(dir, "leasehold.yaml")}, func(cli func(...string) string) {
-		for file, want := range map[string]string{"task.yaml": `("goodbye":"world")`, "order.json": `("amount":1\d\d)`} {
+		for file, want := range results {
 			if result := createAndWait(cli, filepath.Join(dir, file)); matches(want, result) == nil {
 				t.Errorf("the result of %s is %s, want %s", file, result, want)
 			}

@@ -23,7 +23,11 @@ func testReleasedProcessesObeyTheSendFence(t *testing.T, release *tree) {
 	now.migrate()
 	worker, dispatcher := now.Open("worker", nil), now.Open("dispatcher", nil)
 	register := func(c tools.Capabilities) protocol.OperationID {
-		return now.AcquireRun(worker, now.Submit(store.NewTask{Workflow: "unserved"}), time.Hour).Plan("refund", c, "call")[0]
+		run := now.AcquireRun(worker, now.Submit(store.NewTask{Workflow: "unserved"}), time.Hour)
+		calls := run.Plan("refund", c, "call")
+		// From protocol 5 on, `failover release` leaves out a run that is not parked.
+		check(t, run.Write(store.WritePark, func(w *store.Write) { w.Wait.Operations = calls }).Err)
+		return calls[0]
 	}
 	plain := tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
 	throttled, authorized := register(plain), register(plain)

@@ -4,6 +4,7 @@ package compat_test
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -43,7 +44,10 @@ func keptEditions(u *upgrade) continuation {
 	u.expect("edition-1", wasSent, "call")
 	return continuation{
 		offline: func() {
-			worker := u.old.Start(u.old.tree.worker(), lab.WithFile(u.old.config), lab.Set("edition", "1")).Ready()
+			// Edition 1 reports the tool without its schema. From protocol 5 on, that dispute would hold the
+			// other run's call for an amendment, so this worker lacks the tool.
+			config := u.old.File(regexp.MustCompile(`.*name: checked,.*\n`).ReplaceAllString(readFile(u.t, u.old.config), ""))
+			worker := u.old.Start(u.old.tree.worker(), lab.WithFile(config), lab.Set("edition", "1")).Ready()
 			u.old.create("edition-1", "misfit", "{}")
 			u.old.awaitWaiting("edition-1", "proceed")
 			stop(u.t, worker)

@@ -4,7 +4,11 @@ package compat_test
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -64,6 +68,47 @@ func testFirstModelRequestKeepsItsBytes(t *testing.T, release *tree) {
 	for model, body := range firstRequests(s.new) {
 		if body != before[model] {
 			t.Errorf("the request to %s changed:\nrelease: %#q\nnow:     %#q", model, before[model], body)
+		}
+	}
+}
+
+// addModels gives an upgrade a model for each API, named after it. They all follow one script.
+func (u *upgrade) addModels(script func(modeltest.Request) modeltest.Reply) *modeltest.Server {
+	server := modeltest.Start(script)
+	u.t.Cleanup(server.Close)
+	for _, api := range []string{"chat", "responses", "anthropic"} {
+		u.insertConfig(u.t, "\nmodels: [", fmt.Sprintf("{name: %[1]s, model: %[1]s, api: %[1]s, base_url: %[2]q}, ", api, server.BaseURL))
+	}
+	return server
+}
+
+// requestsOf returns the requests of the conversation with a prompt. It checks that each turn had one, and
+// that each begins with the messages of the one before it.
+func requestsOf(t *testing.T, server *modeltest.Server, prompt string, turns int) []modeltest.Request {
+	t.Helper()
+	requests := slices.DeleteFunc(server.Requests(), func(r modeltest.Request) bool { return r.Prompt() != prompt })
+	if len(requests) != turns {
+		t.Fatalf("conversation %s made %d valid requests for %d turns", prompt, len(requests), turns)
+	}
+	for i := 1; i < turns; i++ {
+		earlier, later := requests[i-1].Messages, requests[i].Messages
+		if diff := cmp.Diff(earlier, later[:min(len(earlier), len(later))]); diff != "" {
+			t.Errorf("request %d of conversation %s changed its history (-earlier +now):\n%s", i+1, prompt, diff)
+		}
+	}
+	return requests
+}
+
+// checkLastRequest checks that the messages of the last request have some texts, apart from the arguments of calls.
+func checkLastRequest(t *testing.T, requests []modeltest.Request, texts ...string) {
+	t.Helper()
+	var told strings.Builder
+	for _, m := range requests[len(requests)-1].Messages {
+		fmt.Fprintln(&told, m.Reasoning, m.Content)
+	}
+	for _, text := range texts {
+		if !strings.Contains(told.String(), text) {
+			t.Errorf("the last request lacks %q:\n%s", text, &told)
 		}
 	}
 }

@@ -19,9 +19,10 @@ import (
 // releases lists the released commits, oldest first. Add a row for each release.
 var releases = []*tree{
 	{name: "9f4eb95", journalFormat: 1},
-	{name: "98c736b", journalFormat: 2},
-	{name: "39aac02", journalFormat: 3},
-	{name: "a9420101", journalFormat: 4},
+	{name: "98c736b", journalFormat: 2, goQuickStart: "README.md"},
+	{name: "39aac02", journalFormat: 3, goQuickStart: "README.md"},
+	{name: "a9420101", journalFormat: 4, goQuickStart: "README.md"},
+	{name: "52cfb18e", journalFormat: 6, goQuickStart: "docs/quickstart-go.md"},
 }
 
 // releasesVariable is the environment variable that selects among releases.
@@ -42,6 +43,8 @@ type tree struct {
 	name string
 	// journalFormat selects the user's worker in testdata, and the checks that apply.
 	journalFormat int
+	// goQuickStart is the page that has the Go program "shop".
+	goQuickStart string
 }
 
 const testdata = "test/compat/testdata"

@@ -49,6 +49,7 @@ func testHalfReleasedRestoreFinishes(t *testing.T, release *tree) {
 	u.checkEffects(t, u.intents)
 
 	u.new.cli("operation", "resolve", string(calls["happened"]), "--happened", "--remote-id", "r-1", "--result", "{}", "--reason", "test")
+	u.auditAgain(u.new)
 	u.new.cli("failover", "release", "--all", "--reason", "test")
 	// Nothing lifts the hold "withdrawn". The call fails, and a retry makes it again.
 	u.new.UntilOp(calls["withdrawn"], protocol.OperationFailedFinal)
@@ -96,8 +97,17 @@ func (u *upgrade) releaseHalf(calls map[protocol.TaskID]protocol.OperationID) {
 	stop(u.t, worker...)
 	u.old.cli("run", "cancel", u.old.ActiveRun("withdrawn").String(), "--reason", "test")
 	u.old.cli("failover", "open", "--reason", "test")
+	u.auditAgain(u.old)
 	u.old.cli("failover", "release", "--tool", "quick", "--reason", "test")
 	u.old.cli("failover", "release", "--tool", "pay", "--reason", "test")
+}
+
+// auditAgain shows the calls that were held since the last audit. If the recovery began with an audit
+// of protocol 5 or later, `failover release` leaves out their tasks until then.
+func (u *upgrade) auditAgain(v version) {
+	if u.old.tree.protocol(u.t) >= 5 {
+		v.cli("failover", "audit", "--since", "1h", "--apply", "--reason", "test")
+	}
 }
 
 // listEffect gives the tool "pay" a list of effects with one entry.

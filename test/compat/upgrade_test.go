@@ -38,7 +38,7 @@ type continuation struct {
 }
 
 // run takes scenarios through the upgrade, and checks their outcomes and effects. It also replays
-// the release's runs of the workflows.
+// the release's runs of the Go workflows, if there are any.
 func (u *upgrade) run(scenarios []scenario, workflows []workflow.Workflow) {
 	t := u.t
 	processes := u.old.start()
@@ -54,7 +54,9 @@ func (u *upgrade) run(scenarios []scenario, workflows []workflow.Workflow) {
 			c.offline()
 		}
 	}
-	u.old.replayExport(workflows)
+	if len(workflows) > 0 {
+		u.old.replayExport(workflows)
+	}
 
 	u.new.migrate()
 	u.new.start()
@@ -136,6 +138,23 @@ func (v version) signal(task protocol.TaskID, name, data string, flags ...string
 func (v version) approve(task protocol.TaskID, step string) {
 	v.t.Helper()
 	v.cli("operation", "approve", string(lab.OpID(v.ActiveRun(task), step)), "--reason", "test")
+}
+
+// awaitApproval waits until a call of the task needs approval, and returns its id.
+func (v version) awaitApproval(task protocol.TaskID) (id string) {
+	v.t.Helper()
+	run := v.ActiveRun(task)
+	v.poll(fmt.Sprintf("task %s needs an approval", task), func() bool {
+		id = v.Text(`SELECT min(operation_id) FROM leasehold.tool_operations WHERE run_id = $1 AND hold = 'approval' AND status = 'prepared'`, run.String())
+		return id != "null"
+	})
+	v.awaitParked(run)
+	return id
+}
+
+func (v version) journalFormat(run protocol.RunID) int64 {
+	v.t.Helper()
+	return v.Number(`SELECT journal_format FROM leasehold.agent_runs WHERE run_id = $1`, run.String())
 }
 
 // awaitWaiting waits until the task's run is parked for the signal or child that event names.

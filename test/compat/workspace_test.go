@@ -42,7 +42,7 @@ func newWorkspace(t *testing.T, release *tree) *lab.Programs {
 	}
 	page := func(name string) string { return readFile(t, release.Root, "docs/guides", name+".md") }
 	for folder, markdown := range map[string]string{
-		"shop":         readFile(t, release.Root, "README.md"),
+		"shop":         readFile(t, release.Root, release.goQuickStart),
 		"embedding":    page("embedding"),
 		"applications": page("applications"),
 		"workflows":    page("workflows") + page("signals-and-children") + page("testing-workflows"),

@@ -1,0 +1,78 @@
+//go:build compat
+
+package compat_test
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+)
+
+// Each page installs the working tree's package, and runs the working tree's program. The two guides
+// have all the code of examples/python and examples/frameworks.
+func TestReleasedPythonGuidesRun(t *testing.T) {
+	t.Parallel()
+	forEachReleaseSince(t, 6, func(t *testing.T, release *tree) {
+		for name, page := range map[string]func(*testing.T, *tree) string{
+			"quick start": pythonQuickStart, "workflows": pythonGuide, "frameworks": frameworksGuide,
+		} {
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				markdown, environ := page(t, release), readerEnviron(t, release)
+				devPorts.Lock()
+				defer devPorts.Unlock()
+				doctest.Run(t, markdown, environ)
+			})
+		}
+	})
+}
+
+// readerEnviron is the environment of a reader who has upgraded Leasehold, and kept the release's examples.
+func readerEnviron(t *testing.T, release *tree) []string {
+	t.Helper()
+	checkout := t.TempDir()
+	check(t, os.Symlink(filepath.Join(current.Root, "clients"), filepath.Join(checkout, "clients")))
+	check(t, os.Symlink(filepath.Join(release.Root, "examples"), filepath.Join(checkout, "examples")))
+	environ := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LEASEHOLD_") })
+	return append(environ, "LEASEHOLD="+checkout, "PATH="+current.Folder(t, "leasehold")+":"+os.Getenv("PATH"),
+		"PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE=")
+}
+
+func shellBlock(commands string) string { return "```sh\n" + commands + "\n```\n" }
+
+func pythonQuickStart(t *testing.T, release *tree) string {
+	build := fmt.Sprintf(`VERSION=compat %q "$(command -v leasehold)" %s_%s dist; WHEEL=$(echo dist/*.whl)`,
+		filepath.Join(current.Root, ".ci/wheel.sh"), runtime.GOOS, runtime.GOARCH)
+	return shellBlock(build) + doctest.Section(t, filepath.Join(release.Root, "README.md"), "Quick start")
+}
+
+func pythonGuide(t *testing.T, release *tree) string {
+	return readFile(t, release.Root, "docs/guides/python.md")
+}
+
+// frameworksGuide returns the guide's commands, which copy its code from the example. They install the
+// versions that the release has pinned, and a free port replaces the model's.
+func frameworksGuide(t *testing.T, release *tree) string {
+	guide := readFile(t, release.Root, "docs/guides/frameworks.md")
+	blocks := doctest.Blocks(guide, "sh")
+	fixtures := filepath.Join(release.Root, "test/python/testdata")
+	_, port, err := net.SplitHostPort(pythontest.ReserveAddress(t))
+	check(t, err)
+	return shellBlock(strings.Join([]string{
+		fmt.Sprintf("export PIP_CONSTRAINT=%q", filepath.Join(fixtures, "frameworks/requirements/all.txt")),
+		blocks[0],
+		"echo 'from frameworks import offline; offline.enforce()' >sitecustomize.py",
+		fmt.Sprintf("export PYTHONPATH=$PWD:%q", fixtures),
+		strings.Replace(strings.Join(blocks[1:], "\n"), "python3 model.py 8099",
+			fmt.Sprintf("sed -i s/8099/%[1]s/ leasehold.yaml; python3 model.py %[1]s", port), 1),
+		fmt.Sprintf(`test "$(cat refunds.log)" = %q`, strings.TrimSpace(doctest.Blocks(guide, "text")[0])),
+	}, "\n"))
+}
