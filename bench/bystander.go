@@ -41,7 +41,7 @@ func rateLimitExperiment() experiment {
 			return `  - {name: limited, kind: http, rate: {per_second: 1}, config: {url: "` + f.remote.URL + `/tool"}}`, nil
 		},
 		Figures: []figure{{
-			Name: "behind_limited_calls", Unit: "ms", Baseline: previousProtocol, Goal: ratioAtMost(0.25),
+			Name: "behind_limited_calls", Unit: "ms", Baseline: previousProtocol, Goal: ratioAtMost(1),
 			What: "a plan that is submitted after 1,000 others whose tool allows one call a second",
 		}},
 	}, func(ctx context.Context, f *fleet) (measures, error) {

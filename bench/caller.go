@@ -18,11 +18,11 @@ func callerExperiment() experiment {
 				What: "the same call at `/mcp`, with `once_within`",
 			},
 			{
-				Name: "poll_50ms_vs_release", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(0.94),
+				Name: "poll_50ms_vs_release", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(1),
 				What: "`poll_50ms`, judged against the release",
 			},
 			{
-				Name: "mcp_50ms_vs_release", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(0.87),
+				Name: "mcp_50ms_vs_release", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(1),
 				What: "`mcp_50ms`, judged against the release",
 			},
 			{

@@ -10,10 +10,10 @@ import (
 )
 
 // previousRelease is the commit that the built programs are compared with.
-const previousRelease = "a9420101"
+const previousRelease = "52cfb18e"
 
 // previousProtocol is the manual's name for that release.
-const previousProtocol = "protocol 4"
+const previousProtocol = "protocol 5"
 
 // extractScript puts the commit $2 into the folder $source.
 const extractScript = `

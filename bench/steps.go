@@ -34,9 +34,9 @@ func stepExperiment() experiment {
 			},
 			{
 				Name: doReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
-				What: "the same `Do` steps, against the release's own benchmark under edition 2",
+				What: "the same `Do` steps, against the release's own benchmark",
 			},
-			{Name: callReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1.1), What: "the same for `Call` steps"},
+			{Name: callReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1), What: "the same for `Call` steps"},
 			{Name: "do_steps_wal", Unit: "bytes/step", Baseline: dbos, What: "WAL per `Do` step, with its share of the run's creation and end"},
 			{Name: "call_steps_wal", Unit: "bytes/step", What: "the same per `Call` step, with a request and a response of 200 bytes"},
 			{Name: "call_steps_commits", Unit: "commits/step", What: "write transactions per `Call` step, over all roles"},
