@@ -32,11 +32,21 @@ func TestGoAPIIsCompatible(t *testing.T) {
 		`observability|replay|tools|verdict|vulncheck): removed`)
 	forEachRelease(t, func(t *testing.T, release *tree) {
 		for change := range strings.Lines(output(t, current.Root, apidiff, "-m", "-incompatible", export(t, release), now)) {
+			if onlyMovesLocalPG(change) {
+				continue
+			}
 			if !strings.HasPrefix(change, "- ./migrations.Protocol: value changed") && !published.MatchString(change) && !empty.MatchString(change) {
 				t.Error(change)
 			}
 		}
 	})
+}
+
+// onlyMovesLocalPG reports whether a signature in test/lab/labtest differs only in the path of the internal
+// package localpg, which no program outside this module can import.
+func onlyMovesLocalPG(change string) bool {
+	m := regexp.MustCompile(`^- \./test/lab/labtest\.\S+: changed from (.*) to (.*)`).FindStringSubmatch(change)
+	return m != nil && strings.ReplaceAll(m[1], "/internal/localpg.", "/internal/db/localpg.") == m[2]
 }
 
 func TestOpenAPIDocumentIsCompatible(t *testing.T) {
