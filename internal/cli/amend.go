@@ -22,7 +22,8 @@ func (e *env) operationAmend() *cobra.Command {
 		Long: `Replace the request of a prepared operation. One transaction cancels it and
 creates the next effect version with the new request. The run waits for the new
 operation, which needs its own approval if the old one did. Operations that have
-been sent cannot be amended.
+been sent cannot be amended, except a call of a Python tool of which no attempt
+was executed.
 
 A configured database takes precedence over LEASEHOLD_SERVER, but not --server.`,
 		Example: `  leasehold operation show default/0190…/charge/1 -o json | jq '.request | .amount = 1200' > charge.json

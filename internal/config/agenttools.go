@@ -3,6 +3,7 @@ package config
 import (
 	"fmt"
 
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -19,7 +20,7 @@ func (c *Config) AgentTools(factories []tools.Factory) (map[string]agent.Tool, e
 		if t.Name == protocol.DescribeTool {
 			return nil, fmt.Errorf("tools.%s: agents need this name for a built-in tool; rename yours", t.Name)
 		}
-		tool := agent.Tool{Description: t.Description, InputSchema: t.InputSchema.JSON(), SelfDescribing: byKind[t.Kind].Describer}
+		tool := agent.Tool{Description: t.Description, InputSchema: schemas.WithoutSignature(t.InputSchema.JSON()), SelfDescribing: byKind[t.Kind].Describer}
 		if t.Data != nil {
 			_, tool.Encrypts = t.Data.Encrypts()
 			tool.Hides = t.Data.Hidden() != nil

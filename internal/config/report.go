@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/tool/intentkey"
 	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
@@ -21,6 +22,7 @@ func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]
 	var err error
 	for _, t := range c.Tools {
 		own := c.ReportedRules(t, capabilities[t.Name])
+		own.Signature = schemas.Signature(t.InputSchema.JSON())
 		if role == RoleDispatcher {
 			own.Mapping = t.Mapping(factories)
 		}

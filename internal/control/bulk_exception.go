@@ -51,7 +51,11 @@ func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	if err != nil {
 		return err
 	}
-	amended := slices.ContainsFunc(cancelled, func(o store.OperationView) bool { return o.Amended > 0 })
+	failed, err := d.ListOperations(ctx, store.OperationFilter{RunID: run.RunID, Status: protocol.OperationFailedFinal}, store.Page{Limit: All})
+	if err != nil {
+		return err
+	}
+	amended := slices.ContainsFunc(slices.Concat(cancelled, failed), func(o store.OperationView) bool { return o.Amended > 0 })
 	if amended || run.Compensates != nil || run.ResumedFrom != nil {
 		return fmt.Errorf("%w: its request may lack an earlier amendment: decide it by id", protocol.ErrNotAllowed)
 	}

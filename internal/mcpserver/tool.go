@@ -59,7 +59,7 @@ func newTool(t control.Tool) (_ *tool, err error) {
 // listing keeps the order of the schema's properties, in which a model writes its values.
 func listing(t control.Tool) *mcp.Tool {
 	schema := object{}
-	_ = json.Unmarshal([]byte(cmp.Or(string(t.InputSchema), `{"additionalProperties":true}`)), &schema) // the callers check it
+	_ = json.Unmarshal([]byte(cmp.Or(string(schemas.WithoutSignature(t.InputSchema)), `{"additionalProperties":true}`)), &schema) // the callers check it
 	// Clients refuse a whole list if one schema lacks these two.
 	schema["type"] = json.RawMessage(`"object"`)
 	if !bytes.HasPrefix(schema["properties"], []byte("{")) {

@@ -89,6 +89,24 @@ func requiring(field string) toolRules {
 	return toolRules{"pay": {ChecksInput: true, InputSchema: `{"required":["` + field + `"]}`}}
 }
 
+func TestMisfitIsOfAnotherSignatureUnlessTheCallersRefusesIt(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	check := func(callers string, want bool) {
+		t.Helper()
+		misfit, refused := errors.AsType[rules.MisfitError](rules.On(b.worker.Pool()).CheckRequest(b.ctx, "pay", "", []byte(`{}`), false))
+		if !refused || misfit.IsOfOtherSignature(callers) != want {
+			t.Errorf("caller %q: refused %t, of another signature %t", callers, refused, !want)
+		}
+	}
+	b.reportTools("handwritten", requiring("n"))
+	check("new", false)
+	b.reportTools("printed", toolRules{"pay": {ChecksInput: true, InputSchema: `{"$comment":"leasehold-signature:old","required":["n"]}`}})
+	check("new", true)
+	check("old", false)
+	check("", false)
+}
+
 func TestMisfitWaitsUntilASchemaFits(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

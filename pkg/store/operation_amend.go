@@ -12,10 +12,10 @@ const amendOperationSQL = `SELECT outcome, status, operation_id FROM leasehold.a
 
 // AmendOperation replaces a prepared operation with one that has a new request and the next effect
 // version. It returns the new operation's id. A run that waited for the old operation now waits for
-// the new one.
+// the new one. An unknown call of a Python tool can be amended too, if no attempt was executed.
 //
 // The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the digest does
-// not match), ErrNotAllowed (the operation is dispatching or unknown) or ErrInvalid.
+// not match), ErrNotAllowed (the operation is dispatching, or any other unknown one) or ErrInvalid.
 func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.OperationID, error) {
 	verb := fmt.Sprintf("amend operation %s", a.OperationID)
 	body, digest, err := protocol.DigestRequest(a.Request)

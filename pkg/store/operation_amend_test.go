@@ -180,6 +180,43 @@ func TestAmendRejectsDispatchingOperationsAndFinishedRuns(t *testing.T) {
 	b.requireHealthy()
 }
 
+func TestAmendReplacesAnUnknownOperationOnlyIfAnAppExecutedNoAttempt(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	const python = `{"class":"none","max_request_ms":1,"signature":"0a1b"}`
+	answered := func(h *held, step, capabilities, basis string) store.NewOperation {
+		op := h.plan(step, step, capabilities)
+		r := result(b.claim(step, 1, time.Minute)[0], protocol.OperationUnknown)
+		r.Basis, r.Result, r.RemoteID = basis, nil, ""
+		if o := b.complete(r); o.Err != nil {
+			t.Fatal(o.Err)
+		}
+		return op
+	}
+	h, ended := b.running(), b.running()
+	refused := []store.NewOperation{
+		answered(h, "lost", python, "unknown"), answered(h, "other", deterministicID, "not_executed"), answered(ended, "ended", python, "not_executed"),
+	}
+	b.cancel(ended.lease.RunID)
+	for _, op := range refused {
+		if id, err := b.operator.AmendOperation(b.ctx, amendment(op, `{"n":2}`)); !errors.Is(err, protocol.ErrNotAllowed) {
+			t.Errorf("%s: %s, %v", op.StepID, id, err)
+		}
+	}
+
+	op := answered(h, "pay", python, "not_executed")
+	h.must(store.WritePark, func(w *store.Write) { w.Wait.Operations = []protocol.OperationID{op.ID} })
+	id, err := b.operator.AmendOperation(b.ctx, amendment(op, `{"n":2}`))
+	if err != nil || b.status(op.ID) != "failed_final" || b.queued(h.lease.RunID) {
+		t.Fatalf("%v; the old operation is %s", err, b.status(op.ID))
+	}
+	b.finish(b.claimsOnly(2, id)[id], protocol.OperationSucceeded)
+	if !b.queued(h.lease.RunID) {
+		t.Error("the run was not woken after the amended operation finished")
+	}
+	b.requireHealthy()
+}
+
 // The effect exists under the amended version, so the resumed run must not register version 1.
 func TestResumedRunCannotRepeatAnAmendedOperation(t *testing.T) {
 	t.Parallel()

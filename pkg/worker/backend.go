@@ -78,7 +78,7 @@ func (s *session) operations(intents []workflow.Intent) []store.NewOperation {
 	for i, in := range intents {
 		ops[i] = store.NewOperation{
 			ID: in.ID, StepID: in.Step, EffectVersion: in.Version, Tool: in.Tool,
-			Digest: in.Digest, Body: in.Body, Capabilities: s.snapshotFor(in).stored, Hold: in.Hold,
+			Digest: in.Digest, Body: in.Body, Capabilities: s.storedSnapshot(in), Hold: in.Hold,
 		}
 	}
 	return ops

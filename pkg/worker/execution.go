@@ -141,20 +141,23 @@ func (e *execution) AwaitRules(tool string, mayAdopt bool) error {
 }
 
 // CheckRequest applies a tool's input_schema. It parks the run if the schemas in force cannot be read.
-// waits is set if the request does not fit, but its call must not fail for that.
-func (e *execution) CheckRequest(tool string, request json.RawMessage, draft bool) (waits bool, err error) {
+// signature is the digest that the caller knew, or empty.
+func (e *execution) CheckRequest(tool, signature string, request json.RawMessage, draft bool) (stepctx.Fit, error) {
 	s := e.session.Load()
-	err = s.worker.store.rules.CheckRequest(s.worker.alive, tool, request, draft)
+	printed, err := s.worker.store.rules.CheckRequest(s.worker.alive, tool, request, draft)
+	fit := stepctx.Fit{Signature: cmp.Or(signature, printed)}
 	misfit, refused := errors.AsType[rules.MisfitError](err)
 	// A model can correct its request: that of the built-in agent, or that of a client of /mcp.
 	byModel := s.acquired.Workflow == "agent" || strings.HasPrefix(string(s.acquired.TaskID), "mcp-call/")
+	fit.OtherSignature = refused && misfit.IsOfOtherSignature(signature)
+	fit.Waits = fit.OtherSignature || refused && !byModel && misfit.Holds(s.lease.RunID.MintedAt())
 	switch {
-	case refused && !byModel && misfit.Holds(s.lease.RunID.MintedAt()):
-		return true, nil
+	case fit.Waits:
+		return fit, nil
 	case refused || err == nil:
-		return false, err
+		return fit, err
 	}
-	return false, cmp.Or(e.AwaitWorker(stepctx.Need{Tool: tool}), err)
+	return fit, cmp.Or(e.AwaitWorker(stepctx.Need{Tool: tool}), err)
 }
 
 // AwaitWorker parks the run for a local step that needs what this worker lacks.

@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -69,6 +70,17 @@ func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 		return t.keyless
 	}
 	return t
+}
+
+// storedSnapshot adds the signature that the caller knew. The sender's entry may be of another release, and proves nothing.
+func (s *session) storedSnapshot(in workflow.Intent) json.RawMessage {
+	stored := s.snapshotFor(in).stored
+	signature := cmp.Or(in.Signature, s.worker.store.rules.Own(in.Tool).Signature)
+	if signature == "" {
+		return stored
+	}
+	quoted, _ := json.Marshal(signature) // a string
+	return slices.Concat([]byte(`{"signature":`), quoted, []byte(","), stored[1:])
 }
 
 const (

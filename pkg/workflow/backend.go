@@ -68,6 +68,8 @@ type Intent struct {
 	Sealed *protocol.Sealing
 	// Compensate is the operation's compensation, or nil.
 	Compensate *Undo
+	// Signature is the digest of a Python tool's signature as the caller knew it, or empty.
+	Signature string
 }
 
 // operation returns the ledger row of an intent that has just been registered.

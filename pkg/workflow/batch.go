@@ -96,7 +96,7 @@ func (b *batch) start(ctx context.Context) error {
 		if err := stepctx.Refusal(ctx, c.intent.Step); err != nil {
 			return Fail(err)
 		}
-		if err := b.checkInput(c); err != nil {
+		if err := b.checkInput(ctx, c); err != nil {
 			return err
 		}
 	}

@@ -65,6 +65,7 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 	if err != nil {
 		return Fail(fmt.Errorf("compensation of step %q: request: %w", id, err))
 	}
+	ctx = stepctx.WithUndoSignature(ctx, id+".undo", undo.Signature)
 	results, err := r.callAll(ctx, callOptions{undoes: id}, Call{Step: id + ".undo", Tool: undo.Tool, Request: request})
 	if err != nil {
 		return err

@@ -32,6 +32,8 @@ type Undo struct {
 	Sealed *protocol.Sealing `json:"sealed,omitempty"`
 	// Inherited is that of the [Compensation].
 	Inherited bool `json:"inherited,omitempty"`
+	// Signature becomes that of the undo's [Intent].
+	Signature string `json:"signature,omitempty"`
 }
 
 // resultSource is the prefix of a compensation's references.

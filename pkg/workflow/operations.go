@@ -21,7 +21,7 @@ func (op operation) mayHaveEffect() bool {
 // rejected reports whether the tool or an operator refused the operation. One that was cancelled
 // with its run has no reason, and the code never saw it.
 func (op operation) rejected() bool {
-	return op.Status == protocol.OperationFailedFinal || op.Status == protocol.OperationCancelled && op.Amended == 0 && op.Reason != ""
+	return op.Amended == 0 && (op.Status == protocol.OperationFailedFinal || op.Status == protocol.OperationCancelled && op.Reason != "")
 }
 
 // mayHaveEffect reports whether a step has started a child, or a call that has succeeded or still can.

@@ -45,6 +45,8 @@ func TestPlanAgentAndMCPCallAPythonTool(t *testing.T) {
 	mcp := s.startMCP()
 	if list := mcp("tools/list", "{}"); !strings.Contains(list, "Send a parcel.") || !strings.Contains(list, `"task"`) {
 		t.Errorf("the list lacks the function's docstring or parameters: %s", list)
+	} else if strings.Contains(list, "$comment") {
+		t.Errorf("the list has the digest of the signature: %s", list)
 	}
 	var reply string
 	s.await("the call of /mcp has ended", func() bool {

@@ -42,12 +42,16 @@ func newSiteIn(t *testing.T, environment, app, workflows, rules string) *site {
 	s.environ = append(pythontest.Environ(environment, programs.Root, filepath.Join(programs.Root, "test/python/testdata")), "SERVICE="+s.service.address)
 	s.workflows = s.newServer("workflows")
 	s.tools = s.newServer("tools")
-	entries := s.Leasehold(s.environ, "tool", "entries", "--app", app, "--config", s.File("tools: "+rules),
-		"--base-url", "http://"+s.tools.address, "--tools-token-file", s.tools.tokenFile).Must(t)
-	s.config = entries + fmt.Sprintf("http: {listen: '127.0.0.1:0'}\nworker: {app: {address: %q, token_file: %q, workflows: %s}}\n",
+	s.config = s.printEntries(rules) + fmt.Sprintf("http: {listen: '127.0.0.1:0'}\nworker: {app: {address: %q, token_file: %q, workflows: %s}}\n",
 		s.workflows.address, s.workflows.tokenFile, workflows)
 	t.Cleanup(s.explainFailure)
 	return s
+}
+
+func (s *site) printEntries(rules string) string {
+	s.t.Helper()
+	return s.Leasehold(s.environ, "tool", "entries", "--app", s.app, "--config", s.File("tools: "+rules),
+		"--base-url", "http://"+s.tools.address, "--tools-token-file", s.tools.tokenFile).Must(s.t)
 }
 
 // explainFailure logs the last journal entry and the open calls of some unfinished runs.

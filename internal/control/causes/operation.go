@@ -44,7 +44,7 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 		return newCause(store.CauseNoReconciler, later(o.DueAt, o.Pause.Until), "no reconciler has checked the call to "+o.Tool,
 			"Check that a reconciler runs, has this tool and keeps up.")
 	case unknown && f.Gate == "open" && o.Describes == "" && isRefusedAlone(o):
-		return cause(store.CauseRetrying, fmt.Sprintf("call to %s keeps being resent (attempt %d)", o.Tool, o.Attempts), resendAdvice(o))
+		return cause(store.CauseRetrying, resendSummary(o), resendAdvice(o))
 	case o.Status == protocol.OperationDispatching, unknown && o.Basis == "in_progress" && f.Now.Sub(o.Since) < longJob:
 		return nil
 	case unknown && o.Basis == "in_progress":

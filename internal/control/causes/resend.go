@@ -27,8 +27,23 @@ func isRefusedAlone(o dbquery.OperationFacts) bool {
 	return o.ResponseStatus == statusForbidden || o.ResponseStatus == statusConflict || o.ResponseStatus == statusLocked
 }
 
+// isOfOtherRelease reports whether a Python app has refused a call that was written for another signature.
+func isOfOtherRelease(o dbquery.OperationFacts) bool {
+	return o.HasSignature && o.Basis == "not_executed" && isRefusedAlone(o) && (o.ResponseHidden || o.ResponseStatus == statusConflict)
+}
+
+func resendSummary(o dbquery.OperationFacts) string {
+	if isOfOtherRelease(o) {
+		return "call to " + o.Tool + " was written for another signature than the app's tool has"
+	}
+	return fmt.Sprintf("call to %s keeps being resent (attempt %d)", o.Tool, o.Attempts)
+}
+
 // resendAdvice names a rule that matches the body too. The status alone also stands for faults that pass.
 func resendAdvice(o dbquery.OperationFacts) string {
+	if isOfOtherRelease(o) {
+		return "The call is sent once the tools' process has the caller's signature. Otherwise amend the request (leasehold operation amend), or cancel the run."
+	}
 	rule := "a rule for it to the tool's answers (errors for an MCP tool)"
 	if o.ResponseStatus != 0 && !o.ResponseHidden {
 		rule = fmt.Sprintf("a rule to the answers of an HTTP tool: {status: [%d], contains: [TEXT OF THE BODY], means: rejected}", o.ResponseStatus)

@@ -163,6 +163,8 @@ type callRequest struct {
 	Version  protocol.EffectVersion `json:"version"`
 	// ForModel asks for the outcome as text.
 	ForModel bool `json:"for_model"`
+	// Signature is the digest of the function's signature. A call by name has none.
+	Signature string `json:"signature"`
 
 	// derived says that the worker has chosen ID.
 	derived bool
@@ -172,6 +174,7 @@ type undo struct {
 	Tool      string `json:"tool"`
 	Request   raw    `json:"request"`
 	Inherited bool   `json:"inherited"`
+	Signature string `json:"signature"`
 }
 
 // childRequest runs the workflow Name with the input Value.

@@ -119,13 +119,15 @@ func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	if r.Approval {
 		tool.Hold = workflow.HoldApproval
 	}
+	declared := hosting.Step{Result: r.Result, Signature: r.Signature}
 	if u := r.Undo; u != nil {
+		declared.UndoSignature = u.Signature
 		tool.Compensate = &workflow.Compensation{Tool: u.Tool, Request: u.Request, Inherited: u.Inherited}
 	}
 	if r.Result.Required && len(r.Result.Fields) == 0 {
-		r.Result.Fields = []string{""} // an operator who marks the call succeeded must give the whole result
+		declared.Result.Fields = []string{""} // an operator who marks the call succeeded must give the whole result
 	}
-	e.engine.Declare(r.ID, hosting.Step{Result: r.Result})
+	e.engine.Declare(r.ID, declared)
 	if r.Start {
 		return e.keepOrAwait(ctx, r, futureOf(tool.Start(ctx, e.run, r.ID, r.Value)))
 	}

@@ -29,6 +29,8 @@ func (e *MisfitError) Error() string { return e.Problem }
 // Step has what a Go workflow states with the type parameters of a step.
 type Step struct {
 	Result Type
+	// Signature and UndoSignature are set for the call of a decorated function. They are the digests that the workflow knows.
+	Signature, UndoSignature string
 	// Input is set for a child.
 	Input Type
 	// Example and Validate are set for a signal.

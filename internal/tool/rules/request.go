@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
@@ -24,6 +25,8 @@ type MisfitError struct {
 	error
 
 	schemas schemasInForce
+	// signatures has the digests of the printed schemas that have refused the request.
+	signatures []string
 }
 
 func (e MisfitError) Unwrap() error { return e.error }
@@ -31,6 +34,12 @@ func (e MisfitError) Unwrap() error { return e.error }
 // Holds reports whether the call of a task from the given time waits instead of failing.
 func (e MisfitError) Holds(created time.Time) bool {
 	return e.schemas.Disputed || e.schemas.ChangedAt.After(created)
+}
+
+// IsOfOtherSignature reports whether the schemas were printed from other signatures than the caller's. If one
+// was printed from the caller's, or all are handwritten, a constraint has refused the request on purpose.
+func (e MisfitError) IsOfOtherSignature(callers string) bool {
+	return callers != "" && len(e.signatures) > 0 && !slices.Contains(e.signatures, callers)
 }
 
 // MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own, or
@@ -44,36 +53,46 @@ func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, 
 // schema, or empty. The error is a MisfitError, unless the schemas could not be read.
 // See schemas.CheckRequest for draft.
 func (d *Database) CheckRequest(ctx context.Context, tool, own string, request json.RawMessage, draft bool) error {
-	var refusal error
-	if own != "" {
-		refusal = d.checkAgainst(own, request, draft)
-		if refusal == nil {
-			return nil
-		}
-	} else if inForce, err := d.Recent(ctx); inForce.Edition == 0 {
-		return err
-	} else if !inForce.For(tool).ChecksInput {
-		return nil
-	}
-	return d.checkReported(ctx, tool, request, draft, refusal)
+	_, err := d.findFit(ctx, tool, own, request, draft)
+	return err
 }
 
-// checkReported checks a request against the reported schemas. If there are none, refusal stands.
-func (d *Database) checkReported(ctx context.Context, tool string, request json.RawMessage, draft bool, refusal error) error {
+// findFit is CheckRequest, and also returns the schema that the request fits, if it was checked.
+func (d *Database) findFit(ctx context.Context, tool, own string, request json.RawMessage, draft bool) (string, error) {
+	if own != "" {
+		if d.checkAgainst(own, request, draft) == nil {
+			return own, nil
+		}
+	} else if inForce, err := d.Recent(ctx); inForce.Edition == 0 {
+		return "", err
+	} else if !inForce.For(tool).ChecksInput {
+		return "", nil
+	}
+	return d.checkReported(ctx, tool, own, request, draft)
+}
+
+// checkReported returns the reported schema that a request fits. If none is reported, own applies.
+func (d *Database) checkReported(ctx context.Context, tool, own string, request json.RawMessage, draft bool) (string, error) {
 	inForce, err := dbquery.ReportedSchemas[schemasInForce](ctx, d.pool, tool)
 	if err != nil {
-		return err
+		return "", err
 	}
+	if len(inForce.Bodies) == 0 && own != "" {
+		inForce.Bodies = []string{own}
+	}
+	var signatures []string
 	for _, schema := range inForce.Bodies {
-		refusal = d.checkAgainst(schema, request, draft)
-		if refusal == nil {
-			break
+		if err = d.checkAgainst(schema, request, draft); err == nil {
+			return schema, nil
+		}
+		if signature := schemas.Signature([]byte(schema)); signature != "" {
+			signatures = append(signatures, signature)
 		}
 	}
-	if errors.Is(refusal, protocol.ErrInvalid) {
-		return MisfitError{refusal, inForce}
+	if errors.Is(err, protocol.ErrInvalid) {
+		return "", MisfitError{err, inForce, signatures}
 	}
-	return refusal
+	return "", err
 }
 
 type heldRequest struct {
@@ -92,7 +111,7 @@ func (d *Database) CheckHeldRequests(ctx context.Context) error {
 			return err
 		}
 		for i, h := range held {
-			err := d.checkReported(ctx, h.Tool, h.Request, false, nil)
+			_, err := d.checkReported(ctx, h.Tool, "", h.Request, false)
 			if err == nil {
 				held[i].Schemas = nil
 			} else if !errors.Is(err, protocol.ErrInvalid) {
@@ -126,7 +145,13 @@ func (d *Database) compile(text string) (schema *schemas.Schema, err error) {
 	return d.compiled[text], err
 }
 
-// CheckRequest is [Database.CheckRequest] with the process's own schema.
-func (p *Process) CheckRequest(ctx context.Context, tool string, request json.RawMessage, draft bool) error {
-	return p.db.CheckRequest(ctx, tool, p.Own(tool).InputSchema, request, draft)
+// CheckRequest is [Database.CheckRequest] with the process's own schema. It returns the signature that
+// the fitting schema was printed from, if any.
+func (p *Process) CheckRequest(ctx context.Context, tool string, request json.RawMessage, draft bool) (signature string, err error) {
+	own := p.Own(tool)
+	schema, err := p.db.findFit(ctx, tool, own.InputSchema, request, draft)
+	if schema == own.InputSchema {
+		return own.Signature, err
+	}
+	return schemas.Signature([]byte(schema)), err
 }

@@ -39,6 +39,8 @@ type Tool struct {
 	// InputSchema is reported under edition 2. It is too large for the rules in force, which have only ChecksInput.
 	InputSchema string `json:"input_schema,omitempty"`
 	ChecksInput bool   `json:"checks_input,omitempty"`
+	// Signature is the digest in a printed input_schema, under any edition. It is not reported.
+	Signature string `json:"-"`
 	// Mapping is a digest of the settings with which a dispatcher builds a request. It is never in force.
 	Mapping string `json:"mapping,omitempty"`
 	// KeysChangedAt is when a key or once_within last came into force. It is not reported.

@@ -19,3 +19,13 @@ func Signature(schema json.RawMessage) string {
 	}
 	return ""
 }
+
+// WithoutSignature returns a schema as a model sees it. Some providers refuse a keyword that they do not know.
+func WithoutSignature(schema json.RawMessage) json.RawMessage {
+	if Signature(schema) == "" {
+		return schema
+	}
+	members := membersOf(schema)
+	delete(members, "$comment")
+	return Encode(members, keysInOrder(schema)...)
+}

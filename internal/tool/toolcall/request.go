@@ -25,8 +25,9 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 	var snapshot struct {
 		protocol.RequestEncoding
 
-		ReadOnly         bool `json:"read_only"`
-		TrustAnnotations bool `json:"trust_annotations"`
+		ReadOnly         bool   `json:"read_only"`
+		TrustAnnotations bool   `json:"trust_annotations"`
+		Signature        string `json:"signature"`
 	}
 	_ = json.Unmarshal(op.Capabilities, &snapshot) // without a snapshot, the canonical form applies
 	if body, err = snapshot.Encode(body); err != nil {
@@ -44,6 +45,7 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 		RemoteID:    op.RemoteID,
 		Fence:       op.Fence,
 		Encoding:    snapshot.RequestEncoding,
+		Signature:   snapshot.Signature,
 
 		AnnotatedReadOnly: snapshot.ReadOnly && snapshot.TrustAnnotations,
 	}, nil

@@ -200,7 +200,8 @@ BEGIN
      OR (OLD.unknown_since IS DISTINCT FROM NEW.unknown_since
          AND (NEW.revision = OLD.revision OR (OLD.status = 'unknown' AND NEW.status = 'unknown')))
      OR (OLD.amended_version IS DISTINCT FROM NEW.amended_version
-         AND (OLD.status = 'prepared' AND NEW.status = 'cancelled' AND NEW.amended_version > NEW.effect_version) IS NOT TRUE)
+         AND (NEW.amended_version > NEW.effect_version
+              AND CASE NEW.status WHEN 'cancelled' THEN OLD.status = 'prepared' WHEN 'failed_final' THEN leasehold.is_turned_away(OLD) END) IS NOT TRUE)
      OR (OLD.settled_at IS DISTINCT FROM NEW.settled_at AND (OLD.settled_at IS NOT NULL OR OLD.status <> 'unknown')) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the record of sends, unknown outcomes, amendments and compensation cannot be reverted');
   END IF;

@@ -21,7 +21,32 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
   FROM gone g
 $$;
 
--- amend_operation replaces the request of a prepared operation. It cancels the operation unsent and
+-- is_turned_away reports whether a Python app has executed no attempt of an unknown operation that its run still wants.
+-- An app of another release may never accept the request, so it can be amended like an unsent one. A resend that is
+-- in flight has no result yet, and one that is not yet granted finds the operation final.
+CREATE OR REPLACE FUNCTION leasehold.is_turned_away(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT p.status = 'unknown' AND p.capabilities ? 'signature' AND p.settled_at IS NULL
+     AND none_executed(p.operation_id) AND NOT seen_succeeded(p.operation_id)
+     AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND run_wants(r, p))
+$$;
+
+-- supersede_unexecuted is supersede for such an operation. An unknown one cannot become cancelled, so it fails.
+CREATE OR REPLACE FUNCTION leasehold.supersede_unexecuted(p_id text, p_version integer, p_why jsonb, p_at timestamptz) RETURNS void
+LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  WITH gone AS (
+    UPDATE tool_operations o
+    SET status = 'failed_final', resolved_by = 'operator', result = 'null', amended_version = p_version, revision = o.revision + 1,
+        updated_at = p_at, reconcile_owner = NULL, reconcile_until = NULL, next_attempt_at = NULL, attention = NULL
+    WHERE o.operation_id = p_id AND o.status = 'unknown'
+    RETURNING o.revision
+  )
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, basis, trusted, evidence, created_at)
+  SELECT p_id, g.revision, 'decide', 'unknown', 'failed_final', 'decision', true, p_why || jsonb_build_object('amended_version', p_version), p_at
+  FROM gone g
+$$;
+
+-- amend_operation replaces the request of a prepared operation, or of one that is turned away. It ends the operation and
 -- registers the next effect version in one commit, and a parked run then waits for the new
 -- operation. An approval covers one request, so the new operation needs its own.
 -- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect).
@@ -41,7 +66,7 @@ BEGIN
   status := v_op.status;
   operation_id := v_op.operation_id;
   outcome := decision_outcome(v_op, v_op.request_digest IS DISTINCT FROM p_digest);
-  IF v_op.status IN ('dispatching','unknown') THEN
+  IF v_op.status IN ('dispatching','unknown') AND NOT is_turned_away(v_op) THEN
     outcome := 'not_allowed';
   ELSIF outcome = 'ok' AND (own_lost_effect(v_op)).operation_id IS NOT NULL THEN
     outcome := 'happened';
@@ -131,7 +156,7 @@ BEGIN
   END IF;
 END $$;
 
--- replace_operation cancels a prepared operation, registers p_body as the step's next effect
+-- replace_operation ends an unexecuted operation, registers p_body as the step's next effect
 -- version, and returns its id. The caller holds the locks of the run and the operation.
 CREATE OR REPLACE FUNCTION leasehold.replace_operation(p leasehold.tool_operations, p_body jsonb, p_digest text, p_why jsonb) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -151,7 +176,13 @@ BEGIN
   FROM agent_runs r JOIN worker_leases l USING (run_id),
        (SELECT max(o.effect_version) + 1 FROM tool_operations o WHERE o.run_id = p.run_id AND o.step_id = p.step_id) AS v(next)
   WHERE r.run_id = p.run_id;
-  PERFORM supersede(ARRAY[p.operation_id], ARRAY[v_new.effect_version], p_why, v_at);
+  IF p.status = 'prepared' THEN
+    PERFORM supersede(ARRAY[p.operation_id], ARRAY[v_new.effect_version], p_why, v_at);
+  ELSE
+    PERFORM supersede_unexecuted(p.operation_id, v_new.effect_version, p_why, v_at);
+    PERFORM write_audit(p_why ->> 'actor', 'resolve', NULL, p.run_id, p.operation_id, p_why ->> 'reason',
+                        jsonb_build_object('status', 'failed_final', 'from_revision', p.revision));
+  END IF;
   PERFORM write_plans(ARRAY[v_new], ARRAY[jsonb_build_object('calls', jsonb_build_array(jsonb_strip_nulls(jsonb_build_object(
     'operation_id', v_new.operation_id, 'follows', v_intent.follows,
     'compensate', nullif(v_intent.compensable, false), 'undoes', nullif(v_intent.undoes, false)))))], v_at);

@@ -174,7 +174,7 @@ BEGIN
     -- Undo in reverse order of registration.
     SELECT jsonb_agg(jsonb_build_object('id', undo_step_id(c.operation_id, c.step_id), 'operation_id', c.operation_id,
                                         'tool', c.call ->> 'tool', 'request', c.call -> 'request')
-                     || jsonb_strip_nulls(jsonb_build_object('undone_by', c.undone_by)) ORDER BY c.place DESC)
+                     || jsonb_strip_nulls(jsonb_build_object('undone_by', c.undone_by, 'signature', c.call -> 'signature')) ORDER BY c.place DESC)
     INTO v_steps
     FROM open_compensations(v_run.run_id, 'succeeded') c WHERE c.own OR c.call @> '{"inherited":true}' OR v_run.status = 'succeeded';
     CONTINUE WHEN v_steps IS NULL;

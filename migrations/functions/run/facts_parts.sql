@@ -109,6 +109,7 @@ BEGIN
   RETURN (
     WITH operation AS NOT MATERIALIZED (
       SELECT x.run_id, x.operation_id, x.revision, x.tool_name, x.status, x.hold, x.attention, x.resource_key, x.attempts,
+             x.capabilities ? 'signature' AS has_signature,
              x.capabilities #> '{hidden,evidence}' ?| '{"",/status}' AS omits_status, coalesce(x.unknown_since, x.updated_at) AS since,
              CASE WHEN x.status = 'prepared' THEN needs_approval(x, now()) END AS needs_approval,
              CASE x.tool_name WHEN 'leasehold.describe' THEN left(x.request_body ->> 'tool', 100) END AS describes,
@@ -124,7 +125,7 @@ BEGIN
       'misfit', o.hold = 'rule' AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = o.operation_id AND h.misfits IS NOT NULL),
       'rules', (SELECT jsonb_agg(s) FROM rule_sources(o.tool_name, CASE o.hold
                   WHEN 'rule' THEN '{checks_input,intent_key,intent_sealing,resource_key}'::text[] ELSE '{}' END) s),
-      'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis,
+      'has_signature', o.has_signature, 'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis,
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
       -- Only released programs read evidence. The newest entry may be a reconciler's, which lacks the tool's error.

@@ -160,7 +160,7 @@ BEGIN
     SELECT h.id, o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            s.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
            CASE WHEN o.status IN ('failed_final','cancelled') AND s.status = o.status THEN rejection_reason(o.operation_id) ELSE '' END,
-           CASE WHEN o.status = 'cancelled' THEN cancellation_detail(o.operation_id)
+           CASE WHEN o.status = 'cancelled' OR o.amended_version IS NOT NULL THEN cancellation_detail(o.operation_id)
                 WHEN o.status = 'succeeded' AND o.settled_at IS NOT NULL THEN settlement_detail(o.operation_id)
                 WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision) END
     FROM unnest(v_held) AS h(id)
@@ -195,7 +195,7 @@ BEGIN
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            o.status, o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version, o.created_at, o.updated_at,
            CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END,
-           o.first_send_at, CASE WHEN o.status = 'cancelled' THEN cancellation_detail(o.operation_id)
+           o.first_send_at, CASE WHEN o.status = 'cancelled' OR o.amended_version IS NOT NULL THEN cancellation_detail(o.operation_id)
                 WHEN o.status = 'succeeded' AND o.settled_at IS NOT NULL THEN settlement_detail(o.operation_id)
                 WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision) END
     FROM unnest(p_ids) AS i(id)

@@ -33,7 +33,7 @@ BEGIN
     SELECT CASE WHEN v_settled = 'undone' OR bool_or(o.status = 'succeeded') THEN 'undone'
                 WHEN bool_or(o.status IN ('prepared','dispatching','unknown')) THEN 'being_undone'
                 WHEN v_settled = 'given_up' THEN 'given_up'
-                WHEN bool_or(o.status = 'failed_final' OR was_denied(o.operation_id)) THEN 'undo_failed' ELSE 'standing' END
+                WHEN bool_or(o.status = 'failed_final' AND o.amended_version IS NULL OR was_denied(o.operation_id)) THEN 'undo_failed' ELSE 'standing' END
     FROM unnest(p_undos) AS u(id), find_operation(u.id) o);
 END $$;
 

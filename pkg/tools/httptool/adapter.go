@@ -68,6 +68,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.redact(unsendable(err, req.Attempt))
 	}
 	trace(hreq, req)
+	a.passSignature(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
 		return a.redact(unsendable(err, req.Attempt))
@@ -108,6 +109,7 @@ func (a *adapter) ask(
 		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))
 	}
 	trace(hreq, req)
+	a.passSignature(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
 		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))

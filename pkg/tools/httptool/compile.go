@@ -27,6 +27,8 @@ type spec struct {
 	// list is nil if the tool does not support listing.
 	list *list
 	caps tools.Capabilities
+	// python is set for the function of a Python app.
+	python bool
 
 	operationID, runID, key Place
 	incarnation, epoch      Place

@@ -9,13 +9,15 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
+	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
 // The preset of a function that `python -m leasehold tools` serves. The body of its response is only the function's
 // result, so that data rules and references address that as usual. A header has the outcome.
 const (
-	presetPython  = "python"
-	outcomeHeader = "Leasehold-Outcome"
+	presetPython    = "python"
+	outcomeHeader   = "Leasehold-Outcome"
+	signatureHeader = "Leasehold-Signature"
 )
 
 func fillPython(cfg *Config) {
@@ -32,7 +34,8 @@ func fillPython(cfg *Config) {
 }
 
 func (s *spec) addPythonConventions() {
-	s.call.conventions = []convention{declaredOutcome(callKinds(), func(status int) bool { return status >= http.StatusBadRequest })}
+	s.python = true
+	s.call.conventions = []convention{declaredOutcome(callKinds(), func(status int) bool { return status >= http.StatusBadRequest }), foreignRefusal}
 	if s.query != nil {
 		s.query.conventions = []convention{declaredOutcome(queryKinds(), func(int) bool { return false })}
 		s.query.search = nil // an empty list is a result like any other
@@ -49,5 +52,21 @@ func declaredOutcome(kinds []string, statusDecides func(status int) bool) conven
 			}
 			return tools.Unknown
 		})
+	}
+}
+
+// foreignRefusal follows declaredOutcome. A refusal without the header comes from another server, as behind a wrong port,
+// and says nothing about the request. The app itself sends 413 and 422 without it. Like any "not executed", this covers
+// only its own attempt, so a resend is judged as a first attempt is.
+func foreignRefusal(x response) verdict.Rule {
+	kind, _ := byHTTP(x.Status, tools.ClassNone, 1)
+	apps := x.Status == http.StatusRequestEntityTooLarge || x.Status == http.StatusUnprocessableEntity
+	return builtin("a server that is not the app", kind == tools.Rejected && !apps && !x.Proxied, func(*fieldReader) tools.Kind { return tools.NotExecuted })
+}
+
+// passSignature lets an app of another release refuse what it would misread.
+func (s *spec) passSignature(hreq sendonce.Request, req tools.Request) {
+	if s.python && req.Signature != "" {
+		hreq.Header.Set(signatureHeader, req.Signature)
 	}
 }

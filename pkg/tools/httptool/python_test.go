@@ -48,7 +48,12 @@ func TestPythonPresetBelievesOnlyTheApp(t *testing.T) {
 		{404, "absent", `{}`, tools.Unknown, tools.Absent},
 		{200, "not_sent", `{}`, tools.Unknown, tools.Unknown},
 		{200, "", `{}`, tools.Unknown, tools.Unknown},
-		{404, "", `{}`, tools.Rejected, tools.Unknown},
+		{409, "not_executed", `{}`, tools.NotExecuted, tools.Unknown},
+		{404, "", `{}`, tools.NotExecuted, tools.Unknown},
+		{400, "", `<html>`, tools.NotExecuted, tools.Unknown},
+		{408, "", `{}`, tools.Unknown, tools.Unknown},
+		{413, "", `{}`, tools.Rejected, tools.Unknown},
+		{422, "", `{}`, tools.Rejected, tools.Unknown},
 		{503, "", `{}`, tools.Unknown, tools.Unknown},
 	} {
 		t.Run(fmt.Sprint(c.status, c.declared, c.body), func(t *testing.T) {
@@ -61,5 +66,28 @@ func TestPythonPresetBelievesOnlyTheApp(t *testing.T) {
 				t.Errorf("the lookup got %s", lookup.Body)
 			}
 		})
+	}
+}
+
+func TestPythonResendThatMeetsAnotherServerIsNotExecuted(t *testing.T) {
+	t.Parallel()
+	r := serve(t, says(404, `{}`))
+	resend := request(`{}`)
+	resend.Attempt = 2
+	mustBe(t, call(t, tool(t, yamlf("{preset: python, url: %q}", r.URL)), resend), tools.NotExecuted)
+}
+
+func TestPythonCallAndLookupPassTheCallersSignature(t *testing.T) {
+	t.Parallel()
+	r := serve(t, says(200, `{}`))
+	made := tool(t, yamlf("{preset: python, url: %q, query: {}}", r.URL))
+	req := request(`{}`)
+	req.Signature = "0a1b"
+	call(t, made, req)
+	ask(t, made, req)
+	for i := range 2 {
+		if got := r.seen()[i].Header.Get("Leasehold-Signature"); got != req.Signature {
+			t.Errorf("request %d has the signature %q", i, got)
+		}
 	}
 }

@@ -38,6 +38,7 @@ type step struct {
 	OperationID protocol.OperationID `json:"operation_id"`
 	Tool        string               `json:"tool"`
 	Request     json.RawMessage      `json:"request"`
+	Signature   string               `json:"signature"`
 }
 
 type result struct {
@@ -81,6 +82,7 @@ func undo(ctx context.Context, r *workflow.Run, st step, result json.RawMessage)
 		// The stored result is final, so a retry would fail the same way.
 		return workflow.Fail(fmt.Errorf("step %q: request: %w", st.ID, err))
 	}
+	ctx = stepctx.WithUndoSignature(ctx, st.ID, st.Signature)
 	results, err := r.CallAll(ctx, workflow.Call{Step: st.ID, Tool: st.Tool, Request: request})
 	if err != nil {
 		return err

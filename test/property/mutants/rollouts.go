@@ -33,6 +33,16 @@ func rollouts() []mutant {
 			change("cluster/rule_report", "lapse_reports", "'15 seconds'", "'1 day'"), store("TestRuleLapsesOnlyAfterOthersHaveReportedWithoutIt"),
 		},
 		{
+			"rollout: signature", "a Python app of another release drops a field",
+			[]edit{{file: "pkg/tools/httptool/python.go", old: `s.python && req.Signature != ""`, new: "false"}},
+			test{"./pkg/tools/httptool", "TestPythonCallAndLookupPassTheCallersSignature"},
+		},
+		{
+			"rollout: amendment", "a call that may have been executed is amended and sent again",
+			change("operation/amend", "is_turned_away", "none_executed(p.operation_id)", "true"),
+			store("TestAmendReplacesAnUnknownOperationOnlyIfAnAppExecutedNoAttempt"),
+		},
+		{
 			"rollout: retention", "an old reconciler purges what a new one keeps",
 			change("cluster/rule_combination", "reported_retention", "is_reconciler(p_actor)", "false"), store("TestReconcilerDeletesOnlyWhatAllReportsAllow"),
 		},

@@ -103,7 +103,7 @@ class Env:
         self._engine.request("/tasks", task)
         return Task(self, self._engine, id, own.result)
 
-    def _bind(self, name: str, lookup: bool, request: object) -> Invocation:
+    def _bind(self, name: str, lookup: bool, request: object, digest: str) -> Invocation:
         assert self._app
         tool = None if name in self._by_name else self._app._tools.get(name)
         stub = self._stubs.get((name, lookup))

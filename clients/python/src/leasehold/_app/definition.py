@@ -50,6 +50,7 @@ class Definition:
         self.signature = inspect.signature(function)
         self.lookup: Callable[..., object] | None = None
         self.undo: Definition | None = None
+        self.is_undo = False
         for parameter in self.signature.parameters.values():
             if parameter.kind not in (parameter.POSITIONAL_OR_KEYWORD, parameter.KEYWORD_ONLY):
                 raise TypeError(f"tool {name}: parameter {parameter.name} must take one value by name")
@@ -95,6 +96,13 @@ class Definition:
     def decode(self, request: object) -> dict[str, object]:
         model = self.request.decode(request)
         return {name: getattr(model, f"argument {name}") for name in self.signature.parameters}
+
+    def check_whole(self, request: object) -> None:
+        """Raise MisfitError if the request does not fit, or if the function would not get all of it."""
+        kept = self.request.encode(self.request.decode(request))
+        if self.is_undo and isinstance(request, dict) and "result" in request:
+            request = {**request, "result": kept["result"]}  # an undo may read only a part of the result
+        self.request.refuse_dropped(request, kept)
 
     def undo_of(self, request: dict[str, object], inherited: bool) -> Undo | None:
         if not self.undo:

@@ -68,10 +68,10 @@ class Engine:
             raise ApiError(response.status_code, json.loads(response.content))
         return exact.loads(response.content)
 
-    def _bind(self, name: str, lookup: bool, request: object) -> Invocation | None:
+    def _bind(self, name: str, lookup: bool, request: object, digest: str) -> Invocation | None:
         binder = self.binders.get(operation_id.get().partition("/")[0])
         # The undos of a finished test must not pause the tool for the next.
-        return binder(name, lookup, request) if binder else Invocation(lambda: None, UNTYPED)
+        return binder(name, lookup, request, digest) if binder else Invocation(lambda: None, UNTYPED)
 
     def _start_servers(self, app: App, token_file: Path) -> dict[str, object]:
         token_file.write_text(secrets.token_hex())

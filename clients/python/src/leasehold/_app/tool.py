@@ -70,6 +70,7 @@ class Tool(Generic[P, T]):
             if name not in ("result", *own.signature.parameters) and parameter.default is parameter.empty:
                 raise TypeError(f"the undo of {own.name}: parameter {name} is neither `result` nor one of {own.name}")
         own.undo = tool._definition
+        own.undo.is_undo = True
         return tool
 
     def options(
@@ -107,6 +108,9 @@ class Tool(Generic[P, T]):
         request = own.encode(args, kwargs)
         undo = own.undo_of(request, self._inherited) if self._undo is True else self._undo or None
         message = call_message(id, own.name, request, own.result, undo, self._approval, self._version)
+        message["signature"] = own.digest
+        if own.undo and self._undo is True:
+            message["undo"]["signature"] = own.undo.digest
         if as_text:
             message["for_model"] = True
             message["result"] = UNTYPED.type

@@ -34,14 +34,25 @@ class Invocation:
     result: Codec
 
 
-Binder = Callable[[str, bool, object], Invocation | None]
-"""Takes a tool's name, whether its lookup is meant, and the request."""
+Binder = Callable[[str, bool, object, str], Invocation | None]
+"""Takes a tool's name, whether its lookup is meant, the request, and the caller's digest of the signature."""
 
 
-def bind(tools: dict[str, Definition], name: str, lookup: bool, request: object) -> Invocation | None:
+class OtherSignatureError(Exception):
+    """A request was written for another release of the app, which may accept it."""
+
+
+def bind(tools: dict[str, Definition], name: str, lookup: bool, request: object, digest: str) -> Invocation | None:
     tool = tools.get(name)
     function = tool and (tool.lookup if lookup else tool.function)
-    return Invocation(functools.partial(function, **tool.decode(request)), tool.result) if tool and function else None
+    if not tool or not function:
+        return None
+    if digest and digest != tool.digest:
+        try:
+            tool.check_whole(request)
+        except MisfitError as error:
+            raise OtherSignatureError(f"the caller knew another signature of {name}: {error}") from None
+    return Invocation(functools.partial(function, **tool.decode(request)), tool.result)
 
 
 def _respond(status: int, outcome: str, body: object) -> Response:
@@ -100,7 +111,9 @@ class ToolServer:
         if operation in self._running:
             return _fail(409, "in_progress", "an earlier attempt is still running")
         try:
-            invocation = self._bind(name, lookup, exact.loads(body))
+            invocation = self._bind(name, lookup, exact.loads(body), request.headers.get("Leasehold-Signature", ""))
+        except OtherSignatureError as error:  # with 409, other calls of the tool go on
+            return _fail(409, "not_executed", str(error))
         except (MisfitError, ValueError, RecursionError) as error:
             return _fail(422, "", f"invalid request: {error}")
         if not invocation:  # during a rollout, another process may have it

@@ -100,6 +100,15 @@ class Codec:
             return False
         return True
 
+    def refuse_dropped(self, data: object, kept: object) -> None:
+        """Raise if decoding drops a field of data. `kept` is the decoded value, encoded again.
+
+        Neither test is enough alone: a field under an old alias is not in `kept`, and "forbid"
+        overrules a model that allows extra fields.
+        """
+        if any(missing for _, missing in _differences(kept, data, "")):
+            self.decode(data, extra="forbid")
+
     def refuse_defaults(self, data: object, value: object) -> None:
         """Raise if decoding data has filled in a field. Beside a dropped one, that is a rename."""
         for field, missing in _differences(data, self.encode(value), ""):

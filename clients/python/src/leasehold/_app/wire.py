@@ -64,6 +64,7 @@ class UndoCall(TypedDict):
     tool: str
     request: object
     inherited: bool
+    signature: NotRequired[str]
 
 
 class ModelOptions(TypedDict):
@@ -184,6 +185,7 @@ class Call(_Startable):
     approval: bool
     version: int
     for_model: NotRequired[bool]
+    signature: NotRequired[str]
 
 
 class Child(_Startable):

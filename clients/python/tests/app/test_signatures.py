@@ -1,0 +1,73 @@
+"""What the tools do with a request that was written for another signature."""
+
+import contextlib
+
+import pydantic
+import pytest
+
+import leasehold
+from leasehold._app.definition import Definition
+from leasehold._app.tool_server import OtherSignatureError, bind
+from leasehold._app.values import MisfitError
+
+app = leasehold.App()
+
+
+class Order(pydantic.BaseModel):
+    cents: int = pydantic.Field(validation_alias=pydantic.AliasChoices("cents", "amount"))
+
+
+class Labels(pydantic.BaseModel, extra="allow"): ...
+
+
+@app.tool
+def pay(order: Order, labels: Labels | None = None) -> Order:
+    return order
+
+
+@pay.lookup
+def find(order: Order, labels: Labels | None = None) -> Order:
+    return order
+
+
+@pay.undo
+@app.tool
+def refund(order: Order, result: Order) -> None: ...
+
+
+YEN = {"cents": 5, "currency": "JPY"}
+
+
+@pytest.mark.parametrize(
+    ("name", "lookup", "body", "waits"),
+    [
+        ("pay", False, {"order": {"cents": 5}}, False),
+        ("pay", False, {"order": YEN}, True),
+        ("pay", True, {"order": YEN}, True),
+        ("pay", False, {"order": {"cents": 5}, "note": ""}, True),
+        ("pay", False, {}, True),
+        ("pay", False, {"order": {"amount": 5}}, False),
+        ("pay", False, {"order": {"cents": 5}, "labels": {"any": 1}}, False),
+        ("refund", False, {"order": {"cents": 5}, "result": YEN}, False),
+        ("refund", False, {"order": YEN, "result": {"cents": 5}}, True),
+    ],
+)
+def test_request_for_another_signature_must_arrive_whole(name: str, lookup: bool, body: object, waits: bool) -> None:
+    with pytest.raises(OtherSignatureError) if waits else contextlib.nullcontext():
+        assert bind(app._tools, name, lookup, body, "another")
+
+
+@pytest.mark.parametrize("digest", ["", app._tools["pay"].digest])
+def test_request_without_another_signature_is_decoded_as_usual(digest: str) -> None:
+    assert bind(app._tools, "pay", False, {"order": YEN}, digest)
+    with pytest.raises(MisfitError):
+        bind(app._tools, "pay", False, {}, digest)
+
+
+def test_digest_covers_only_what_can_refuse_a_request() -> None:
+    def first(title: str = "a") -> None: ...
+    def other_default(title: str = "b") -> None: ...
+    def other_type(title: int = 0) -> None: ...
+
+    digests = [Definition("tool", function).digest for function in (first, other_default, other_type)]
+    assert digests[0] == digests[1] != digests[2]
