@@ -46,6 +46,7 @@ var costCases = []string{
 	"run watch $RUN",
 	"run blocked",
 	"run questions",
+	"run check --workflow plan",
 	"run export $RUN",
 	"run export --workflow test => $LIVE",
 	"run cancel --workflow test --dry-run",

@@ -46,7 +46,7 @@ automatically. Data is kept in --dir unless --ephemeral is set.
 
 With --app, the workflows and tools of a Python app run too, with the python3 on
 the path. A tool without an entry in --config has class none, and the default
-edition is 2.
+edition is 2. Live runs that do not fit the code are reported, as by run check.
 
 The console listens on console.listen, always on loopback. Default ports that are
 in use are replaced by free ones. A second dev with the same --dir is a conflict
@@ -128,6 +128,9 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 		return err
 	}
 	e.announce(cluster, file, dir, o.ephemeral, children)
+	if o.app != "" {
+		defer e.checkInBackground(ctx, o.app, app.Description, cluster.DSN("operator"))()
+	}
 	err = superviseDev(ctx, children, cluster.Done())
 	e.say("stopped")
 	return err

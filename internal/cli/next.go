@@ -52,6 +52,8 @@ func nextStep(err error, path string) string {
 		return "`" + path + " --help` has examples"
 	case errors.As(err, &away):
 		return "check that the database is running and the login is correct; `leasehold config print` shows the connection string's source"
+	case errors.Is(err, errWouldBlock):
+		return changeGuide + " has the cure for each change"
 	case errors.Is(err, protocol.ErrRunLive):
 		return "wait for the run (`leasehold run watch RUN`) or cancel it (`leasehold run cancel RUN`)"
 	case errors.Is(err, protocol.ErrOpenOperations):

@@ -14,7 +14,7 @@ import (
 
 func (e *env) runCommand() *cobra.Command {
 	return group("run", "Inspect, watch, signal and cancel runs", e.runList(), e.runShow(), e.runWatch(), e.runCancel(),
-		e.runSignal(), e.runQuestions(), e.runBlocked(), e.runContinue(), e.runExport())
+		e.runSignal(), e.runQuestions(), e.runBlocked(), e.runContinue(), e.runCheck(), e.runExport())
 }
 
 func (e *env) runList() *cobra.Command {

@@ -54,6 +54,7 @@ type pendingCall struct {
 
 func (r *Run) newBatch(id protocol.StepID, options callOptions, calls ...Call) (*batch, error) {
 	b := &batch{Run: r, callOptions: options, id: id, calls: make([]pendingCall, len(calls))}
+	r.compareResultType(id, options.result)
 	for i, c := range calls {
 		in, err := r.intent(c)
 		if err != nil {

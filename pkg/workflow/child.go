@@ -119,6 +119,7 @@ func (c childRecord) requests(recorded childRecord) bool {
 }
 
 func (r *Run) startChild(ctx context.Context, id protocol.StepID, result reflect.Type, child childRecord) (source, error) {
+	r.compareResultType(id, result)
 	recorded, ok := r.journal.children[id]
 	var err error
 	switch {

@@ -62,6 +62,7 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	result, err := invoke(ctx, wf, run)
 	stopped, misuse := run.close()
 	if state.DryRun && !run.busy.Load() {
+		defer run.reportProgress(stopped)
 		defer func() { out.Unreached = run.unreached(stopped != nil) }()
 	}
 	switch {

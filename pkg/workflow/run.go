@@ -65,6 +65,8 @@ type Run struct {
 	mailbox     mailbox
 	// hosted has the types of the steps of a hostedWorkflow.
 	hosted map[protocol.StepID]hosting.Step
+	// retyped has the steps of a dry run whose result type may have renamed a field, with the old and the new name.
+	retyped map[protocol.StepID][2]string
 	// oversized is the error of the last result that exceeded max_answer.
 	oversized error
 	// localsReached is set once the code has reached every recorded Do.

@@ -68,6 +68,7 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 	if err := cmp.Or(err, protocol.ValidateSignalName(src.name), protocol.CheckSize(len(question), protocol.MaxSignalBytes)); err != nil {
 		return nil, Fail(fmt.Errorf("signal of step %q: %w", id, err))
 	}
+	run.compareResultType(id, src.data)
 	step, hosted := run.hosted[id]
 	if hosted {
 		example = step.Example

@@ -45,6 +45,9 @@ type Server struct {
 
 const preset = "python"
 
+// CallsApp reports whether an entry with this config section, which may be nil, is for a tool of an app.
+func CallsApp(config *yaml.Node) bool { return config != nil && get(config, "preset").Value == preset }
+
 // AddWorkflows has the worker run the app's workflows, under edition 2 unless the file names another.
 func (d Description) AddWorkflows(file *yaml.Node, server Server) {
 	ensure(file, "edition", &yaml.Node{Kind: yaml.ScalarNode, Value: "2"})

@@ -12,6 +12,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/replay"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -119,7 +120,7 @@ func (t *task) execute() {
 	if out.Kind == workflow.Succeeded {
 		t.checkReplay(out.Result)
 	}
-	if err := cmp.Or(t.diverged, codeError(out.Err)); err != nil {
+	if err := cmp.Or(t.diverged, replay.CodeError(out.Err)); err != nil {
 		e.t.Fatalf("workflow %q: %v", t.workflow, err)
 	}
 	switch {
@@ -142,7 +143,7 @@ func (t *task) checkReplay(result json.RawMessage) {
 	if t.env.SkipReplay || t.diverged != nil {
 		return
 	}
-	out, err := replay(t.env.Context, t.env.workflows[t.workflow], t.state())
+	out, err := replay.Verify(t.env.Context, t.env.workflows[t.workflow], t.state())
 	if err == nil && result != nil && out.Kind != workflow.Over && !bytes.Equal(out.Result, result) {
 		err = fmt.Errorf("the result was %s, and is %s on replay", result, out.Result)
 	}

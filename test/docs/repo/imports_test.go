@@ -105,8 +105,18 @@ var importRules = []importRule{
 		reason:   "applications link the client, so it brings in no role, adapter or configuration",
 	},
 	{
+		packages: `internal/replay/runcheck`,
+		only:     `internal/(python/(appconfig|apphost|hosting)|replay)|pkg/workflow`,
+		reason:   "a check has no store and no adapter, so it can neither write nor send",
+	},
+	{
+		packages: `internal/replay$`,
+		only:     `internal/replay/dryrun|pkg/workflow$`,
+		reason:   "users' tests link it through workflowtest",
+	},
+	{
 		packages: `pkg/workflow`,
-		only:     `internal/(python/(hosting|relay)|tool/(intentkey|schemas))|pkg/internal/(contexts|redact|rejection|stepctx)|pkg/(tracing|workflow)`,
+		only:     `internal/(python/(hosting|relay)|replay$|replay/dryrun|tool/(intentkey|schemas))|pkg/internal/(contexts|redact|rejection|stepctx)|pkg/(tracing|workflow)`,
 		reason:   "a workflow, built-in or not, never sees the store or an adapter",
 	},
 	{

@@ -82,7 +82,7 @@ var changes = []change{
 
 // otherCommands change no state, or start a process.
 var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate)|` +
-	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|questions|watch)|` +
+	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|check|questions|watch)|` +
 	`tool (entries|import|preview)|archive check|rollout inventory|doctor|process|size|top|version)$`)
 
 // The reference is generated from the commands, and a test of package cli keeps it current.

@@ -1,4 +1,4 @@
-package workflowtest
+package replay
 
 import (
 	"encoding/json"
@@ -8,10 +8,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-const exportFormat = 1
+// ExportFormat is the Format that this release reads.
+const ExportFormat = 1
 
-// export is one run as the SQL function export_run writes it.
-type export struct {
+// Export is one run as the SQL function export_run writes it.
+type Export struct {
 	Format     int             `json:"format"`
 	Edition    int             `json:"edition"`
 	RunID      protocol.RunID  `json:"run_id"`
@@ -54,7 +55,8 @@ type export struct {
 	} `json:"operations"`
 }
 
-func (x export) state() workflow.State {
+// State returns what a worker would replay the run from.
+func (x Export) State() workflow.State {
 	s := workflow.State{
 		RunID: x.RunID, TaskID: x.TaskID, Tenant: x.Tenant, Attempt: 1, Input: x.Input, Checkpoint: x.Checkpoint, Now: x.ExportedAt, Edition: x.Edition,
 		Awaiting: x.Awaiting,

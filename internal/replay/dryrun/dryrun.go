@@ -1,0 +1,35 @@
+// Package dryrun is what the engine tells a check about a replay, beyond its outcome. None of it is public API.
+package dryrun
+
+import (
+	"errors"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// ErrWait is the cause with which a backend stops a replay at a wait.
+var ErrWait = errors.New("a replay reached a wait")
+
+// Observer is a backend that wants the Progress of its replay.
+type Observer interface{ ObserveProgress(p Progress) }
+
+// Progress says how far a replay has come.
+type Progress struct {
+	Strict bool
+	// Stop describes the new step or the wait at which the replay stopped. It is empty if the code ended.
+	Stop string
+	// Behind has the recorded steps that the code should have reached by then, oldest first.
+	Behind []Step
+	// Retyped has a mismatch for each step whose result the code has yet to read, into a type that may have renamed a field.
+	Retyped []protocol.Mismatch
+}
+
+// Step is a recorded step.
+type Step struct {
+	ID          protocol.StepID
+	Description string
+	// Effect marks a child, or a call that has taken effect or still may.
+	Effect bool
+	// Passed reports that the code has reached a step that was recorded later.
+	Passed bool
+}

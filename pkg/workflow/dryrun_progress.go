@@ -1,0 +1,97 @@
+package workflow
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/replay/dryrun"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// reportProgress tells an observing backend how far a dry run has come. stopped is nil if the code has ended.
+func (r *Run) reportProgress(stopped error) {
+	observer, ok := r.backend.(dryrun.Observer)
+	if !ok {
+		return
+	}
+	p := dryrun.Progress{Strict: r.options.Strict, Retyped: r.unreadRetyped()}
+	waits := errors.Is(stopped, dryrun.ErrWait)
+	switch last := strings.TrimSuffix(string(r.deadlines.step), "/wait"); {
+	case waits:
+		p.Stop = fmt.Sprintf("the wait of step %q", last)
+	case stopped != nil:
+		p.Stop = fmt.Sprintf("the new step %q", last)
+	}
+	// An earlier run can have no step between a wait that is still open and its own failure.
+	for _, id := range r.behind(stopped != nil && !waits) {
+		step := dryrun.Step{ID: id, Description: fmt.Sprintf("step %q", id)}
+		if m, ok := r.journal.unvisited[id]; ok {
+			step.Description = m.describe()
+			step.Effect = m.mayBeEffect()
+			step.Passed = m.position < r.reached
+		}
+		p.Behind = append(p.Behind, step)
+	}
+	observer.ObserveProgress(p)
+}
+
+// behind is unreached with the milestones that the run itself has recorded since its last retry, oldest first.
+func (r *Run) behind(mayRepeat bool) []protocol.StepID {
+	j := r.journal
+	ids := r.unreached(mayRepeat)
+	lastRetry := j.inherited
+	for _, position := range j.retried {
+		lastRetry = max(lastRetry, position)
+	}
+	for id, m := range j.unvisited {
+		if m.position > lastRetry {
+			ids = append(ids, id)
+		}
+	}
+	start := func(id protocol.StepID) int { return cmp.Or(j.startOf(id), j.positions[id], j.length+1) }
+	slices.SortFunc(ids, func(a, b protocol.StepID) int { return cmp.Or(cmp.Compare(start(a), start(b)), cmp.Compare(a, b)) })
+	return slices.Compact(ids)
+}
+
+// compareResultType notes, in a dry run, that a step began with a type that has lost one field and gained another.
+// Whether that blocks the run depends on a result that may not exist yet.
+func (r *Run) compareResultType(id protocol.StepID, t reflect.Type) {
+	if !r.state.DryRun || r.shapes.steps[id] == "" {
+		return
+	}
+	only := func(fields, others []string) string {
+		for _, path := range fields {
+			if !slices.ContainsFunc(others, func(other string) bool { return strings.EqualFold(path, other) }) {
+				return path
+			}
+		}
+		return ""
+	}
+	before := r.shapes.journaled[r.shapes.steps[id]]
+	now := r.shapeOfStep(id, t).fields
+	if from, to := only(before, now), only(now, before); from != "" && to != "" {
+		put(&r.retyped, id, [2]string{from, to})
+	}
+}
+
+func (r *Run) unreadRetyped() (list []protocol.Mismatch) {
+	j := r.journal
+	for _, id := range slices.Sorted(maps.Keys(r.retyped)) {
+		_, answered := r.answered[id]
+		_, failed := j.errors[id]
+		if answered || failed || j.receipts[id] != nil && j.positions[id] <= r.reached {
+			continue
+		}
+		list = append(list, protocol.Mismatch{
+			Reason:    "a result that is still to be read may not fit its type",
+			Recorded:  fmt.Sprintf("step %q with field %s", id, r.retyped[id][0]),
+			Requested: fmt.Sprintf("step %q with field %s", id, r.retyped[id][1]),
+		})
+	}
+	return list
+}
