@@ -61,7 +61,7 @@ func (s *session) finish(out workflow.Outcome) error {
 		return s.writeFailure(store.WriteFail, out.Err, out.FailedSteps...)
 	case workflow.Retry:
 		if mismatch, ok := errors.AsType[*workflow.MismatchError](out.Err); ok {
-			return s.block(mismatch.Mismatch, out.Err)
+			return s.block(mismatch.Mismatch, out.Detail, out.Err)
 		}
 		return s.writeFailure(store.WriteRetry, out.Err, out.FailedSteps...)
 	case workflow.Over:

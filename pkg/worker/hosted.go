@@ -61,10 +61,13 @@ func (s *session) finishInterrupted(cause error) error {
 		return s.parkForWorker(s.ctx, stepctx.Need{App: string(reason)})
 	}
 	decided, ok := errors.AsType[*hosting.DecidedError](cause)
-	switch {
-	case !ok:
+	if !ok {
 		return cause
-	case decided.Permanent:
+	}
+	if m, detail, isBug := stepctx.DescribeBug(s.acquired.Workflow, decided.Err); isBug && s.blocksOnBug() {
+		return s.block(m, detail, decided.Err)
+	}
+	if decided.Permanent {
 		return s.finish(workflow.Outcome{Kind: workflow.Failed, Err: decided.Err})
 	}
 	return s.finish(workflow.Outcome{Kind: workflow.Retry, Err: decided.Err})
@@ -86,6 +89,7 @@ func (s *session) decideParked(e *execution, park parkRecord) {
 		s.log.WarnContext(ctx, "failed to end the attempt of a parked run", "error", err)
 		return
 	}
+	a.Edition = s.acquired.Edition // AcquireLease does not set it
 	next := newSession(w, w.log.With("run_id", a.Lease.RunID, "owner", a.Lease.Owner, "epoch", a.Lease.Epoch), a, began)
 	next.begin(s.clock.dbNow(), s.clock.createdAt)
 	next.journal.lastPark = park
@@ -105,6 +109,7 @@ func (s *session) keepBlocked(wait *store.Wait, rec *parkRecord) {
 	last := s.journal.lastPark
 	if last.WhileParked && s.journal.revision() == s.acquired.Revision {
 		rec.Blocked = last.Blocked
+		rec.Detail = last.Detail
 		rec.Since = last.Since
 		wait.Timeout = min(cmp.Or(wait.Timeout, cacheIdle), cacheIdle)
 	}

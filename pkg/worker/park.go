@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -18,9 +19,10 @@ import (
 type parkRecord struct {
 	stepctx.Need
 
-	PauseMillis int64              `json:"pause_ms,omitempty"`
-	Operations  int                `json:"operations,omitempty"`
-	Blocked     *protocol.Mismatch `json:"blocked,omitempty"`
+	PauseMillis int64                   `json:"pause_ms,omitempty"`
+	Operations  int                     `json:"operations,omitempty"`
+	Blocked     *protocol.Mismatch      `json:"blocked,omitempty"`
+	Detail      protocol.MismatchDetail `json:"blocked_detail,omitzero"`
 	// WhileParked marks a block for what an app's code did during the previous park.
 	WhileParked bool `json:"while_parked,omitempty"`
 	// These three fields come from workflow.Awaited. The database reads them.
@@ -89,6 +91,9 @@ func (s *session) park(ctx context.Context, wait store.Wait, rec parkRecord, par
 		}
 	}
 	payload, err := json.Marshal(rec)
+	if err == nil && rec.Blocked != nil {
+		payload, _, err = protocol.ToStorable(payload) // an error's text may have a NUL
+	}
 	if err != nil {
 		return fmt.Errorf("encode park: %w", err)
 	}
@@ -119,7 +124,7 @@ const missingGrace = 10
 const minMissingPause = 500 * time.Millisecond
 
 // parkForWorker leaves the run to a worker that has what it needs. It returns nil instead if the
-// grace period is over and no running process has that. The wait for an app has no end, nor under edition 2 that for a model.
+// grace period is over and no running process has that. The wait for an app or a field has no end, nor under edition 2 that for a model.
 //
 // During a rollout, workers with old and new configurations run side by side. If the old ones used
 // up attempts, the run could fail before the rollout ends (riverqueue/river#1105). A park uses no
@@ -132,6 +137,8 @@ func (s *session) parkForWorker(ctx context.Context, need stepctx.Need) error {
 		log.WarnContext(ctx, "run needs an app that is unavailable", "reason", need.App)
 	case need.Model != "":
 		log.WarnContext(ctx, "run needs a model that this worker does not have", "model", need.Model)
+	case need.Field != "":
+		log.InfoContext(ctx, "run is left to a worker whose type has a field of its input", "field", need.Field)
 	case lacksRule:
 		log.WarnContext(ctx, "run needs a rule that this worker cannot apply", "tool", need.Tool, "rule", s.worker.missingRule(need.Tool))
 	default:
@@ -142,7 +149,7 @@ func (s *session) parkForWorker(ctx context.Context, need stepctx.Need) error {
 		rec.Since = s.journal.lastPark.Since
 	}
 	inGrace := need != (stepctx.Need{}) && s.clock.dbStart.Sub(rec.Since) < missingGrace*s.worker.cfg.LeaseTTL
-	endless := need.App != "" || need.Model != "" && s.acquired.Edition >= 2
+	endless := need.App != "" || need.Field != "" || need.Model != "" && s.acquired.Edition >= 2
 	if !lacksRule && !inGrace && !endless && !s.worker.store.rules.FleetHas(s.worker.alive, need.Tool, need.Model) {
 		return nil
 	}
@@ -167,11 +174,11 @@ const (
 )
 
 // block parks a run whose code does not match its journal.
-func (s *session) block(m protocol.Mismatch, cause error) error {
-	rec := parkRecord{Blocked: &m, Since: s.clock.dbStart, WhileParked: s.code.decided != nil}
+func (s *session) block(m protocol.Mismatch, detail protocol.MismatchDetail, cause error) error {
+	rec := parkRecord{Blocked: &m, Detail: detail, Since: s.clock.dbStart, WhileParked: s.code.decided != nil}
 	if s.journal.lastPark.Blocked != nil && !s.journal.progressed {
 		rec.Since = s.journal.lastPark.Since
 	}
-	s.log.Warn("run blocked", "revision", s.journal.revision(), "mismatch", m.String(), "error", s.loggable(cause.Error()))
+	s.log.Warn("run blocked", "revision", s.journal.revision(), "mismatch", m.String(), "error", s.loggable(cmp.Or(detail.Error, cause.Error())))
 	return s.park(s.ctx, store.Wait{Timeout: min(max(s.clock.dbStart.Sub(rec.Since)/10, minBlockedPause), maxBlockedPause)}, rec, nil)
 }

@@ -137,7 +137,7 @@ func (b *batch) match(ctx context.Context, c *pendingCall) error {
 	op, ok := j.find(in.Step, func(op operation) bool { return op.Version == in.Version })
 	switch end := j.last(op); {
 	case ok && (end.ID == latest.ID || end.mayHaveEffect()):
-		sealed, err := b.sealAsRecorded(in, op)
+		sealed, err := b.sealAsRecorded(in, op, b.hosted[in.Step].History)
 		if err != nil {
 			return b.abort(err)
 		}

@@ -113,7 +113,7 @@ func (r *Run) intent(c Call) (Intent, error) {
 	}
 	raw, err := json.Marshal(c.Request)
 	if err != nil {
-		return Intent{}, fmt.Errorf("encode request of step %q: %w", c.Step, err)
+		return Intent{}, fmt.Errorf("encode request of step %q: %w", c.Step, unencodable("a call's request", err))
 	}
 	if err := protocol.CheckSize(len(raw), protocol.MaxValueBytes); err != nil {
 		return Intent{}, Fail(fmt.Errorf("request of step %q: %w", c.Step, err))

@@ -12,6 +12,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -113,9 +114,9 @@ func (c childRecord) describe(id protocol.StepID) string {
 }
 
 // requests reports whether c asks for the recorded child.
-func (c childRecord) requests(recorded childRecord) bool {
+func (c childRecord) requests(recorded childRecord, history []hosting.FieldHistory) bool {
 	return c.Workflow == recorded.Workflow && (c.Digest == recorded.Digest ||
-		matchesWithoutZeroFields(c.Input, func(_ json.RawMessage, digest string) bool { return digest == recorded.Digest }))
+		matchesEarlierForm(c.Input, history, func(_ json.RawMessage, digest string) bool { return digest == recorded.Digest }))
 }
 
 func (r *Run) startChild(ctx context.Context, id protocol.StepID, result reflect.Type, child childRecord) (source, error) {
@@ -125,8 +126,11 @@ func (r *Run) startChild(ctx context.Context, id protocol.StepID, result reflect
 	switch {
 	case !ok:
 		err = r.createChild(ctx, id, result, child)
-	case !child.requests(recorded.childRecord):
-		err = r.block(protocol.Mismatch{Reason: "the child changed", Recorded: recorded.describe(id), Requested: child.describe(id)})
+	case !child.requests(recorded.childRecord, r.hosted[id].History):
+		err = r.blockWith(protocol.Mismatch{Reason: "the child changed", Recorded: recorded.describe(id), Requested: child.describe(id)},
+			func() protocol.MismatchDetail {
+				return r.changedRequest(protocol.OperationID(recorded.TaskID), "", child.Input)
+			})
 	}
 	if ok && err == nil && recorded.parent != r.RunID() && r.journal.receipts[id] == nil {
 		err = r.adoptChild(ctx, id, recorded)

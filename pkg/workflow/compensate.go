@@ -165,7 +165,7 @@ func (s *compensationSource) poll(ctx context.Context, w *waitSet) (time.Time, b
 // startUndo has the database compensate the child. An error ends the execution.
 func (s *compensationSource) startUndo(ctx context.Context) {
 	requested := milestone{undone: s.child}.describe
-	if ctx.Err() != nil || s.checkSkipped(s.skippedBefore(span{}), requested, func(milestone) string { return reasonSkipped }) != nil {
+	if ctx.Err() != nil || s.checkSkipped(s.skippedBefore(span{}), requested, true, func(milestone) string { return reasonSkipped }) != nil {
 		return
 	}
 	put(&s.journal.undos, s.id, true)

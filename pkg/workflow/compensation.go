@@ -64,7 +64,7 @@ func (c *Compensation) register() (*Undo, error) {
 	}
 	raw, err := json.Marshal(c.Request)
 	if err != nil {
-		return nil, fmt.Errorf("request: %w: %w", protocol.ErrInvalid, err)
+		return nil, fmt.Errorf("request: %w: %w", protocol.ErrInvalid, unencodable("an undo's request", err))
 	}
 	body, _, err := protocol.DigestRequest(raw)
 	if err != nil {

@@ -123,6 +123,8 @@ func (r *Run) write(ctx context.Context, to Record, rec record, result reflect.T
 	if err != nil {
 		return err
 	}
+	rec.Early = rec.Do != nil && r.isEarly(to.Step)
+	r.caughtUp = r.caughtUp || !rec.Early && !rec.adoptsChild()
 	written := r.shapes.attach(&rec, r.shapeOfStep(to.Step, result))
 	if to.Payload, err = json.Marshal(rec); err != nil {
 		return err
@@ -132,7 +134,7 @@ func (r *Run) write(ctx context.Context, to Record, rec record, result reflect.T
 	}
 	written()
 	r.wrote = true
-	r.live.Store(r.live.Load() || rec.Child == nil || !rec.Child.Adopt)
+	r.live.Store(r.live.Load() || !rec.adoptsChild())
 	return nil
 }
 

@@ -91,7 +91,7 @@ func final(err error) bool {
 }
 
 // PanicError reports a panic in workflow code. The run is retried as for any other
-// error.
+// error. Under edition 2 a [runtime.Error] blocks it instead, if its failure could start a compensation.
 type PanicError struct {
 	Value any
 	Stack []byte

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"slices"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -61,6 +60,7 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	}
 	result, err := invoke(ctx, wf, run)
 	stopped, misuse := run.close()
+	defer run.addDetail(&out)
 	if state.DryRun && !run.busy.Load() {
 		defer run.reportProgress(stopped)
 		defer func() { out.Unreached = run.unreached(stopped != nil) }()
@@ -74,6 +74,9 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 		return Outcome{Kind: Retry, Err: misuse}
 	case run.busy.Load():
 		return Outcome{Kind: Retry, Err: ErrConcurrentUse} // a goroutine of the code is still in a step
+	}
+	if out, blocked := run.blockBug(ctx, wf.Name(), err); blocked {
+		return out
 	}
 	return run.finish(ctx, result, err)
 }
@@ -105,6 +108,9 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 	}
 	r.pending = slices.DeleteFunc(r.pending, func(n note) bool { return n.Signal != "" })
 	if mismatch := r.checkEnd(err != nil || out.Continued); mismatch != nil {
+		if _, blocked := errors.AsType[*MismatchError](mismatch); !blocked {
+			return writeFailed(mismatch)
+		}
 		return Outcome{Kind: Retry, Err: errors.Join(mismatch, err)}
 	}
 	if out.Kind != Retry {
@@ -114,12 +120,17 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 		}
 	}
 	if err := r.flush(ctx); err != nil {
-		if stop, ok := errors.AsType[*Stopped](err); ok {
-			return Outcome{Kind: Over, Err: stop}
-		}
-		return Outcome{Kind: Retry, Err: err}
+		return writeFailed(err)
 	}
 	return out
+}
+
+// writeFailed is the outcome of an execution whose last notes could not be written.
+func writeFailed(err error) Outcome {
+	if stop, ok := errors.AsType[*Stopped](err); ok {
+		return Outcome{Kind: Over, Err: stop}
+	}
+	return Outcome{Kind: Retry, Err: err}
 }
 
 func failedAttempt(err error, permanent bool) Outcome {
@@ -141,7 +152,7 @@ func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error)
 		ans := answer{err: errGoexit}
 		defer func() {
 			if p := recover(); p != nil {
-				ans = answer{err: &PanicError{Value: p, Stack: debug.Stack()}}
+				ans = answer{err: panicError(p)}
 			}
 			done <- ans
 		}()
@@ -152,6 +163,9 @@ func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error)
 		}
 		// Encoding is user code too (MarshalJSON).
 		result, err := toStorable(value)
+		if err != nil && !final(err) { // a result that is too large is no bug
+			err = unencodable("the workflow's result", err)
+		}
 		if err != nil {
 			err = fmt.Errorf("result of the run: %w", err)
 		}

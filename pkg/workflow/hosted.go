@@ -44,10 +44,13 @@ func hostedType(t hosting.Type) valueType { return valueType{t.Name, newShape(t.
 func (h *hostedRun) Recorded() []protocol.StepID {
 	j := h.run.journal
 	start := func(id protocol.StepID) int { return cmp.Or(j.startOf(id), j.positions[id]) }
-	ids := slices.SortedFunc(maps.Keys(j.positions), func(a, b protocol.StepID) int {
+	return slices.SortedFunc(maps.Keys(j.positions), func(a, b protocol.StepID) int {
 		return cmp.Or(cmp.Compare(start(a), start(b)), cmp.Compare(a, b))
 	})
-	return slices.DeleteFunc(ids, func(id protocol.StepID) bool { return slices.Contains(j.excused, id) })
+}
+
+func (h *hostedRun) Excused(id protocol.StepID) bool {
+	return slices.Contains(h.run.journal.excused, id)
 }
 
 func (h *hostedRun) Reached(id protocol.StepID) bool {
@@ -57,10 +60,10 @@ func (h *hostedRun) Reached(id protocol.StepID) bool {
 
 func (h *hostedRun) Registered(id protocol.StepID) bool { return len(h.run.journal.calls[id]) > 0 }
 
-func (h *hostedRun) Requested(id protocol.StepID, tool string, request json.RawMessage) bool {
+func (h *hostedRun) Requested(id protocol.StepID, tool string, request json.RawMessage, history []hosting.FieldHistory) bool {
 	in, err := h.run.intent(Call{Step: id, Tool: tool, Request: request})
 	return err == nil && slices.ContainsFunc(h.run.journal.calls[id], func(op operation) bool {
-		sealed, err := h.run.sealAsRecorded(in, op)
+		sealed, err := h.run.sealAsRecorded(in, op, history)
 		return err == nil && op.Tool == tool && sealed.Digest == op.Digest
 	})
 }

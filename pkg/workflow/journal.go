@@ -43,7 +43,7 @@ type journal struct {
 
 	// positions has the last entry of each step. end is the last entry that shows progress of the code,
 	// and ends that of each run.
-	// Invariant: ends[run] <= end <= length. An adoption or an ignored signal moves none of them, nor does
+	// Invariant: ends[run] <= end <= length. An adoption, an early Do or an ignored signal moves none of them, nor does
 	// a note other than an error or a wait for a signal.
 	positions map[protocol.StepID]int
 	end       int
@@ -246,6 +246,9 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 	}
 	if rec.Publish != "" {
 		put(&j.published, rec.Publish, e.Step)
+	}
+	if rec.Early {
+		return false, nil
 	}
 	if id, ok := strings.CutSuffix(string(e.Step), compensateSuffix); ok {
 		put(&j.compensated, protocol.StepID(id), true)

@@ -28,7 +28,10 @@ func (r *Run) block(m protocol.Mismatch, excused ...protocol.StepID) error {
 	if m != r.state.Allowed {
 		return r.abort(&MismatchError{m})
 	}
-	r.pending = append(r.pending, note{Allowed: &m, Excused: excused})
+	// The database holds only the last permission. If the code is blocked again before its next write, this one would be lost.
+	if err := r.writeNote(r.ctx, &note{Allowed: &m, Excused: excused}); err != nil {
+		return err
+	}
 	r.journal.excused = append(r.journal.excused, excused...)
 	for _, id := range excused {
 		delete(r.journal.unvisited, id)
@@ -100,16 +103,16 @@ func (r *Run) checkKind(id protocol.StepID, kind string) error {
 
 // checkRequest blocks a call that differs from its recorded operation.
 func (r *Run) checkRequest(in Intent, op operation) error {
-	var reason string
+	undo := r.journal.compensations[op.ID]
 	switch {
 	case op.Tool != in.Tool || op.Digest != in.Digest:
-		reason = "the request changed"
-	case !r.journal.compensations[op.ID].same(in.Compensate):
-		reason = "the compensation changed"
-	default:
-		return nil
+		m := protocol.Mismatch{Reason: "the request changed", Recorded: op.describe(), Requested: in.describe()}
+		return r.blockWith(m, func() protocol.MismatchDetail { return r.changedRequest(op.ID, in.Tool, in.Body) })
+	case !undo.same(in.Compensate):
+		m := protocol.Mismatch{Reason: "the compensation changed", Recorded: op.describe(), Requested: in.describe()}
+		return r.blockWith(m, func() protocol.MismatchDetail { return r.changedUndo(undo, in.Compensate) })
 	}
-	return r.block(protocol.Mismatch{Reason: reason, Recorded: op.describe(), Requested: in.describe()})
+	return nil
 }
 
 // skipped returns the milestones that this execution has not reached, oldest first.
@@ -143,12 +146,13 @@ func (r *Run) checkRenamedAhead(s span, requested func() string, same func(miles
 		return nil
 	}
 	ahead := slices.DeleteFunc(r.skipped(), func(m milestone) bool { return !r.journal.precedesChoice(m) || !same(m) })
-	return r.checkSkipped(ahead, requested, func(milestone) string { return reasonRenamed })
+	return r.checkSkipped(ahead, requested, true, func(milestone) string { return reasonRenamed })
 }
 
 // checkSkipped blocks if a skipped milestone shows that the code has left the recorded path.
-// conflict returns the caller's own reason against skipping it, or "".
-func (r *Run) checkSkipped(skipped []milestone, requested func() string, conflict func(milestone) string) error {
+// conflict returns the caller's own reason against skipping it, or "". starts says that the
+// code has requested a call or child.
+func (r *Run) checkSkipped(skipped []milestone, requested func() string, starts bool, conflict func(milestone) string) error {
 	for _, op := range skipped {
 		reason := conflict(op)
 		if reason == "" && op.position > r.strictAfter {
@@ -162,13 +166,18 @@ func (r *Run) checkSkipped(skipped []milestone, requested func() string, conflic
 		} else if reason == reasonSkipped && op.waiting {
 			reason = reasonWaitSkipped
 		}
-		steps := make([]protocol.StepID, len(skipped))
-		for i, op := range skipped {
-			steps[i] = op.Step
-		}
-		return r.block(protocol.Mismatch{Reason: reason, Recorded: op.describe(), Requested: requested()}, steps...)
+		m := protocol.Mismatch{Reason: reason, Recorded: op.describe(), Requested: requested()}
+		return r.blockWith(m, func() protocol.MismatchDetail { return r.skipDetail(skipped, m.Requested, starts) }, stepsOf(skipped)...)
 	}
 	return nil
+}
+
+func stepsOf(milestones []milestone) []protocol.StepID {
+	steps := make([]protocol.StepID, len(milestones))
+	for i, m := range milestones {
+		steps[i] = m.Step
+	}
+	return steps
 }
 
 const (
@@ -184,7 +193,10 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 	if err := r.checkRenamedAhead(c.span, c.sealed.describe, same); err != nil {
 		return err
 	}
-	return r.checkSkipped(r.skippedBefore(c.span), c.sealed.describe, func(op milestone) string {
+	if err := r.checkRenamedTool(c); err != nil {
+		return err
+	}
+	return r.checkSkipped(r.skippedBefore(c.span), c.sealed.describe, true, func(op milestone) string {
 		switch {
 		case same(op):
 			return reasonRenamed
@@ -201,10 +213,10 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 // strict replay.
 func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
 	s, requested := r.journal.spanOf(id), func() string { return c.describe(id) }
-	if err := r.checkRenamedAhead(s, requested, func(m milestone) bool { return m.child != nil && c.requests(*m.child) }); err != nil {
+	if err := r.checkRenamedAhead(s, requested, func(m milestone) bool { return m.child != nil && c.requests(*m.child, r.hosted[id].History) }); err != nil {
 		return err
 	}
-	return r.checkSkipped(r.skippedBefore(s), requested, func(milestone) string { return reasonSkipped })
+	return r.checkSkipped(r.skippedBefore(s), requested, true, func(milestone) string { return reasonSkipped })
 }
 
 // checkNewSignal blocks a wait for a signal that a skipped step has already received. It also blocks
@@ -249,7 +261,7 @@ func (r *Run) checkEnd(failed bool) error {
 			return err
 		}
 	}
-	return r.checkSkipped(r.skipped(), requested, func(m milestone) string {
+	return r.checkSkipped(r.skipped(), requested, false, func(m milestone) string {
 		if r.options.Strict && (failed || m.mayBeEffect()) {
 			return reasonSkipped
 		}

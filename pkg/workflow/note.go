@@ -79,20 +79,26 @@ type expiry struct {
 // flush journals the pending notes. It precedes every write and wait.
 func (r *Run) flush(ctx context.Context) error {
 	for r.fixDeadlines(); len(r.pending) > 0; r.pending = r.pending[1:] {
-		n := &r.pending[0]
-		rec := record{Note: n}
-		written := r.shapes.attach(&rec, r.shapeOfStep(n.step, n.result))
-		payload, err := toStorable(rec)
-		if err == nil {
-			err = r.recordStop(r.backend.Commit(ctx, Record{Kind: RecordStep, Step: n.step, Payload: payload, Note: true}))
+		if err := r.writeNote(ctx, &r.pending[0]); err != nil {
+			return err
 		}
-		if err != nil {
-			return r.abort(fmt.Errorf("save outcome of step %q: %w", n.step, err))
-		}
-		written()
-		r.wrote = true
 	}
 	r.flushed = len(r.failures)
+	return nil
+}
+
+func (r *Run) writeNote(ctx context.Context, n *note) error {
+	rec := record{Note: n}
+	written := r.shapes.attach(&rec, r.shapeOfStep(n.step, n.result))
+	payload, err := toStorable(rec)
+	if err == nil {
+		err = r.recordStop(r.backend.Commit(ctx, Record{Kind: RecordStep, Step: n.step, Payload: payload, Note: true}))
+	}
+	if err != nil {
+		return r.abort(fmt.Errorf("save outcome of step %q: %w", n.step, err))
+	}
+	written()
+	r.wrote = true
 	return nil
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
-	"runtime/debug"
 	"slices"
 	"time"
 
@@ -202,7 +201,7 @@ func (s *localStep) execute(ctx context.Context, timeout time.Duration, finished
 	began := time.Now()
 	defer func() {
 		if p := recover(); p != nil {
-			s.err = &PanicError{Value: p, Stack: debug.Stack()}
+			s.err = panicError(p)
 		}
 		s.took = time.Since(began)
 		finished <- s

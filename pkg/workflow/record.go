@@ -15,6 +15,9 @@ type record struct {
 	Millis int64 `json:"ms,omitempty"`
 	// NoProgress marks a Do that only records a takeover, or publishes again. It does not reset the attempts.
 	NoProgress bool `json:"no_progress,omitempty"`
+	// Early marks a Do that newer code has put before recorded calls or waits. Its place in the journal is not its
+	// place in the code, and the older code never reaches it.
+	Early bool `json:"early,omitempty"`
 	// Extends has the database keep the run from workers of journal format 4.
 	Extends bool `json:"extends,omitempty"`
 	// Publish is the name under which the result of a Do is published.
@@ -43,6 +46,8 @@ type record struct {
 	// startsCall marks the plan of a future whose step has no earlier operation. It is not stored.
 	startsCall bool
 }
+
+func (rec record) adoptsChild() bool { return rec.Child != nil && rec.Child.Adopt }
 
 // childRecord starts a child, or takes it over from the run that this one resumes.
 type childRecord struct {

@@ -77,7 +77,7 @@ func (r *Run) skippedLocal(after int, match func(step) bool) (id protocol.StepID
 	}
 	for name, s := range j.steps {
 		_, used := r.used[name]
-		if !used && after < s.position && s.position < before && match(s) && !slices.Contains(j.excused, name) {
+		if !used && !s.Early && after < s.position && s.position < before && match(s) && !slices.Contains(j.excused, name) {
 			id, before, found = name, s.position, true
 		}
 	}
@@ -119,6 +119,73 @@ func (r *Run) checkNewDo(id protocol.StepID) error {
 		return nil
 	}
 	return r.block(protocol.Mismatch{Reason: "a recorded step was skipped", Recorded: fmt.Sprintf("Do %q", recorded), Requested: fmt.Sprintf("Do %q", id)}, recorded)
+}
+
+// checkRenamedTool blocks, under edition 2, a new call that has the request of a skipped effect whose tool the worker
+// no longer has. It is most likely the same call under a new name, so an operator must allow the repeat. A
+// permission to skip that effect for another call does not cover this one.
+func (r *Run) checkRenamedTool(c *pendingCall) error {
+	worker, knows := r.backend.(interface{ HasTool(name string) bool })
+	if !knows || r.state.Edition < 2 || !r.options.Strict || len(r.journal.unvisited)+len(r.journal.excused) == 0 {
+		return nil
+	}
+	skipped := r.skippedBefore(c.span)
+	candidates := r.standing(slices.Concat(skipped, r.excusedCalls()))
+	i := slices.IndexFunc(candidates, func(m milestone) bool {
+		formerly := c.intent
+		formerly.Tool = m.Tool
+		return m.child == nil && m.Tool != c.intent.Tool && !worker.HasTool(m.Tool) && r.sameRequest(formerly, m.Step)
+	})
+	if i < 0 || stepctx.IsReadOnly(r.ctx, c.intent.Tool) {
+		return nil
+	}
+	m := protocol.Mismatch{Reason: reasonSkipped, Recorded: candidates[i].describe(), Requested: c.sealed.describe()}
+	return r.blockWith(m, func() protocol.MismatchDetail {
+		detail := r.skipDetail(candidates, m.Requested, true)
+		detail.Repeats = true
+		return detail
+	}, stepsOf(skipped)...)
+}
+
+// excusedCalls returns the calls that an operator has let the run skip, and that the code has not reached.
+func (r *Run) excusedCalls() (calls []milestone) {
+	for _, id := range sortedSet(r.journal.excused) {
+		_, reached := r.used[id]
+		if op, ok := r.journal.binding(id); ok && !reached {
+			calls = append(calls, milestone{operation: op})
+		}
+	}
+	return calls
+}
+
+// leaveToWriter parks the run, under edition 2, if t would drop a field of a continued input while the worker that
+// wrote the field is alive. The next run would otherwise get the input without it.
+func (r *Run) leaveToWriter(t valueType, keepsAll func(json.RawMessage) bool) error {
+	worker, ok := r.backend.(interface {
+		LiveWriterShape() ([]string, error)
+		AwaitWorker(need stepctx.Need) error
+	})
+	if !ok || r.state.Edition < 2 || t.fields == nil || slices.Equal(t.fields, r.shapes.journaled[inputShape]) || keepsAll(r.RawInput()) {
+		return nil
+	}
+	written, err := worker.LiveWriterShape()
+	if err != nil {
+		return r.abort(err)
+	}
+	if i := onlyIn(written, t.fields, r.RawInput(), true); i >= 0 {
+		return r.recordStop(worker.AwaitWorker(stepctx.Need{Field: written[i]}))
+	}
+	return nil
+}
+
+// isEarly reports, under edition 2, whether a new Do runs while a recorded call or wait is still ahead. If that
+// step then blocks the run, a rollback must not be blocked in turn because the older code skips this Do.
+func (r *Run) isEarly(id protocol.StepID) bool {
+	if r.state.Edition < 2 || !r.options.Strict || r.caughtUp || r.journal.positions[id] > 0 {
+		return false
+	}
+	_, ahead := r.skippedLocal(r.reached, func(s step) bool { return s.Do == nil })
+	return ahead || slices.ContainsFunc(r.skippedBefore(span{}), func(m milestone) bool { return m.position > r.reached })
 }
 
 // awaitWorker parks the run if a local step has failed for lack of a tool or a model. It returns the step's error.

@@ -90,8 +90,8 @@ func (r *Run) cancelledAfter(failure int) (steps []protocol.StepID) {
 	return steps
 }
 
-func sortedSet(steps []protocol.StepID) []protocol.StepID {
-	return slices.Compact(slices.Sorted(slices.Values(steps)))
+func sortedSet[T ~string](values []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(values)))
 }
 
 // unclearSteps lists the wrapped failures that something has followed. If a part of the error comes from

@@ -71,6 +71,8 @@ type Run struct {
 	oversized error
 	// localsReached is set once the code has reached every recorded Do.
 	localsReached bool
+	// caughtUp is set once this execution has written a step that is not early.
+	caughtUp bool
 	// wrote reports that this execution has added to the journal.
 	wrote bool
 	// busy is set while a call is running.
@@ -85,6 +87,8 @@ type Run struct {
 	// aborted is the error after which this execution must write nothing more.
 	aborted error
 	closed  bool
+	// details has more about the mismatches that have blocked this execution.
+	details map[protocol.Mismatch]protocol.MismatchDetail
 }
 
 func newRun(ctx context.Context, wf Workflow, state State, backend Backend) (*Run, error) {

@@ -154,18 +154,20 @@ func appendFields(fields []string, prefix string, t reflect.Type, outer []reflec
 // renamed returns a field that data has and the new shape lacks, and a new field that data lacks.
 // Both are empty unless both exist: only adding or only removing a field is no rename.
 func renamed(before, now []string, data json.RawMessage) (from, to string) {
-	only := func(fields, others []string, stored bool) int {
-		return slices.IndexFunc(fields, func(path string) bool {
-			known := slices.ContainsFunc(others, func(other string) bool { return strings.EqualFold(path, other) })
-			return path != "" && !known && hasField(data, strings.Split(path, ".")) == stored
-		})
-	}
-	if removed := only(before, now, true); removed >= 0 {
-		if added := only(now, before, false); added >= 0 {
+	if removed := onlyIn(before, now, data, true); removed >= 0 {
+		if added := onlyIn(now, before, data, false); added >= 0 {
 			return before[removed], now[added]
 		}
 	}
 	return "", ""
+}
+
+// onlyIn returns the index of the first of fields that others lacks, and that data has or lacks as stored says, or -1.
+func onlyIn(fields, others []string, data json.RawMessage, stored bool) int {
+	return slices.IndexFunc(fields, func(path string) bool {
+		known := slices.ContainsFunc(others, func(other string) bool { return strings.EqualFold(path, other) })
+		return path != "" && !known && hasField(data, strings.Split(path, ".")) == stored
+	})
 }
 
 func hasField(data json.RawMessage, path []string) bool {
@@ -278,6 +280,9 @@ func (r *Run) checkInputType(t valueType, keepsAll func(json.RawMessage) bool, e
 		err = r.checkFit(v, t, err)
 	} else {
 		err = r.checkWriter(v, "", t, keepsAll, err)
+	}
+	if err == nil {
+		err = r.leaveToWriter(t, keepsAll)
 	}
 	if err != nil {
 		return cmp.Or(r.endedError(), Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))

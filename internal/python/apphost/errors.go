@@ -16,6 +16,8 @@ type raised struct {
 	Message   string `json:"message"`
 	Traceback string `json:"traceback"`
 	Permanent bool   `json:"permanent"`
+	// Bug is the class of the exception, or of the one that a step has raised, if that is a programming error.
+	Bug string `json:"bug"`
 	// Causes has the requests whose errors the exception wraps. Unexplained says that it also has another part.
 	Causes      []int `json:"causes"`
 	Unexplained bool  `json:"unexplained"`
@@ -24,7 +26,7 @@ type raised struct {
 }
 
 // functionError is an exception of a local step. Journals store its fields by name.
-type functionError struct{ Type, Message, Traceback string }
+type functionError struct{ Type, Message, Traceback, Bug string }
 
 func (e *functionError) Error() string { return strings.TrimSuffix(e.Type+": "+e.Message, ": ") }
 
@@ -33,22 +35,25 @@ func (*functionError) LeaseholdJournalName() string {
 	return "github.com/leasehold/leasehold/internal/apphost.functionError"
 }
 
-func (r *raised) ofFunction() error { return r.mark(&functionError{r.Type, r.Message, r.Traceback}) }
+func (r *raised) ofFunction() error {
+	return r.mark(&functionError{r.Type, r.Message, r.Traceback, r.Bug})
+}
 
 // workflowError is an exception that has left the workflow. It wraps the errors that the engine had
 // returned, by which a retry knows the failed steps.
 type workflowError struct {
-	text, traceback string
-	causes          []error
+	text, traceback, bug string
+	causes               []error
 }
 
 func (e *workflowError) Error() string        { return e.text }
 func (e *workflowError) Unwrap() []error      { return e.causes }
 func (e *workflowError) AppTraceback() string { return e.traceback }
+func (e *workflowError) AppBug() string       { return e.bug }
 
 func (r *raised) ofWorkflow(returned map[int]error) error {
 	summary := &functionError{Type: r.Type, Message: r.Message}
-	e := &workflowError{text: summary.Error(), traceback: r.Traceback}
+	e := &workflowError{text: summary.Error(), traceback: r.Traceback, bug: r.Bug}
 	for _, ref := range r.Causes {
 		e.causes = append(e.causes, returned[ref])
 	}
@@ -75,6 +80,7 @@ type stepError struct {
 	MayTakeEffect bool   `json:"may_take_effect"`
 
 	Type        string               `json:"type"`
+	Bug         string               `json:"bug"`
 	Tool        string               `json:"tool"`
 	OperationID protocol.OperationID `json:"operation_id"`
 	Status      string               `json:"status"`
@@ -91,6 +97,7 @@ func describe(err error) *stepError {
 	}
 	if e, ok := errors.AsType[*functionError](err); ok {
 		out.Type = e.Type
+		out.Bug = e.Bug
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		out.Kind = "timeout"

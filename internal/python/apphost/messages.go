@@ -161,6 +161,7 @@ type callRequest struct {
 	Undo     *undo                  `json:"undo"`
 	Approval bool                   `json:"approval"`
 	Version  protocol.EffectVersion `json:"version"`
+	History  []hosting.FieldHistory `json:"history"`
 	// ForModel asks for the outcome as text.
 	ForModel bool `json:"for_model"`
 	// Signature is the digest of the function's signature. A call by name has none.
@@ -168,6 +169,8 @@ type callRequest struct {
 
 	// derived says that the worker has chosen ID.
 	derived bool
+	// passed is the value of sequence.passed when the call arrived.
+	passed int
 }
 
 type undo struct {
@@ -181,13 +184,14 @@ type undo struct {
 type childRequest struct {
 	startable
 
-	Name             string       `json:"name"`
-	Value            raw          `json:"value"`
-	Input            hosting.Type `json:"input"`
-	Result           hosting.Type `json:"result"`
-	Queue            string       `json:"queue"`
-	ConcurrencyKey   string       `json:"concurrency_key"`
-	ConcurrencyLimit int          `json:"concurrency_limit"`
+	Name             string                 `json:"name"`
+	Value            raw                    `json:"value"`
+	Input            hosting.Type           `json:"input"`
+	Result           hosting.Type           `json:"result"`
+	History          []hosting.FieldHistory `json:"history"`
+	Queue            string                 `json:"queue"`
+	ConcurrencyKey   string                 `json:"concurrency_key"`
+	ConcurrencyLimit int                    `json:"concurrency_limit"`
 }
 
 // signalRequest waits for the signal Name. The worker sends a validateOrder for each one that arrives.

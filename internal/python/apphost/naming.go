@@ -39,7 +39,7 @@ func (r *callRequest) hasToolOf(id protocol.StepID) bool {
 // call has taken the id, so that the run blocks instead of sending the recorded request again.
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
-		if r.hasToolOf(id) && n.engine.Requested(id, r.Name, r.Value) {
+		if r.hasToolOf(id) && n.engine.Requested(id, r.Name, r.Value, r.History) {
 			n.unmatched = slices.Delete(n.unmatched, i, i+1)
 			n.given[id] = true
 			return id
@@ -65,9 +65,9 @@ func (n *naming) takeBack(id protocol.StepID) {
 
 // asChanged returns the id of a skipped call to the tool of a new one, or else the new one's. The run blocks either way.
 // But if an operator continues it, a changed call gets the recorded outcome, where a new one would be sent.
-func (n *naming) asChanged(r *callRequest) protocol.StepID {
+func (n *naming) asChanged(r *callRequest, isAhead func(protocol.StepID) bool) protocol.StepID {
 	for _, id := range n.engine.Skipped() {
-		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {
+		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) && isAhead(id) {
 			return id
 		}
 	}

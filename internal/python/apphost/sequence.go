@@ -22,15 +22,19 @@ type sequence struct {
 	// rank has the place of each recorded step, from 1. expected has those that are still awaited, in that order.
 	rank     map[protocol.StepID]int
 	expected []protocol.StepID
+	// passed is the highest rank that has been served.
+	passed int
 	// nextTurns has the recorded step that each open model URL has yet to request.
 	nextTurns map[protocol.StepID]struct{}
 }
 
 func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
 	recorded := engine.Recorded()
-	s := sequence{engine: engine, naming: newNaming(engine, worker, recorded), expected: recorded, rank: map[protocol.StepID]int{}}
+	// An excused call is not awaited, but keeps its id. If the code came to it after all, it would otherwise be sent again.
+	s := sequence{engine: engine, naming: newNaming(engine, worker, recorded), rank: map[protocol.StepID]int{}}
+	s.expected = slices.DeleteFunc(recorded, engine.Excused)
 	s.nextTurns = map[protocol.StepID]struct{}{}
-	for i, id := range recorded {
+	for i, id := range s.expected {
 		s.rank[id] = i + 1
 	}
 	return s
@@ -38,6 +42,12 @@ func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
 
 func (s *sequence) isNew(r message) bool {
 	return r.steps() != nil && !slices.ContainsFunc(r.steps(), func(id protocol.StepID) bool { return s.rank[id] > 0 })
+}
+
+// isAhead reports whether a recorded step was still to come when the code made a call. A step is passed once a later one
+// is reached. The code no longer has it then, so it says nothing about the calls that follow.
+func (s *sequence) isAhead(recorded protocol.StepID, call *callRequest) bool {
+	return s.rank[recorded] > call.passed
 }
 
 // endsWith reports whether no recorded step is expected after r.
@@ -54,7 +64,10 @@ func (s *sequence) next(ctx context.Context, arrivals *inbox[message]) (message,
 		}
 		if r := s.take(expired); r != nil {
 			if call, ok := r.(*callRequest); ok && call.derived && s.isNew(call) {
-				call.ID = s.naming.asChanged(call)
+				call.ID = s.naming.asChanged(call, func(id protocol.StepID) bool { return s.isAhead(id, call) })
+			}
+			for _, id := range r.steps() {
+				s.passed = max(s.passed, s.rank[id])
 			}
 			return r, nil
 		}
@@ -75,6 +88,7 @@ func (s *sequence) next(ctx context.Context, arrivals *inbox[message]) (message,
 func (s *sequence) add(m message) {
 	switch m := m.(type) {
 	case *callRequest:
+		m.passed = s.passed
 		if m.ID == "" {
 			m.ID = s.naming.name(m)
 			m.derived = true

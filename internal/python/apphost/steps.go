@@ -47,7 +47,7 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		}
 		return e.call(ctx, r)
 	case *childRequest:
-		e.engine.Declare(r.ID, hosting.Step{Input: r.Input, Result: r.Result})
+		e.engine.Declare(r.ID, hosting.Step{Input: r.Input, Result: r.Result, History: r.History})
 		options := workflow.ChildOptions{Queue: r.Queue, ConcurrencyKey: r.ConcurrencyKey, ConcurrencyLimit: r.ConcurrencyLimit}
 		return e.keepOrAwait(ctx, r, futureOf(workflow.Child[raw, raw](r.Name).StartWith(ctx, e.run, r.ID, r.Value, options)))
 	case *signalRequest:
@@ -119,7 +119,7 @@ func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	if r.Approval {
 		tool.Hold = workflow.HoldApproval
 	}
-	declared := hosting.Step{Result: r.Result, Signature: r.Signature}
+	declared := hosting.Step{Result: r.Result, History: r.History, Signature: r.Signature}
 	if u := r.Undo; u != nil {
 		declared.UndoSignature = u.Signature
 		tool.Compensate = &workflow.Compensation{Tool: u.Tool, Request: u.Request, Inherited: u.Inherited}

@@ -33,17 +33,19 @@ func (s *sequence) precedes(recorded, requested protocol.StepID) bool {
 // asks for the call, it would be sent twice.
 func (s *sequence) overtakesReply(r *callRequest) bool {
 	for id := range s.nextTurns {
-		if r.derived && s.precedes(id, r.ID) {
+		if r.derived && s.isAhead(id, r) && s.precedes(id, r.ID) {
 			return true
 		}
 	}
 	return false
 }
 
-// skippedCall returns a recorded call that the model would not be told of in the request r, or "".
+// skippedCall returns a recorded call that the model would not be told of in the request r, or "". The framework
+// cannot have made a call that came before the URL's first reply.
 func (s *sequence) skippedCall(r *modelRequest) protocol.StepID {
+	first := s.rank[protocol.StepID(r.Name+".1")]
 	for _, id := range s.engine.Skipped() {
-		if s.precedes(id, r.ID) && derivedID.MatchString(string(id)) {
+		if first > 0 && s.rank[id] > first && s.precedes(id, r.ID) && derivedID.MatchString(string(id)) {
 			return id
 		}
 	}

@@ -24,6 +24,7 @@ func TestPythonTypesHaveTheSameMembers(t *testing.T) {
 		"refuse":       {"op", "refused"},
 		"Header":       without(membersOf(header{}), "op", "id"),
 		"ValueType":    membersOf(hosting.Type{}),
+		"FieldHistory": membersOf(hosting.FieldHistory{}),
 		"Misfit":       membersOf(hosting.MisfitError{}),
 		"Mismatch":     without(membersOf(protocol.Mismatch{}), "recorded"),
 		"Raised":       membersOf(raised{}),

@@ -26,6 +26,15 @@ type MisfitError struct {
 
 func (e *MisfitError) Error() string { return e.Problem }
 
+// FieldHistory says how an earlier release may have written a field of a request: not at all if the field has its
+// Default, or under one of its Aliases.
+type FieldHistory struct {
+	// Path is like "/items/*/price". The star stands for each item of an array, or each member of a dict.
+	Path    string          `json:"path"`
+	Default json.RawMessage `json:"default"`
+	Aliases []string        `json:"aliases"`
+}
+
 // Step has what a Go workflow states with the type parameters of a step.
 type Step struct {
 	Result Type
@@ -33,6 +42,8 @@ type Step struct {
 	Signature, UndoSignature string
 	// Input is set for a child.
 	Input Type
+	// History is set for a call or child.
+	History []FieldHistory
 	// Example and Validate are set for a signal.
 	Example  json.RawMessage
 	Validate func(data json.RawMessage) error
@@ -42,11 +53,13 @@ type Step struct {
 type Engine interface {
 	// Recorded lists the steps that the journal had at the start, in the order in which they started.
 	Recorded() []protocol.StepID
+	// Excused reports whether an operator has let the run go on without a recorded step. The code may still reach it.
+	Excused(id protocol.StepID) bool
 	// Reached reports whether this execution has come to a step.
 	Reached(id protocol.StepID) bool
 	// Registered reports whether a step has an operation, and Requested whether that is this call.
 	Registered(id protocol.StepID) bool
-	Requested(id protocol.StepID, tool string, request json.RawMessage) bool
+	Requested(id protocol.StepID, tool string, request json.RawMessage, history []FieldHistory) bool
 	// Skipped lists the recorded steps, oldest first, for which a new call would block the run.
 	Skipped() []protocol.StepID
 	// Ended returns the error that has ended the execution, or nil. Any other error is a step's outcome.
@@ -94,6 +107,8 @@ func (e *DecidedError) Error() string { return e.Err.Error() }
 type TracedError interface {
 	error
 	AppTraceback() string
+	// AppBug is the class of the exception if the app takes it for a programming error, and otherwise empty.
+	AppBug() string
 }
 
 // ErrReplay starts a new execution at once, under the same lease.

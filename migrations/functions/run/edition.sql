@@ -29,6 +29,16 @@ BEGIN
     journaled_shape((SELECT r.resumed_from FROM all_runs r WHERE r.run_id = p_run), p_names));
 END $$;
 
+-- continuing_run returns the last run of a task that has continued as new, or null. It wrote the input of the task's
+-- active run, because a retry has the input of the run that it replaces.
+CREATE OR REPLACE FUNCTION leasehold.continuing_run(p_task text) RETURNS uuid
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (
+    WITH run AS (SELECT r.run_id, r.created_at FROM all_runs r WHERE r.task_id = p_task)
+    SELECT r.run_id FROM run r WHERE derived_run_id(r.run_id, p_task) IN (SELECT n.run_id FROM run n) ORDER BY r.created_at DESC LIMIT 1);
+END $$;
+
 -- read_writer_shape returns the fields of the Go type that the writer of a run's input had, or with p_child the
 -- writer of that child's result. It is null if that is not known. pkg/workflow/shape.go has the names.
 CREATE OR REPLACE FUNCTION leasehold.read_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_child text) RETURNS SETOF jsonb
@@ -44,10 +54,7 @@ BEGIN
     RETURN NEXT (SELECT journaled_shape(t.active_run_id, '{result}') FROM agent_tasks t WHERE t.task_id = p_child AND is_child_of(p_child, p_run));
     RETURN;
   END IF;
-  -- A retry has the input of the run that it replaces, so the writer is the last run that has continued.
-  WITH run AS (SELECT r.run_id, r.created_at FROM all_runs r WHERE r.task_id = v_run.task_id)
-  SELECT r.run_id INTO v_previous FROM run r WHERE derived_run_id(r.run_id, v_run.task_id) IN (SELECT n.run_id FROM run n)
-  ORDER BY r.created_at DESC LIMIT 1;
+  v_previous := continuing_run(v_run.task_id);
   RETURN NEXT CASE
     WHEN v_previous IS NOT NULL THEN journaled_shape(v_previous, '{next,input}')
     WHEN edition_of(v_run.journal_format) >= 2 THEN (

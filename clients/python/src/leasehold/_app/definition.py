@@ -36,7 +36,7 @@ def call_message(
         op="call", id=id, name=tool, value=request, result=result.type, approval=bool(approval), version=version
     )
     if undo:
-        template = UNTYPED.encode_valid(undo.request, f"the undo of {tool}")
+        template = UNTYPED.encode_request(undo.request, f"the undo of {tool}")
         message["undo"] = {"tool": undo.tool, "request": template, "inherited": undo.inherited}
     return message
 
@@ -90,7 +90,7 @@ class Definition:
     def encode(self, args: tuple[object, ...], kwargs: dict[str, object]) -> dict[str, object]:
         """Return the request of a call. It has the defaults too, so that an approver sees all that is sent."""
         arguments = self._model.model_construct(**self.signature.bind(*args, **kwargs).arguments)
-        request: dict[str, object] = self.request.encode_valid(arguments, f"the request of {self.name}")
+        request: dict[str, object] = self.request.encode_request(arguments, f"the request of {self.name}")
         return request
 
     def decode(self, request: object) -> dict[str, object]:

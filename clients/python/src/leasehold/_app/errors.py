@@ -17,6 +17,10 @@ class PermanentError(LeaseholdError):
     """Raise it in a workflow or in a step's function, and the run fails without another attempt."""
 
 
+class ArgumentsError(PermanentError):
+    """The arguments of a call do not fit their types."""
+
+
 class RejectedError(LeaseholdError):
     """Raise it in a tool if the request is refused for good, and has had no effect."""
 
@@ -45,6 +49,7 @@ class StepError(LeaseholdError):
     type: str
     """The class name of the exception, if the function of `run.do` raised one."""
     _ref: int | None = None
+    _bug = ""
 
 
 class StepTimeoutError(StepError, TimeoutError):
@@ -111,6 +116,7 @@ def step_error(reply: wire.Reply) -> StepError:
     error.step = reply["id"]
     error.may_take_effect = failure["may_take_effect"]
     error.type = failure["type"]
+    error._bug = failure.get("bug", "")
     error._ref = reply["ref"]
     return error
 
@@ -126,9 +132,23 @@ def describe(error: BaseException) -> wire.Raised:
         "message": message[:_MAX_MESSAGE],
         "traceback": format_error(error)[-_MAX_TRACEBACK:],
         "permanent": any(isinstance(part, PermanentError) for part in parts),
+        "bug": _bug_in(error),
         "causes": refs,
         "unexplained": len(refs) < len(leaves),
     }
+
+
+def _bug_in(error: BaseException) -> str:
+    """Name the programming error that an exception is, or return "". Any other may have been raised on purpose."""
+    if isinstance(error, BaseExceptionGroup):
+        return next(filter(None, map(_bug_in, error.exceptions)), "")
+    if isinstance(error, StepError):
+        return error._bug
+    if isinstance(error, ArgumentsError):
+        return "a call's arguments do not fit their types"
+    # Python's own subclasses count, such as ModuleNotFoundError. Those of a library or of the app do not.
+    is_bug = isinstance(error, TypeError | AttributeError | NameError | ImportError)
+    return type(error).__name__ if is_bug and type(error).__module__ == "builtins" else ""
 
 
 def text_of(error: BaseException) -> str:

@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
 from typing import Any, NoReturn, ParamSpec, TypeVar, cast, overload
 
+import pydantic
+
 from . import steps, wire
 from .app import App, Workflow, find_workflow
 from .conversation import Conversation
@@ -145,6 +147,7 @@ class Run:
             name=own.name if own else cast(str, workflow),
             value=given.encode_valid(input, f'the input of step "{id}"'),
             input=given.type,
+            history=given.history,
             result=result.type,
             queue=queue,
             concurrency_key=concurrency_key,
@@ -284,9 +287,12 @@ class Run:
         approval: bool = False,
         version: int = 1,
     ) -> Step[Any]:
-        data = UNTYPED.encode_valid(request, f'the request of step "{id}"')
+        data = UNTYPED.encode_request(request, f'the request of step "{id}"')
         response = codec(result)
-        return self._step(call_message(id, tool, data, response, undo, approval, version), response)
+        message = call_message(id, tool, data, response, undo, approval, version)
+        if isinstance(request, pydantic.BaseModel):
+            message["history"] = codec(type(request)).history
+        return self._step(message, response)
 
     def _step(self, message: wire.Request, result: Codec = UNTYPED) -> Step[Any]:
         return steps.step(self._execution, _request(message, result))

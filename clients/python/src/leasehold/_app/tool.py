@@ -111,6 +111,8 @@ class Tool(Generic[P, T]):
         message["signature"] = own.digest
         if own.undo and self._undo is True:
             message["undo"]["signature"] = own.undo.digest
+        if own.request.history:
+            message["history"] = own.request.history
         if as_text:
             message["for_model"] = True
             message["result"] = UNTYPED.type

@@ -15,9 +15,10 @@ from pydantic.json_schema import GenerateJsonSchema
 from pydantic_core import core_schema
 
 from . import exact, wire
-from .errors import PermanentError
+from .errors import ArgumentsError, PermanentError
 
 _MAX_FIELDS = 500
+_ALIASES = "x-aliases"
 Schema = dict[str, Any]
 
 
@@ -41,6 +42,20 @@ class _Schemas(GenerateJsonSchema):
         return {}
 
 
+class _SchemasWithAliases(_Schemas):
+    """Adds the names under which each field is read."""
+
+    def generate_inner(self, schema: Any) -> Schema:
+        generated = super().generate_inner(schema)
+        choices = schema.get("validation_alias")
+        if isinstance(choices, list):  # AliasChoices gives a path for each choice
+            return {**generated, _ALIASES: [path[0] for path in choices if isinstance(path, list) and len(path) == 1]}
+        return generated
+
+    def emit_warning(self, kind: str, detail: str) -> None:
+        """The type's other schema has given the same warnings."""
+
+
 class Codec:
     """Reads and writes the values of one type."""
 
@@ -48,7 +63,7 @@ class Codec:
         self._adapter: pydantic.TypeAdapter[Any] = pydantic.TypeAdapter(annotation)
         self.untyped = annotation is Any or isinstance(annotation, typing.TypeVar)
         self.schema = self._adapter.json_schema(schema_generator=_Schemas)
-        self._fields = list(dict.fromkeys(islice(self._paths(self.schema, "", ()), _MAX_FIELDS)))
+        self._fields = list(dict.fromkeys(".".join(path) for path, _ in islice(_fields(self.schema), _MAX_FIELDS)))
         name = annotation.__name__ if isinstance(annotation, type) else re.sub(" at 0x[0-9a-f]+", "", str(annotation))
         # The worker journals the fields, and so notices a renamed one.
         self.type = wire.ValueType(name=name, fields=self._fields, required=self._refuses_null())
@@ -73,6 +88,28 @@ class Codec:
         except MisfitError as error:
             raise PermanentError(f"{what}: {error}") from None
         return data
+
+    def encode_request(self, value: object, what: str) -> Any:
+        """Like encode_valid, for the arguments of a call."""
+        try:
+            return self.encode_valid(value, what)
+        except PermanentError as error:
+            raise ArgumentsError(str(error)) from None
+
+    @functools.cached_property
+    def history(self) -> list[wire.FieldHistory]:
+        """The defaults and aliases of the fields. With them, a replay knows a request that older code has made."""
+        schema = self._adapter.json_schema(schema_generator=_SchemasWithAliases, mode="serialization")
+        history = []
+        for path, field in islice(_fields(schema), _MAX_FIELDS):
+            entry = wire.FieldHistory(path="/" + "/".join(path))
+            if field.get("default"):  # the worker knows the empty values
+                entry["default"] = field["default"]
+            if aliases := [alias for alias in field.get(_ALIASES, []) if alias != path[-1]]:
+                entry["aliases"] = aliases
+            if len(entry) > 1:
+                history.append(entry)
+        return history
 
     def decode(self, data: object, extra: typing.Literal["forbid"] | None = None) -> Any:
         if self.untyped:
@@ -123,31 +160,38 @@ class Codec:
 
     def example(self, schema: Schema | None = None, depth: int = 0) -> object:
         """Return an empty value, which an operator fills in to answer a question."""
-        schema = self._resolve(self.schema if schema is None else schema)
+        schema = _resolve(self.schema, self.schema if schema is None else schema)
         if "properties" in schema and depth < 5:
             return {name: self.example(field, depth + 1) for name, field in schema["properties"].items()}
         empty = {"string": "", "integer": 0, "number": 0, "boolean": False, "array": [], "object": {}}
         return schema.get("default", empty.get(str(schema.get("type"))))
 
     def _refuses_null(self) -> bool:
-        schema = self._resolve(self.schema)
+        schema = _resolve(self.schema, self.schema)
         return all(choice and choice.get("type") != "null" for choice in schema.get("anyOf", [schema]))
 
-    def _resolve(self, schema: Schema) -> Schema:
-        definitions: dict[str, Schema] = self.schema.get("$defs", {})
-        return definitions.get(schema.get("$ref", "").removeprefix("#/$defs/"), schema)
 
-    def _paths(self, schema: object, prefix: str, outer: tuple[int, ...]) -> Iterator[str]:
-        if not isinstance(schema, dict) or id(schema := self._resolve(schema)) in outer:
+def _resolve(root: Schema, schema: Schema) -> Schema:
+    definitions: dict[str, Schema] = root.get("$defs", {})
+    return definitions.get(schema.get("$ref", "").removeprefix("#/$defs/"), schema)
+
+
+def _fields(root: Schema) -> Iterator[tuple[tuple[str, ...], Schema]]:
+    """Yield the path and the schema of each field. A star stands for the items of a list or dict."""
+
+    def walk(schema: object, path: tuple[str, ...], outer: tuple[int, ...]) -> Iterator[tuple[tuple[str, ...], Schema]]:
+        if not isinstance(schema, dict) or id(schema := _resolve(root, schema)) in outer:
             return
         outer += (id(schema),)
         for name, field in schema.get("properties", {}).items():
-            yield prefix + name
-            yield from self._paths(field, f"{prefix}{name}.", outer)
+            yield (*path, name), field
+            yield from walk(field, (*path, name), outer)
         for choice in schema.get("anyOf", []) + schema.get("oneOf", []):
-            yield from self._paths(choice, prefix, outer)
+            yield from walk(choice, path, outer)
         for item in [schema.get("items"), schema.get("additionalProperties"), *schema.get("prefixItems", [])]:
-            yield from self._paths(item, prefix + "*.", outer)
+            yield from walk(item, (*path, "*"), outer)
+
+    return walk(root, (), ())
 
 
 def _differences(old: object, new: object, path: str) -> Iterator[tuple[str, bool]]:

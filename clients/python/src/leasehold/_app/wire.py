@@ -24,6 +24,12 @@ class ValueType(TypedDict):
     required: bool
 
 
+class FieldHistory(TypedDict):
+    path: str
+    default: NotRequired[object]
+    aliases: NotRequired[list[str]]
+
+
 class Misfit(TypedDict):
     field: str
     problem: str
@@ -39,6 +45,7 @@ class Raised(TypedDict):
     message: str
     traceback: str
     permanent: bool
+    bug: str
     causes: list[int]
     unexplained: bool
     abandoned: NotRequired[bool]
@@ -51,6 +58,7 @@ class StepFailure(TypedDict):
     message: str
     may_take_effect: bool
     type: str
+    bug: NotRequired[str]
     tool: str
     operation_id: str
     status: str
@@ -184,6 +192,7 @@ class Call(_Startable):
     undo: NotRequired[UndoCall]
     approval: bool
     version: int
+    history: NotRequired[list[FieldHistory]]
     for_model: NotRequired[bool]
     signature: NotRequired[str]
 
@@ -194,6 +203,7 @@ class Child(_Startable):
     value: object
     input: ValueType
     result: ValueType
+    history: list[FieldHistory]
     queue: str
     concurrency_key: str
     concurrency_limit: int

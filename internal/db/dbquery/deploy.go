@@ -1,0 +1,41 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// A worker makes these reads for a run whose code has changed. Each returns a zero value if the lease is lost.
+
+// -- name: ReadRecordedRequest
+const recordedRequestSQL = `SELECT leasehold.read_recorded_request($1, $2, $3, $4)`
+
+// ReadRecordedRequest returns the request of one of the run's operations, or the input of the child that id names.
+func ReadRecordedRequest(ctx context.Context, db Database, lease protocol.Lease, id protocol.OperationID) (json.RawMessage, error) {
+	call := dbcall.Retried("read a recorded request", recordedRequestSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch), string(id))
+	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[[]byte]))
+}
+
+// -- name: ReadLiveWriterShape
+const liveWriterShapeSQL = `SELECT leasehold.read_live_writer_shape($1, $2, $3, $4)`
+
+// ReadLiveWriterShape returns the fields of the type that wrote a continued input, while the worker that did so is
+// alive and is not the reader.
+func ReadLiveWriterShape(ctx context.Context, db Database, lease protocol.Lease, reader string) ([]string, error) {
+	call := dbcall.Retried("read the live writer's shape", liveWriterShapeSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch), reader)
+	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[[]string]))
+}
+
+// -- name: FailureMayUndo
+const failureMayUndoSQL = `SELECT leasehold.failure_may_undo($1, $2, $3)`
+
+// FailureMayUndo reports whether the run's failure could start an undo anywhere in its family.
+func FailureMayUndo(ctx context.Context, db Database, lease protocol.Lease) (bool, error) {
+	call := dbcall.Retried("look for undos", failureMayUndoSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch))
+	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool]))
+}

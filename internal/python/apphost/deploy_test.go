@@ -1,0 +1,88 @@
+package apphost_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+const (
+	payDeposit = `> {"op":"call","ref":20,"name":"pay","value":{"a":1},"alone":true}`
+	payBalance = `> {"op":"call","ref":21,"name":"pay","value":{"a":1,"b":2},"alone":true}`
+	// pause is a wait that ends at once.
+	pause = `
+		> {"op":"sleep","ref":22,"id":"pause","ms":0,"alone":true}
+		< {"op":"reply","ref":22}`
+)
+
+// paidDeposit returns an execution that has made the call payDeposit.
+func (s *scene) paidDeposit() *peer {
+	s.t.Helper()
+	app := s.execution().play(payDeposit)
+	s.succeed("pay", `"deposit"`)
+	return app.play(`< {"op":"reply","ref":20}`)
+}
+
+// continued lets the run continue once it is blocked for a reason, and returns its next execution.
+func (s *scene) continued(reason string) *peer {
+	s.t.Helper()
+	s.awaitBlocked(reason)
+	var seen protocol.Mismatch
+	s.Until("the block", func() bool {
+		run, err := s.Operator.GetRun(s.t.Context(), s.runID)
+		must(s.t, err)
+		if run.Blocked != nil {
+			seen = *run.Blocked
+		}
+		return run.Blocked != nil
+	})
+	must(s.t, s.Operator.ContinueRun(s.t.Context(), s.runID, seen, operator))
+	// An execution that began before the permission does not have it.
+	return s.execution().replay()
+}
+
+func TestRemovedCallDoesNotAnswerACallAfterAWait(t *testing.T) {
+	s := setup(t)
+	s.paidDeposit().play(pause).replay().play(pause).play(payBalance).play(`< closed`)
+	app := s.continued("a recorded call was skipped").play(pause).play(payBalance)
+	s.succeed("pay", `"balance"`)
+	app.play(`< {"op":"reply","ref":21,"value":"balance"}`)
+}
+
+func TestExcusedCallIsNotSentAgain(t *testing.T) {
+	const newCall = `> {"op":"call","ref":1,"name":"refund","value":{},"alone":true}`
+	s := setup(t)
+	s.paidDeposit().replay().play(newCall).play(`< closed`)
+	app := s.continued("a recorded call was skipped").play(newCall)
+	s.succeed("refund", `{}`)
+	app.play(`< {"op":"reply","ref":1}`).replay().play(newCall).play(`< {"op":"reply","ref":1}`).
+		play(payDeposit).play(`< {"op":"reply","ref":20,"id":"pay:015abd7f5c:1","value":"deposit"}`)
+}
+
+func TestDroppedModelRequestDeclinesNoCallAfterAWait(t *testing.T) {
+	s := setup(t)
+	app := s.execution().play(turn(1)).play(turn(2)).play(pause).replay().play(turn(1)).play(pause).
+		play(`> {"op":"call","ref":10,"name":"pay","value":{},"for_model":true,"alone":true}`)
+	s.succeed("pay", `"paid"`)
+	app.play(`< {"op":"reply","ref":10,"value":"~paid"}`)
+}
+
+func TestCallBeforeAModelURLIsNotTheFrameworks(t *testing.T) {
+	s := setup(t)
+	s.paidDeposit().play(pause).replay().play(pause).play(turn(1)).play(`> {"op":"return"}`)
+	s.awaitBlocked("a recorded call was skipped")
+}
+
+func TestChangedCallStaysPairedBehindANewDo(t *testing.T) {
+	s := setup(t)
+	s.paidDeposit().replay().play(`
+		> {"op":"do","ref":1,"id":"tax","alone":true}
+		< {"op":"execute","ref":1}
+		> {"op":"result","ref":1,"value":2}
+		< {"op":"reply","ref":1}
+	`).replay().play(`
+		> {"op":"do","ref":1,"id":"tax","alone":true}
+		< {"op":"reply","ref":1,"value":2}
+	`).play(payBalance).play(`< closed`)
+	s.awaitRecord(`"the request changed".*"fields": ?\["/b"\]`)
+}

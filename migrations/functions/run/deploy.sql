@@ -1,0 +1,50 @@
+-- What a worker reads when a deploy has changed the code under a run. Each function returns no row unless the
+-- caller holds the run's lease.
+
+-- read_recorded_request returns the request of an operation of the run or of a run that it resumes, or the input of
+-- such a run's child. The worker names the fields in which a new request differs.
+CREATE OR REPLACE FUNCTION leasehold.read_recorded_request(p_run uuid, p_owner text, p_epoch bigint, p_id text) RETURNS SETOF jsonb
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT coalesce(
+      (SELECT o.request_body FROM tool_operations o WHERE o.operation_id = p_id AND o.run_id IN (SELECT a.run_id FROM run_ancestry(p_run) a)),
+      (SELECT r.input FROM all_runs r WHERE r.task_id = p_id AND is_child_of(p_id, p_run) ORDER BY r.created_at LIMIT 1))
+    WHERE p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_recorded_request TO leasehold_worker;
+
+-- read_live_writer_shape is read_writer_shape for the input of a continued run. It returns no row if the worker that
+-- wrote the input has stopped, or is p_reader: no other worker can be relied on to know the input's fields then.
+CREATE OR REPLACE FUNCTION leasehold.read_live_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_reader text) RETURNS SETOF jsonb
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_previous uuid := continuing_run(run_task(p_run));
+  v_writer   text := (SELECT j.worker FROM lease_journal j WHERE j.run_id = v_previous AND j.kind = 'acquire' ORDER BY j.epoch DESC LIMIT 1);
+BEGIN
+  IF v_writer <> p_reader AND EXISTS (SELECT FROM worker_reports w WHERE w.name = v_writer AND w.expires_at > now()) THEN
+    RETURN QUERY SELECT * FROM read_writer_shape(p_run, p_owner, p_epoch, '');
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_live_writer_shape TO leasehold_worker;
+
+-- failure_may_undo reports whether the run's failure could start an undo. It can fail each ancestor, and a run that fails
+-- cancels its live descendants. So every open undo of the family counts, except one that ended with its run's success.
+-- A call that is still unsent counts too, because it may be sent before the failure is stored.
+CREATE OR REPLACE FUNCTION leasehold.failure_may_undo(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_root text := run_task(p_run);
+BEGIN
+  v_root := coalesce((SELECT e.parent FROM parent_edges(v_root) WITH ORDINALITY AS e(child, parent, n) ORDER BY e.n DESC LIMIT 1), v_root);
+  RETURN QUERY
+    SELECT EXISTS (
+      SELECT FROM (
+        SELECT e.line, e.call FROM effect_states(v_root, NULL, 'all', false) e WHERE e.taken_by IS NULL AND e.state NOT IN ('undone','given_up')
+        UNION ALL
+        SELECT d.line, d.call FROM declared_undos(v_root, NULL, 'all', NULL) d, find_operation(d.operation_id) o WHERE o.status = 'prepared') u
+      WHERE u.call @> '{"inherited":true}'
+         OR (u.call IS NOT NULL AND u.line IN (SELECT f.line FROM family_runs(v_root) f WHERE f.status IN ('pending','running'))))
+    WHERE p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.failure_may_undo TO leasehold_worker;

@@ -1,0 +1,135 @@
+package workflow
+
+import (
+	"encoding/json"
+	"errors"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// These bound a detail, which is journaled each time that a blocked run is tried again.
+const (
+	maxDifferingFields = 10
+	maxSkippedEffects  = 100
+)
+
+// blockWith is block for a mismatch with a detail. It asks for that only if the run is blocked.
+func (r *Run) blockWith(m protocol.Mismatch, detail func() protocol.MismatchDetail, excused ...protocol.StepID) error {
+	err := r.block(m, excused...)
+	if _, blocked := errors.AsType[*MismatchError](err); blocked {
+		d := detail()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		put(&r.details, m, d)
+	}
+	return err
+}
+
+// addDetail completes the outcome of a blocked execution.
+func (r *Run) addDetail(out *Outcome) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if blocked, ok := errors.AsType[*MismatchError](out.Err); ok {
+		out.Detail = r.details[blocked.Mismatch]
+	}
+}
+
+// standing returns the milestones whose effect exists or still may, and that the code has not undone.
+func (r *Run) standing(milestones []milestone) []milestone {
+	return slices.DeleteFunc(slices.Clone(milestones), func(m milestone) bool {
+		if m.child != nil {
+			return r.journal.compensated[m.Step]
+		}
+		return m.undone != "" || !m.mayBeEffect() || m.Settled || r.journal.compensated[m.Step] || stepctx.IsReadOnly(r.ctx, m.Tool)
+	})
+}
+
+// skipDetail says what a run would pass over, and what it would start instead.
+func (r *Run) skipDetail(skipped []milestone, requested string, starts bool) (d protocol.MismatchDetail) {
+	if starts {
+		d.Sends = requested
+	}
+	effects := r.standing(skipped)
+	for _, m := range effects[:min(len(effects), maxSkippedEffects)] {
+		effect := protocol.SkippedEffect{StepID: m.Step, OperationID: m.ID, Tool: m.Tool, Status: m.Status}
+		if m.child != nil {
+			effect.TaskID = m.child.TaskID
+		}
+		d.Skips = append(d.Skips, effect)
+	}
+	return d
+}
+
+// changedRequest compares a request with that of an operation, or an input with that of the child which id names.
+// The fields only help an operator, so they are left out if the recorded one cannot be read.
+func (r *Run) changedRequest(id protocol.OperationID, tool string, requested json.RawMessage) (d protocol.MismatchDetail) {
+	backend, ok := r.backend.(interface {
+		RecordedRequest(id protocol.OperationID) (json.RawMessage, error)
+	})
+	if !ok {
+		return d
+	}
+	if recorded, err := backend.RecordedRequest(id); err == nil && recorded != nil {
+		d.Fields = r.differingFields(tool, recorded, requested)
+	}
+	return d
+}
+
+func (r *Run) changedUndo(recorded, requested *Undo) (d protocol.MismatchDetail) {
+	if recorded != nil && requested != nil {
+		d.Fields = r.differingFields(requested.Tool, recorded.Request, requested.Request)
+	}
+	return d
+}
+
+// fieldName matches what looks like the name of a field. Any other key of a map may be a value, such as an address.
+var fieldName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_-]{0,63}$`)
+
+// differingFields returns the pointers at which two requests of a tool differ. It does not look inside a field that
+// has a data rule, because the keys there may be values too.
+func (r *Run) differingFields(tool string, recorded, requested json.RawMessage) (fields []string) {
+	var protected []string
+	if worker, ok := r.backend.(interface{ ProtectedFields(tool string) []string }); ok {
+		protected = worker.ProtectedFields(tool)
+	}
+	var compare func(pointer, shown string, a, b json.RawMessage)
+	compare = func(pointer, shown string, a, b json.RawMessage) {
+		if len(fields) >= maxDifferingFields || sameJSON(a, b) {
+			return
+		}
+		before, after := partsOf(a), partsOf(b)
+		if before == nil || after == nil || a[0] != b[0] || slices.Contains(protected, pointer) {
+			if shown != "" && !slices.Contains(fields, shown) {
+				fields = append(fields, shown)
+			}
+			return
+		}
+		for _, name := range sortedSet(slices.AppendSeq(slices.Collect(maps.Keys(before)), maps.Keys(after))) {
+			part := name
+			if a[0] == '{' && !fieldName.MatchString(name) {
+				part = "*"
+			}
+			compare(pointer+"/"+name, shown+"/"+part, before[name], after[name])
+		}
+	}
+	compare("", "", recorded, requested)
+	return fields
+}
+
+// partsOf returns the members of an object or the items of an array. It is nil for any other value, and for an encrypted one.
+func partsOf(value json.RawMessage) (parts map[string]json.RawMessage) {
+	if _, sealed := protocol.ParseSealed(value); sealed || json.Unmarshal(value, &parts) == nil {
+		return parts
+	}
+	var items []json.RawMessage
+	_ = json.Unmarshal(value, &items) // a scalar has none
+	for i, item := range items {
+		put(&parts, strconv.Itoa(i), item)
+	}
+	return parts
+}
