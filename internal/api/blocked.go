@@ -14,7 +14,8 @@ import (
 // continuation is an operator's decision about a blocked run.
 type continuation struct {
 	Because
-	Blocked protocol.Mismatch `json:"blocked" doc:"the run's blocked field, as you saw it"`
+	Blocked       protocol.Mismatch `json:"blocked" doc:"the run's blocked field, as you saw it"`
+	RepeatEffects bool              `json:"repeat_effects,omitempty" doc:"required if the run's blocked_detail has repeats"`
 }
 
 func (a *API) blockedRunRoutes() {
@@ -37,6 +38,9 @@ func (a *API) blockedRunRoutes() {
 		id, err := in.parse()
 		if err != nil {
 			return nil, err
+		}
+		if in.Body.RepeatEffects {
+			return doneResponse(a.Control.ContinueRunWithRepeat(ctx, id, in.Body.Blocked, by(ctx, in.Body.Reason)))
 		}
 		return doneResponse(a.Control.ContinueRun(ctx, id, in.Body.Blocked, by(ctx, in.Body.Reason)))
 	})

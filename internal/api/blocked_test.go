@@ -24,6 +24,10 @@ func continueBlockedRun(t *testing.T, s *scene) {
 	if s.as("vera").ContinueRun(ctx, run, list[0].Blocked, why) == nil {
 		t.Error("a viewer continued the run")
 	}
+	batch, err := otto.ApplyBulk(ctx, store.BulkRequest{Action: store.BulkContinue, Filter: store.RunQuery{Status: "running"}, DryRun: true})
+	if err != nil || len(batch.Items) != 1 || batch.Items[0].Outcome != "matched" || *batch.Items[0].Blocked != list[0].Blocked {
+		t.Errorf("dry run = %+v, %v", batch, err)
+	}
 	if err := errors.Join(otto.ContinueRun(ctx, run, list[0].Blocked, why), otto.CancelRun(ctx, run, why)); err != nil {
 		t.Error(err)
 	}

@@ -13,8 +13,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-type bulkRequest struct {
-	Status   string `json:"status,omitempty" doc:"to cancel: live (default), pending or running; to retry: failed (default) or cancelled"`
+// BulkRequest selects a batch of runs.
+type BulkRequest struct {
+	Status   string `json:"status,omitempty" doc:"to cancel: live (default), pending or running; to retry: failed (default) or cancelled; to continue: running"`
 	Workflow string `json:"workflow,omitempty"`
 	Queue    string `json:"queue,omitempty"`
 	Tenant   string `json:"tenant,omitempty"`
@@ -26,6 +27,19 @@ type bulkRequest struct {
 	Reason   string `json:"reason,omitempty" maxLength:"2000" doc:"Recorded in the audit log. Required except in a dry run."`
 }
 
+type bulkContinuation struct {
+	BulkRequest
+	RepeatEffects bool `json:"repeat_effects,omitempty" doc:"also continue the runs whose blocked_detail has repeats"`
+}
+
+// continuedRun is a [store.BulkItem] with outcomes of its own. The clients of the other bulk routes know no further one.
+type continuedRun struct {
+	store.BulkItem
+	Outcome string `json:"outcome" enum:"continued,skipped,matched"`
+}
+
+const bulkDescription = "One call handles one batch, newest first. Repeat it with the cursor until next is absent. At least one filter is required."
+
 func (a *API) bulkRoutes() {
 	for action, summary := range map[store.BulkAction]string{
 		store.BulkCancel: "Cancel the runs that match a filter",
@@ -33,22 +47,36 @@ func (a *API) bulkRoutes() {
 	} {
 		register(a, access.Operator, huma.Operation{
 			OperationID: "bulk-" + string(action), Method: http.MethodPost, Path: "/bulk/" + string(action), Tags: []string{"runs"}, Summary: summary,
-			Description: "One call handles one batch, newest first. Repeat it with the cursor until next is absent. At least one filter is required.",
-		}, func(ctx context.Context, in *struct{ Body bulkRequest }) (*body[list[store.BulkItem]], error) {
-			return a.bulk(ctx, action, in.Body)
+			Description: bulkDescription,
+		}, func(ctx context.Context, in *struct{ Body BulkRequest }) (*body[list[store.BulkItem]], error) {
+			batch, err := a.bulk(ctx, store.BulkRequest{Action: action}, in.Body)
+			return paged(control.Page[store.BulkItem]{Items: batch.Items, Next: batch.Next}, err)
 		})
 	}
+	register(a, access.Operator, huma.Operation{
+		OperationID: "bulk-continue", Method: http.MethodPost, Path: "/bulk/continue", Tags: []string{"runs"},
+		Summary: "Let the blocked runs that match a filter continue", Description: bulkDescription + " A dry run shows what each run would send and skip.",
+	}, func(ctx context.Context, in *struct{ Body bulkContinuation }) (*body[list[continuedRun]], error) {
+		batch, err := a.bulk(ctx, store.BulkRequest{Action: store.BulkContinue, RepeatEffects: in.Body.RepeatEffects}, in.Body.BulkRequest)
+		page := control.Page[continuedRun]{Next: batch.Next}
+		for _, item := range batch.Items {
+			page.Items = append(page.Items, continuedRun{item, item.Outcome})
+		}
+		return paged(page, err)
+	})
 }
 
-func (a *API) bulk(ctx context.Context, action store.BulkAction, in bulkRequest) (*body[list[store.BulkItem]], error) {
+func (a *API) bulk(ctx context.Context, r store.BulkRequest, in BulkRequest) (store.BulkBatch, error) {
 	page, err := control.ParsePage(cmp.Or(in.Limit, 200), time.Time{}, in.Cursor)
 	f := store.RunQuery{Status: in.Status, Workflow: in.Workflow, Queue: in.Queue, Tenant: in.Tenant, Labels: in.Label, After: page.After, Limit: page.Limit}
 	if err == nil && in.Since != "" {
 		f.Since, err = control.ParseDuration("since", in.Since)
 	}
 	if err != nil {
-		return nil, err
+		return store.BulkBatch{}, err
 	}
-	batch, err := a.Control.ApplyBulk(ctx, store.BulkRequest{Action: action, Filter: f, DryRun: in.DryRun, Actor: by(ctx, in.Reason)})
-	return paged(control.Page[store.BulkItem]{Items: batch.Items, Next: batch.Next}, err)
+	r.Filter = f
+	r.DryRun = in.DryRun
+	r.Actor = by(ctx, in.Reason)
+	return a.Control.ApplyBulk(ctx, r)
 }

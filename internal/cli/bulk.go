@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -19,9 +20,9 @@ With filters instead of an id, the command applies to all matching runs and need
 --reason. --dry-run only lists them. Progress goes to standard error. The exit
 code is 4 if a run was skipped because its state does not allow the action.`
 
-// withBulk lets a command that takes one id take filters instead.
-func (e *env) withBulk(cmd *cobra.Command, action store.BulkAction) *cobra.Command {
-	r := store.BulkRequest{Action: action}
+// withBulk lets a command that takes one id take filters instead. Its flags fill r.
+func (e *env) withBulk(cmd *cobra.Command, r *store.BulkRequest) *cobra.Command {
+	action := r.Action
 	single, filters := pflag.NewFlagSet("", pflag.ContinueOnError), pflag.NewFlagSet("", pflag.ContinueOnError)
 	single.AddFlagSet(cmd.Flags())
 	statuses := control.BulkStatuses(action)
@@ -33,8 +34,8 @@ func (e *env) withBulk(cmd *cobra.Command, action store.BulkAction) *cobra.Comma
 
 	checkID, runOne := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		// The retry of one task has a dry run too.
-		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 && action == store.BulkRetry {
+		// Except for a cancellation, the action on one id has a dry run too.
+		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 && action != store.BulkCancel {
 			return checkID(cmd, args)
 		}
 		return checkBulkFlags(args, givenFlags(filters), givenFlags(single))
@@ -44,10 +45,10 @@ func (e *env) withBulk(cmd *cobra.Command, action store.BulkAction) *cobra.Comma
 			return runOne(cmd, args)
 		}
 		r.Actor = e.by()
-		if err := control.CheckBulk(r); err != nil {
+		if err := control.CheckBulk(*r); err != nil {
 			return err
 		}
-		return e.withLedger(func(ctx context.Context, l ledger, _ []string) error { return e.bulk(ctx, l, r) })(cmd, args)
+		return e.withLedger(func(ctx context.Context, l ledger, _ []string) error { return e.bulk(ctx, l, *r) })(cmd, args)
 	}
 	return cmd
 }
@@ -83,14 +84,13 @@ func (e *env) bulk(ctx context.Context, l ledger, r store.BulkRequest) error {
 	if err != nil && len(items) == 0 {
 		return err
 	}
-	rows, skipped := make([][]string, len(items)), 0
-	for i, item := range items {
-		rows[i] = []string{item.RunID.String(), string(item.TaskID), item.Workflow, item.Outcome, cmp.Or(item.Error, runOf(item.NewRunID))}
+	skipped := 0
+	for _, item := range items {
 		if item.Error != "" {
 			skipped++
 		}
 	}
-	err = errors.Join(err, e.print(items, []string{"run", "task", "workflow", "outcome", "detail"}, rows))
+	err = errors.Join(err, e.printBulk(items))
 	switch {
 	case err != nil:
 		return fmt.Errorf("stopped after %d run(s): %w", len(items), err)
@@ -100,6 +100,18 @@ func (e *env) bulk(ctx context.Context, l ledger, r store.BulkRequest) error {
 		e.say("%d run(s) match; nothing was changed", len(items))
 	}
 	return nil
+}
+
+func (e *env) printBulk(items []store.BulkItem) error {
+	rows := make([][]string, len(items))
+	for i, item := range items {
+		detail := runOf(item.NewRunID)
+		if item.Blocked != nil {
+			detail = causes.IfContinued(*item.Blocked, item.BlockedDetail)
+		}
+		rows[i] = []string{item.RunID.String(), string(item.TaskID), item.Workflow, item.Outcome, cmp.Or(item.Error, detail)}
+	}
+	return e.print(items, []string{"run", "task", "workflow", "outcome", "detail"}, rows)
 }
 
 func (e *env) applyBatches(ctx context.Context, l ledger, r store.BulkRequest) ([]store.BulkItem, error) {

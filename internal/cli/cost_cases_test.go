@@ -175,6 +175,7 @@ var costCases = []string{
 	`GET /api/v1/audit?task_id=none&run_id=$RUN&operation_id=none => "partial":true`,
 	`POST /api/v1/bulk/cancel {"workflow":"test","dry_run":true} => $LIVE`,
 	`POST /api/v1/bulk/decide {"decision":"resend","tool":"mail","dry_run":true} => $UNKNOWN`,
+	`POST /api/v1/bulk/continue {"status":"running","dry_run":true}`,
 	`POST /api/v1/bulk/retry {"status":"failed","dry_run":true} => h-3`,
 	`POST /api/v1/doubts/query {"tool":"mail","reason":"test"}`,
 

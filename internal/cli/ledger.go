@@ -50,6 +50,7 @@ type ledger interface {
 	CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error
 	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
 	ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error
+	ContinueRunWithRepeat(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error
 
 	ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error)
 	GetOperation(ctx context.Context, id protocol.OperationID) (store.OperationView, error)

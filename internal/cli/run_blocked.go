@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func (e *env) runBlocked() *cobra.Command {
@@ -26,32 +28,54 @@ func (e *env) runBlocked() *cobra.Command {
 }
 
 func (e *env) runContinue() *cobra.Command {
-	return &cobra.Command{
-		Use:   "continue {RUN | TASK} --reason TEXT",
+	r := &store.BulkRequest{Action: store.BulkContinue}
+	cmd := &cobra.Command{
+		Use:   "continue {RUN | TASK | FILTERS} --reason TEXT",
 		Short: "Let a blocked run continue with the current code",
 		Long: `Let a blocked run continue past the mismatch that "leasehold run show" reports.
 A changed call returns its recorded outcome and is not sent again. A new call is
-sent, which may repeat the effect of a skipped one. A run that is not blocked is
-a conflict (exit code 4).`,
-		Example: `  leasehold run continue 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "the new field is optional"`,
-		Args:    exactArgs("RUN"),
-		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
-			id, err := resolveRun(ctx, st, args[0])
-			if err != nil {
-				return err
+sent, which may repeat the effect of a skipped one. --dry-run shows what each run
+would send and skip. A run that is not blocked is a conflict (exit code 4).`,
+		Example: `  leasehold run continue 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "the new field is optional"
+  leasehold run continue --workflow order --dry-run`,
+		Args: exactArgs("RUN"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			one := func(ctx context.Context, l ledger, args []string) error { return e.continueRun(ctx, l, args[0], *r) }
+			if r.DryRun {
+				return e.withLedger(one)(cmd, args)
 			}
-			run, err := st.GetRun(ctx, id)
-			if err != nil {
-				return err
-			}
-			if run.Blocked == nil {
-				return conflictError{fmt.Errorf("run %s is not blocked", id)}
-			}
-			if err := st.ContinueRun(ctx, id, *run.Blocked, e.by()); err != nil {
-				return err
-			}
-			e.say("the run continues although %s", run.Blocked)
-			return e.print(map[string]string{"run_id": id.String(), "status": "running"}, nil, [][]string{{id.String(), "running"}})
-		}),
+			return e.withReason(one)(cmd, args)
+		},
 	}
+	e.withBulk(cmd, r)
+	cmd.Flags().BoolVar(&r.RepeatEffects, "repeat-effects", false, "also send a call that repeats a skipped effect under another tool's name")
+	return cmd
+}
+
+func (e *env) continueRun(ctx context.Context, l ledger, runOrTask string, r store.BulkRequest) error {
+	id, err := resolveRun(ctx, l, runOrTask)
+	if err != nil {
+		return err
+	}
+	run, err := l.GetRun(ctx, id)
+	switch {
+	case err != nil:
+		return err
+	case run.Blocked == nil:
+		return conflictError{fmt.Errorf("run %s is not blocked", id)}
+	case r.DryRun:
+		return e.printBulk([]store.BulkItem{{
+			RunID: id, TaskID: run.TaskID, Workflow: run.Workflow, CreatedAt: run.CreatedAt, Outcome: "matched",
+			Blocked: run.Blocked, BlockedDetail: run.BlockedDetail,
+		}})
+	case r.RepeatEffects:
+		err = l.ContinueRunWithRepeat(ctx, id, *run.Blocked, e.by())
+	default:
+		err = l.ContinueRun(ctx, id, *run.Blocked, e.by())
+	}
+	if err != nil {
+		return err
+	}
+	e.say("the run continues although %s", run.Blocked)
+	return e.print(map[string]string{"run_id": id.String(), "status": "running"}, nil, [][]string{{id.String(), "running"}})
 }

@@ -42,7 +42,7 @@ of children and earlier runs that stay uncompensated are named on standard error
 			return e.printCancelled(ctx, l, id)
 		}),
 	}
-	return e.withBulk(cmd, store.BulkCancel)
+	return e.withBulk(cmd, &store.BulkRequest{Action: store.BulkCancel})
 }
 
 func (e *env) taskCancel() *cobra.Command {

@@ -149,6 +149,10 @@ func (d *runDetail) summary(history, explain bool) []pair {
 	if history {
 		revision, owner = strconv.FormatInt(int64(d.Revision), 10), d.Owner
 	}
+	traceback := d.Traceback
+	if d.BlockedDetail != nil && explain {
+		traceback = d.BlockedDetail.Traceback
+	}
 	compensation := "compensation"
 	if !explain { // TSV keeps its released key
 		compensation = "compensated by"
@@ -182,7 +186,7 @@ func (d *runDetail) summary(history, explain bool) []pair {
 		{"result", string(d.Result)},
 		{"failure", string(d.Failure)},
 		{"last error", string(d.LastError)},
-		{"traceback", strings.TrimSpace(d.Traceback)},
+		{"traceback", strings.TrimSpace(traceback)},
 		{"unreceived", describeSignals(d.UnreceivedSignals)},
 		{"standing", strings.Join(standing, "\n")},
 	}

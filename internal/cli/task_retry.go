@@ -71,7 +71,7 @@ given. "leasehold run show" lists them.`,
 	cmd.Flags().BoolVar(&r.Fresh, "fresh", false, "start from the beginning instead of resuming")
 	cmd.Flags().BoolVar(&r.RepeatEffects, "repeat-effects", false, "retry even if that may repeat effects (needs --reason)")
 	cmd.Flags().BoolVar(&r.KeepSignals, "keep-signals", false, "move the old run's unreceived signals to the new run")
-	return e.withBulk(cmd, store.BulkRetry)
+	return e.withBulk(cmd, &store.BulkRequest{Action: store.BulkRetry})
 }
 
 // refusalError is the refusal that a dry run has found.

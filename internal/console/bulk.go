@@ -1,6 +1,7 @@
 package console
 
 import (
+	"fmt"
 	"html/template"
 	"net/http"
 	"net/url"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -61,6 +63,9 @@ func (q *request) bulkRequest() (store.BulkRequest, bulkPage, error) {
 	r := store.BulkRequest{Action: store.BulkAction(q.PathValue("action")), Filter: f}
 	p := bulkPage{frame: q.frame(bulkTitle(r.Action), "runs"), Action: r.Action, Filter: q.runFilterValues()}
 	p.Still = true
+	if r.Action == store.BulkContinue { // the preview does not show what each run would send
+		err = fmt.Errorf("bulk action %s: %w", r.Action, protocol.ErrNotFound)
+	}
 	return r, p, err
 }
 

@@ -61,6 +61,7 @@ func words() template.FuncMap {
 		"span":     span,
 		"remark":   control.UnreadNote,
 		"stamp":    stampOf,
+		"outlook":  causes.IfContinued,
 		"iso":      isoOf,
 		"tone":     tone,
 		"word":     word,

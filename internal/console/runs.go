@@ -155,7 +155,11 @@ func (c *Console) continueRun(q *request) (string, error) {
 		return "", err
 	}
 	seen := protocol.Mismatch{Reason: q.PostFormValue("mismatch"), Recorded: q.PostFormValue("recorded"), Requested: q.PostFormValue("requested")}
-	return "/runs/" + id.String() + "?done=continued", c.Control.ContinueRun(q.Context(), id, seen, q.by())
+	proceed := c.Control.ContinueRun
+	if q.PostFormValue("repeat_effects") != "" {
+		proceed = c.Control.ContinueRunWithRepeat
+	}
+	return "/runs/" + id.String() + "?done=continued", proceed(q.Context(), id, seen, q.by())
 }
 
 type searchPage struct {

@@ -18,8 +18,9 @@ const bulkBatchTime = 3 * time.Second
 
 // bulkStatuses are the run statuses that each action accepts. The first is the default.
 var bulkStatuses = map[store.BulkAction][]string{
-	store.BulkCancel: {"live", "pending", "running"},
-	store.BulkRetry:  {"failed", "cancelled"},
+	store.BulkCancel:   {"live", "pending", "running"},
+	store.BulkRetry:    {"failed", "cancelled"},
+	store.BulkContinue: {"running"},
 }
 
 // BulkStatuses returns the run statuses that an action accepts. The first is the default.
@@ -30,7 +31,7 @@ func CheckBulk(r store.BulkRequest) error {
 	statuses, f := bulkStatuses[r.Action], r.Filter
 	f.Labels = strings.TrimSpace(f.Labels)
 	err := cmp.Or(
-		require(statuses != nil, "action", "must be cancel or retry"),
+		require(statuses != nil, "action", "must be cancel, retry or continue"),
 		require(f != store.RunQuery{After: f.After, Limit: f.Limit}, "status", "or another filter must be given"),
 		require(f.Status == "" || slices.Contains(statuses, f.Status), "status", "must be one of "+strings.Join(statuses, ", ")),
 		require(f.Since >= 0, "since", "must be above zero"),
@@ -41,7 +42,7 @@ func CheckBulk(r store.BulkRequest) error {
 	return CheckReason(r.Actor)
 }
 
-// ApplyBulk cancels or retries one batch of runs. Each run has its own transaction and audit
+// ApplyBulk cancels, retries or continues one batch of runs. Each run has its own transaction and audit
 // entry. Batches go from newest to oldest, so they never reach a run that an earlier one started.
 func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error) {
 	if err := CheckBulk(r); err != nil {
@@ -158,6 +159,10 @@ func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.R
 	if err != nil {
 		return page, err
 	}
+	if r.Action == store.BulkContinue {
+		page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool { return run.Blocked == nil })
+		return page, nil
+	}
 	if r.Action == store.BulkCancel {
 		// Repeating a cancellation must not stop the compensations that the first one started.
 		page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool {
@@ -180,9 +185,16 @@ func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.R
 // applyTo returns an error only if it is not specific to the run.
 func (s *Service) applyTo(ctx context.Context, r store.BulkRequest, run store.RunView) (item store.BulkItem, err error) {
 	item = store.BulkItem{RunID: run.RunID, TaskID: run.TaskID, Workflow: run.Workflow, CreatedAt: run.CreatedAt}
+	if r.Action == store.BulkContinue {
+		item.Blocked = run.Blocked
+		item.BlockedDetail = run.BlockedDetail
+	}
 	switch {
 	case r.DryRun:
 		item.Outcome = "matched"
+	case r.Action == store.BulkContinue:
+		err = s.continueRun(ctx, run.RunID, *run.Blocked, r.RepeatEffects, r.Actor)
+		item.Outcome = "continued"
 	case r.Action == store.BulkCancel:
 		var id protocol.RunID
 		if id, err = s.CancelTask(ctx, run.TaskID, r.Actor); err == nil {
@@ -194,7 +206,7 @@ func (s *Service) applyTo(ctx context.Context, r store.BulkRequest, run store.Ru
 			item.Outcome, item.NewRunID = "retried", &id
 		}
 	}
-	for _, refusal := range []error{protocol.ErrTerminal, protocol.ErrRunLive, protocol.ErrOpenOperations, protocol.ErrNotAllowed, protocol.ErrBusy} {
+	for _, refusal := range []error{protocol.ErrTerminal, protocol.ErrRunLive, protocol.ErrOpenOperations, protocol.ErrNotAllowed, protocol.ErrBusy, protocol.ErrConflict} {
 		if errors.Is(err, refusal) {
 			item.Outcome, item.Error = "skipped", err.Error()
 			return item, nil

@@ -186,12 +186,24 @@ func (s *Service) CancelTask(ctx context.Context, task protocol.TaskID, by store
 
 // ContinueRun lets a blocked run continue past the mismatch that the operator saw.
 func (s *Service) ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
+	return s.continueRun(ctx, id, seen, false, by)
+}
+
+// ContinueRunWithRepeat is ContinueRun for a run that would repeat an effect.
+func (s *Service) ContinueRunWithRepeat(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
+	return s.continueRun(ctx, id, seen, true, by)
+}
+
+func (s *Service) continueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, repeat bool, by store.Actor) error {
 	ctx, err := s.admitRun(ctx, id)
 	if err != nil {
 		return err
 	}
 	if err := CheckReason(by); err != nil {
 		return err
+	}
+	if repeat {
+		return s.store.ContinueRunWithRepeat(ctx, id, seen, by)
 	}
 	return s.store.ContinueRun(ctx, id, seen, by)
 }

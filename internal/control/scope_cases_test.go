@@ -115,6 +115,7 @@ var accessCases = []accessCase{
 	{operator, byID, `POST /api/v1/bulk/decide {"decision":"deny","tool":"$TENANT-tool","reason":"r","items":[{"operation_id":"$OP","version":"x"}]}`},
 	{operator, byID, "POST /bulk/decide?decision=deny&tool=$TENANT-tool reason=r&confirm=1&item=x:$OP"},
 	{operator, listing, `POST /api/v1/bulk/cancel {"status":"live","dry_run":true}`},
+	{operator, listing, `POST /api/v1/bulk/continue {"status":"running","dry_run":true}`},
 	{operator, listing, `POST /api/v1/bulk/retry {"status":"cancelled","dry_run":true}`},
 	{operatorOrSubmitter, creating, `POST /api/v1/tasks {"task_id":"$TENANT-1","tenant_id":"$TENANT","workflow":"w"}`},
 	{operatorOrSubmitter, creating, `POST /api/v1/task-batches {"tasks":[{"task_id":"$TENANT-2","tenant_id":"$TENANT","workflow":"w"}]}`},

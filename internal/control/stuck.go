@@ -119,6 +119,10 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 				if r.Failure != nil || r.LastError != nil {
 					r.Traceback = cmp.Or(causes.Traceback(f.Failure), causes.Traceback(f.AttemptError))
 				}
+				// A detail must belong to the mismatch that was read before.
+				if r.Blocked != nil && f.Blocked != nil && *r.Blocked == *f.Blocked {
+					r.BlockedDetail = f.BlockedDetail
+				}
 				r.RunningStep = (*store.RunningStep)(f.RunningStep)
 			}
 		}
@@ -147,7 +151,7 @@ func (s *Service) newDiagnosis(ctx context.Context, facts []dbquery.RunFacts) (d
 func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error {
 	var tasks []protocol.TaskID
 	for _, f := range facts {
-		if len(f.Failure)+len(f.AttemptError)+len(f.StepError)+len(f.ModelError)+len(f.Operations) > 0 || f.Question != nil {
+		if len(f.Failure)+len(f.AttemptError)+len(f.StepError)+len(f.ModelError)+len(f.Operations) > 0 || f.Question != nil || f.BlockedDetail != nil {
 			tasks = append(tasks, f.TaskID)
 		}
 	}
@@ -165,6 +169,10 @@ func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error
 		}
 		for _, doc := range []*json.RawMessage{&f.Failure, &f.AttemptError, &f.StepError, &f.ModelError} {
 			*doc = maskDocument(*doc, hides)
+		}
+		if d := f.BlockedDetail; d != nil {
+			d.Error = maskText(d.Error, hides)
+			d.Traceback = maskText(d.Traceback, hides)
 		}
 		if f.Question != nil {
 			maskQuestion(f.Question, f.TaskID, f.Workflow, hides)

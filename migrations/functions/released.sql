@@ -334,3 +334,8 @@ BEGIN
   RETURN QUERY SELECT w.run_id, w.tenant, w.workflow, w.status, w.version, w.progress, w.executing FROM watch_tasks_v2(p_ids, p_kinds, NULL) w;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.watch_tasks TO leasehold_operator, leasehold_auditor;
+
+CREATE OR REPLACE FUNCTION leasehold.continue_run(p_run uuid, p_seen jsonb, p_actor text, p_reason text) RETURNS text
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ BEGIN RETURN continue_run_v2(p_run, p_seen, false, p_actor, p_reason); END $$;
+GRANT EXECUTE ON FUNCTION leasehold.continue_run TO leasehold_operator;

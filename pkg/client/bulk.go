@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// ApplyBulk cancels or retries one batch of the runs that match a filter. To continue, set
+// ApplyBulk cancels, retries or continues one batch of the runs that match a filter. For the next, set
 // r.Filter.After to the batch's Next. A batch may be empty although more follow.
 func (c *Client) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error) {
 	f := r.Filter
@@ -17,6 +17,9 @@ func (c *Client) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bulk
 	}
 	if f.Since != 0 {
 		body["since"] = f.Since.String()
+	}
+	if r.RepeatEffects {
+		body["repeat_effects"] = true
 	}
 	ask := post(body, "bulk", string(r.Action))
 	ask.repeat = r.DryRun

@@ -242,6 +242,16 @@ func (c *Client) ContinueRun(ctx context.Context, id protocol.RunID, seen protoc
 	return c.act(ctx, map[string]any{"reason": by.Reason, "blocked": seen}, "runs", id.String(), "continue")
 }
 
+// ContinueRunWithRepeat is [Client.ContinueRun] for a run that would repeat an effect.
+func (c *Client) ContinueRunWithRepeat(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
+	body := struct {
+		Reason        string            `json:"reason"`
+		Blocked       protocol.Mismatch `json:"blocked"`
+		RepeatEffects bool              `json:"repeat_effects"`
+	}{by.Reason, seen, true}
+	return c.act(ctx, body, "runs", id.String(), "continue")
+}
+
 // ListOperations returns up to p.Limit matching operations, newest first.
 func (c *Client) ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error) {
 	ask := get("operations")

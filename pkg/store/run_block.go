@@ -20,10 +20,14 @@ type BlockedRun struct {
 	Workflow string            `json:"workflow"`
 	Blocked  protocol.Mismatch `json:"blocked"`
 	Since    time.Time         `json:"since"`
+	// BlockedDetail lacks the error and traceback of a bug, which GetRun of the CLI, API and console has.
+	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`
 }
 
 // -- name: ListBlockedRuns
-const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, b.since FROM leasehold.blocked_runs() b
+const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, b.since,
+    (SELECT (e.payload -> 'blocked_detail') - 'error' - 'traceback' FROM leasehold.last_entry(b.run_id) e)
+  FROM leasehold.blocked_runs() b
   CROSS JOIN LATERAL (SELECT x.task_id, x.workflow, x.tenant_id FROM leasehold.agent_runs x WHERE x.run_id = b.run_id OFFSET 0) r
   WHERE $1::text[] IS NULL OR r.tenant_id = ANY ($1) ORDER BY b.since, b.run_id LIMIT 1000`
 
@@ -33,12 +37,21 @@ func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
 }
 
 // -- name: ContinueRun
-const continueRunSQL = `SELECT leasehold.continue_run($1, $2, $3, $4)`
+const continueRunSQL = `SELECT leasehold.continue_run_v2($1, $2, $3, $4, $5)`
 
 // ContinueRun lets a blocked run continue past the mismatch that the operator has seen. It needs
-// a reason. The error wraps ErrNotFound, ErrNotAllowed if the run is not blocked, or ErrConflict
-// if it is blocked by another mismatch.
+// a reason. The error wraps ErrNotFound, ErrNotAllowed if the run is not blocked or would repeat an
+// effect, or ErrConflict if it is blocked by another mismatch.
 func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, by Actor) error {
+	return s.continueRun(ctx, run, seen, false, by)
+}
+
+// ContinueRunWithRepeat is [Store.ContinueRun] that also allows the repeat which [protocol.MismatchDetail] reports.
+func (s *Store) ContinueRunWithRepeat(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, by Actor) error {
+	return s.continueRun(ctx, run, seen, true, by)
+}
+
+func (s *Store) continueRun(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, repeat bool, by Actor) error {
 	verb := "continue run " + run.String()
 	if seen.Recorded == "" && seen.Requested != "" {
 		return fmt.Errorf("%s: %w: only corrected code can continue it: %s", verb, protocol.ErrNotAllowed, seen)
@@ -47,7 +60,7 @@ func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protoc
 	if err != nil {
 		return fmt.Errorf("%s: %w", verb, err)
 	}
-	outcome, err := query(ctx, s, once(verb, continueRunSQL, uuid.UUID(run), string(mismatch), by.Name, by.Reason), pgx.RowTo[string])
+	outcome, err := query(ctx, s, once(verb, continueRunSQL, uuid.UUID(run), string(mismatch), repeat, by.Name, by.Reason), pgx.RowTo[string])
 	if err != nil {
 		return err
 	}
@@ -57,6 +70,9 @@ func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protoc
 		return nil
 	case "missing":
 		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
+	case "repeats":
+		return fmt.Errorf("%s: %w: it would repeat the effect of %s under another tool's name. Roll back, or keep the old call under a patch. "+
+			"To send it again, give --repeat-effects", verb, protocol.ErrNotAllowed, seen.Recorded)
 	case "not_blocked":
 		return fmt.Errorf("%s: %w: the run is not blocked", verb, protocol.ErrNotAllowed)
 	}

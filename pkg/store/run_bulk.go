@@ -13,17 +13,21 @@ type BulkAction string
 const (
 	BulkCancel BulkAction = "cancel"
 	BulkRetry  BulkAction = "retry"
+	// BulkContinue selects only blocked runs.
+	BulkContinue BulkAction = "continue"
 )
 
 // BulkRequest applies an action to one batch of the runs that match a filter, newest first.
 type BulkRequest struct {
 	Action BulkAction
-	// Filter needs at least one condition. Its Status defaults to "live" for a cancellation and
-	// to "failed" for a retry. Its After is the Next of the previous batch.
+	// Filter needs at least one condition. Its Status defaults to "live" for a cancellation,
+	// "failed" for a retry and "running" for BulkContinue. Its After is the Next of the previous batch.
 	Filter RunQuery
 	// DryRun lists the runs and changes nothing.
 	DryRun bool
 	Actor  Actor
+	// RepeatEffects lets BulkContinue include the runs that would repeat an effect.
+	RepeatEffects bool
 }
 
 // BulkBatch is the result of a [BulkRequest].
@@ -39,10 +43,13 @@ type BulkItem struct {
 	TaskID    protocol.TaskID `json:"task_id"`
 	Workflow  string          `json:"workflow"`
 	CreatedAt time.Time       `json:"created_at"`
-	// Outcome is cancelled, retried, skipped or, in a dry run, matched.
+	// Outcome is cancelled, retried, continued, skipped or, in a dry run, matched.
 	Outcome string `json:"outcome" enum:"cancelled,retried,skipped,matched"`
 	// Error says why the run was skipped.
 	Error string `json:"error,omitempty"`
 	// NewRunID is the run that a retry started.
 	NewRunID *protocol.RunID `json:"new_run_id,omitempty"`
+	// Blocked and BlockedDetail say what a continued run goes past.
+	Blocked       *protocol.Mismatch       `json:"blocked,omitempty"`
+	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`
 }

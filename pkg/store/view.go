@@ -74,6 +74,8 @@ type RunView struct {
 	RunningStep *RunningStep `json:"running_step,omitempty"`
 	// Blocked is set while the workflow's code does not fit the journal.
 	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
+	// BlockedDetail is set like Cause.
+	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`
 	// LastError is the error of the last attempt while the run is retried. Lists leave it out.
 	LastError json.RawMessage `json:"last_error,omitempty"`
 	// Traceback is that of a Python workflow's Failure or LastError. Only the CLI, API and console set it.

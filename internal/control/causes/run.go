@@ -85,11 +85,11 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 		return c
 	case f.Question != nil:
 		return newCause(store.CauseQuestion, f.Since, "needs an answer: "+f.Question.Text, "Answer the question.")
-	case f.Blocked != nil && f.Blocked.Recorded == "":
-		return newCause(store.CauseBlocked, f.Since, f.Blocked.Reason, "Correct "+f.Blocked.Requested+", and deploy. The run then goes on by itself.")
 	case f.Blocked != nil:
-		return newCause(store.CauseBlocked, f.Since, "code does not fit the journal: "+f.Blocked.Reason,
-			"Deploy the code that wrote the journal, or let the run continue with the current code.")
+		return blockedCause(f)
+	case f.MissingField != "":
+		return newCause(store.CauseNoWorker, f.Since, "no worker whose input type has field "+f.MissingField+" has taken it",
+			"Finish the rollout. Once the worker that wrote the field has stopped, any worker takes the run and drops the field.")
 	case f.MissingApp != "":
 		return newCause(store.CauseNoWorker, f.Since, f.MissingApp, "Check the app beside each worker of its queue. The run uses no attempts meanwhile.")
 	case f.MissingTool != "":

@@ -59,12 +59,14 @@ type RunFacts struct {
 		Limit int       `json:"limit"`
 		Since time.Time `json:"since"`
 	} `json:"concurrency"`
-	Blocked *protocol.Mismatch `json:"blocked"`
+	Blocked       *protocol.Mismatch       `json:"blocked"`
+	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail"`
 	// Rules are the disputed rules of MissingTool.
 	Rules        []RuleSource       `json:"rules"`
 	MissingTool  string             `json:"missing_tool"`
 	MissingModel string             `json:"missing_model"`
 	MissingApp   string             `json:"missing_app"`
+	MissingField string             `json:"missing_field"`
 	Question     *protocol.Question `json:"question"`
 	// Failure ended the run. The other three errors are being retried. Each is nil if there is none.
 	Failure      json.RawMessage  `json:"failure"`

@@ -67,6 +67,7 @@ const runActivity = `CASE
       WHEN q.ready AND EXISTS (SELECT FROM leasehold.queue_pauses p WHERE p.queue = r.queue) THEN 'queued, and its queue is paused'
       WHEN e.payload ? 'missing_tool' THEN 'waiting for a worker with tool ' || (e.payload ->> 'missing_tool')
       WHEN e.payload ? 'missing_model' THEN 'waiting for a worker with model ' || (e.payload ->> 'missing_model')
+      WHEN e.payload ? 'missing_field' THEN 'waiting for a worker whose input type has field ' || (e.payload ->> 'missing_field')
       WHEN e.payload ? 'missing_app' THEN 'waiting because ' || (e.payload ->> 'missing_app')
       WHEN q.ready OR q.available_at <= now() THEN format('queued for a worker with workflow %s on queue %s', r.workflow, r.queue)
       WHEN q.run_id IS NOT NULL THEN CASE e.kind WHEN 'retry' THEN 'attempt failed; retrying at ' ELSE 'sleeping until ' END

@@ -19,29 +19,34 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.blocked_runs TO leasehold_reconciler, leasehold_operator, leasehold_auditor;
 
--- continue_run lets a blocked run continue past the mismatch that the operator saw. It writes no
+-- continue_run_v2 lets a blocked run continue past the mismatch that the operator saw. It writes no
 -- workflow state: the next worker journals the decision under its lease.
--- outcome: ok | missing | not_blocked | conflict.
-CREATE OR REPLACE FUNCTION leasehold.continue_run(p_run uuid, p_seen jsonb, p_actor text, p_reason text) RETURNS text
+-- If the worker has found that the run would repeat an effect, the operator must allow that with p_repeat.
+-- outcome: ok | missing | not_blocked | conflict | repeats.
+CREATE OR REPLACE FUNCTION leasehold.continue_run_v2(p_run uuid, p_seen jsonb, p_repeat boolean, p_actor text, p_reason text) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 DECLARE
   v_task     text;
   v_mismatch jsonb;
+  v_repeats  boolean;
 BEGIN
   PERFORM require_reason(btrim(p_reason));
   SELECT r.task_id INTO v_task FROM agent_runs r WHERE r.run_id = p_run FOR NO KEY UPDATE;
   PERFORM enter_gate(false);
-  SELECT e.payload -> 'blocked' INTO v_mismatch FROM last_entry(p_run) e;
+  SELECT e.payload -> 'blocked', e.payload @> '{"blocked_detail":{"repeats":true}}' INTO v_mismatch, v_repeats FROM last_entry(p_run) e;
   IF (v_mismatch = p_seen) IS NOT TRUE THEN
     RETURN CASE WHEN v_task IS NULL THEN 'missing' WHEN v_mismatch IS NULL THEN 'not_blocked' ELSE 'conflict' END;
+  ELSIF v_repeats AND p_repeat IS NOT TRUE THEN
+    RETURN 'repeats';
   END IF;
   UPDATE run_blocks b SET allowed = v_mismatch WHERE b.run_id = p_run;
   UPDATE run_queue q SET available_at = least(q.available_at, clock_timestamp()), ready = true WHERE q.run_id = p_run;
-  PERFORM write_audit(p_actor, 'continue', v_task, p_run, NULL, p_reason, v_mismatch);
+  PERFORM write_audit(p_actor, 'continue', v_task, p_run, NULL, p_reason,
+                      v_mismatch || CASE WHEN v_repeats THEN '{"repeat_effects":true}' ELSE '{}' END::jsonb);
   RETURN 'ok';
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.continue_run TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.continue_run_v2 TO leasehold_operator;
 
 -- forget_blocks removes the rows of finished runs. A sweep does it, so that finishing a run
 -- costs no extra statement.

@@ -84,7 +84,7 @@ BEGIN
     'ancestors_hold_key', CASE WHEN s.state = 'waiting' THEN slots_of_ancestors(r.task_id, s.concurrency_key) >= s.concurrency_limit END,
     'holds_schedule_since', CASE WHEN starts_with(r.task_id, 'schedule/') THEN holds_schedule_since(r.task_id) END,
     'blocked', e.payload -> 'blocked', 'missing_tool', e.payload -> 'missing_tool', 'missing_model', e.payload -> 'missing_model',
-    'missing_app', e.payload -> 'missing_app',
+    'missing_app', e.payload -> 'missing_app', 'missing_field', e.payload -> 'missing_field', 'blocked_detail', e.payload -> 'blocked_detail',
     'rules', (SELECT jsonb_agg(x) FROM rule_sources(e.payload ->> 'missing_tool', '{}') x),
     'since', coalesce(e.payload -> 'since', to_jsonb(coalesce(w.created_at, r.updated_at))),
     'failed_undo', CASE WHEN r.status IN ('pending','running') AND EXISTS (SELECT FROM stopped_compensations)
@@ -125,7 +125,7 @@ CREATE OR REPLACE FUNCTION leasehold.survey_runs(OUT facts jsonb, OUT workers js
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT jsonb_agg(jsonb_strip_nulls(f.body || (
            SELECT jsonb_object_agg(d.name, CASE WHEN f.body -> d.name <> 'null' THEN '{}'::jsonb END)
-           FROM unnest('{question,blocked,failure,attempt_error,step_error,model_error}'::text[]) AS d(name))
+           FROM unnest('{question,blocked,blocked_detail,failure,attempt_error,step_error,model_error}'::text[]) AS d(name))
            || jsonb_build_object('operations', (
              SELECT jsonb_agg(o.body - 'evidence') FROM jsonb_array_elements(nullif(f.body -> 'operations', 'null')) AS o(body))))),
          to_jsonb(live_workers()),

@@ -61,7 +61,7 @@ var changes = []change{
 	{"operation acknowledge", "AcknowledgeContradiction", onlyInbox},
 	{"", "RevealQuestion", "it writes only an audit entry"},
 	{"task say", "", "it sends a signal, as run signal does"},
-	{"run continue", "ContinueRun", "it allows repeats without naming them, so the operator cancels a blocked run"},
+	{"run continue", "ContinueRun ContinueRunWithRepeat", "it follows a change of the code, which make deploys generates"},
 	{"schedule create", "CreateSchedule", onlyCreates},
 	{"schedule update", "UpdateSchedule", onlyCreates},
 	{"schedule trigger", "TriggerSchedule", onlyCreates},

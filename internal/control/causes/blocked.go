@@ -1,0 +1,54 @@
+package causes
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// blockedCause advises what sends nothing first. It names `run continue` only together with its consequence.
+func blockedCause(f dbquery.RunFacts) *store.Cause {
+	m := *f.Blocked
+	d := cmp.Or(f.BlockedDetail, &protocol.MismatchDetail{})
+	switch {
+	case d.Error != "":
+		return newCause(store.CauseBlocked, f.Since, m.Reason+"; "+d.Error,
+			"Roll back, or correct "+m.Requested+" and deploy. The run then goes on by itself. Cancelling it starts its undos.")
+	case m.Recorded == "":
+		return newCause(store.CauseBlocked, f.Since, m.Reason, "Correct "+m.Requested+", and deploy. The run then goes on by itself.")
+	}
+	summary := "code does not fit the journal: " + m.Reason
+	if len(d.Fields) > 0 {
+		summary += " in " + strings.Join(d.Fields, ", ")
+	}
+	return newCause(store.CauseBlocked, f.Since, summary,
+		"Roll back, or put the change under a patch. The run then goes on by itself. "+IfContinued(m, d))
+}
+
+// IfContinued says what `run continue` would do to a blocked run. detail may be nil, as after a block by an older worker.
+func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
+	d := cmp.Or(detail, &protocol.MismatchDetail{})
+	skips := make([]string, len(d.Skips))
+	for i, effect := range d.Skips {
+		skips[i] = effect.String()
+	}
+	standing := "these skipped effects stand or may: " + strings.Join(skips, ", ")
+	switch {
+	case m.Recorded == "":
+		return "It cannot be continued: " + m.Reason + "."
+	case d.Repeats:
+		return "`run continue` needs --repeat-effects, because it would repeat an effect. It would send " + d.Sends + ", although " + standing + "."
+	case d.Sends != "" && len(skips) > 0:
+		return "`run continue` would send " + d.Sends + ", although " + standing + "."
+	case d.Sends != "":
+		return "`run continue` would send " + d.Sends + ", and skip " + m.Recorded + "."
+	case len(skips) > 0:
+		return "`run continue` would end the run as the current code does, although " + standing + "."
+	case len(d.Fields) > 0:
+		return "`run continue` would keep " + m.Recorded + " as it is, and never send the change of " + strings.Join(d.Fields, ", ") + "."
+	}
+	return "`run continue` would go on with the current code, past " + m.Recorded + ". A changed call keeps its recorded outcome, and a new call is sent."
+}
