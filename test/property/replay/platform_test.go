@@ -102,14 +102,19 @@ func (p *platform) must(err error) {
 // deploy replaces the worker.
 func (p *platform) deploy(c code) {
 	p.must(p.stop())
+	p.stop = p.startWorker("default", c.workflow(), helper)
+}
+
+func (p *platform) startWorker(queue string, workflows ...workflow.Workflow) (stop func() error) {
 	cfg, none := worker.DefaultConfig(), tools.Capabilities{Class: tools.ClassNone}
 	cfg.Edition = p.edition
+	cfg.Queues = []string{queue}
 	cfg.Name, cfg.Tools = "test", map[string]tools.Capabilities{"echo": none, "flaky": none, "slow": none}
 	cfg.Tools["once"] = tools.Capabilities{Class: tools.ClassNone, OnceWithinMS: time.Hour.Milliseconds()}
 	log := slog.New(slog.NewTextHandler(p.t.Output(), &slog.HandlerOptions{Level: slog.LevelWarn}))
-	role, err := worker.New(cfg, p.Worker, []workflow.Workflow{c.workflow(), helper, compensation.New()}, log, worker.Metrics{})
+	role, err := worker.New(cfg, p.Worker, append(workflows, compensation.New()), log, worker.Metrics{})
 	p.must(err)
-	p.stop = ledgertest.Run(p.t, role)
+	return ledgertest.Run(p.t, role)
 }
 
 func (p *platform) signal(data string) {
