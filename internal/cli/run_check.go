@@ -171,7 +171,7 @@ func (e *env) checkInBackground(ctx context.Context, reference string, descripti
 	}
 }
 
-const changeGuide = "docs/guides/workflows.md"
+const changeGuide = "docs/guides/change-a-workflow.md"
 
 // shownSamples is the number of a group's runs that are printed as text.
 const shownSamples = 3

@@ -20,7 +20,7 @@ import (
 func startGuideSite(t *testing.T) []string {
 	t.Helper()
 	environ := userEnviron(t)
-	programs.Folder(t, "guideapp") // a build would leave time for another test to take the console's port
+	app := filepath.Join(programs.Folder(t, "guideapp"), "guideapp") // a build would leave time for another test to take the console's port
 	model := modeltest.Start(guideModel)
 	t.Cleanup(model.Close)
 	service := t.TempDir()
@@ -34,7 +34,7 @@ func startGuideSite(t *testing.T) []string {
 		dev.Wait()
 	})
 	dev.AwaitLog("Ctrl-C")
-	return append(environ, "LEASEHOLD_CONFIG="+filepath.Join(dir, "leasehold.yaml"), "SERVICE="+service, "USER=reader")
+	return append(environ, "LEASEHOLD_CONFIG="+filepath.Join(dir, "leasehold.yaml"), "SERVICE="+service, "USER=reader", "GUIDEAPP="+app)
 }
 
 // startGuideService serves every tool, and returns its URL. It responds with the status in the file

@@ -15,7 +15,8 @@ func main() {
 	p := runner.Builtins()
 	p.Workflows = append(p.Workflows,
 		workflow.Define("order", order), workflow.Define("payroll", payroll), shipment,
-		workflow.Define("import", awaitApproval), workflow.Define("refund", awaitApproval), workflow.Define("report", report))
+		workflow.Define("import", awaitApproval), workflow.Define("refund", awaitApproval), workflow.Define("report", report),
+		workflow.Define("checkout", checkout))
 	os.Exit(command.Main(p))
 }
 
@@ -51,6 +52,18 @@ var shipment = workflow.Define("shipment", func(ctx context.Context, run *workfl
 
 func awaitApproval(ctx context.Context, run *workflow.Run, _ string) (int, error) {
 	return workflow.Signal[int]("approved").Receive(ctx, run, "approval")
+}
+
+// checkout charges and waits. The next release, which the variable EDITED selects, charges more.
+func checkout(ctx context.Context, run *workflow.Run, cents int) (int, error) {
+	if os.Getenv("EDITED") != "" {
+		cents++
+	}
+	charge := workflow.Tool[map[string]int, struct{}]{Name: "charge"}
+	if _, err := charge.Call(ctx, run, "charge", map[string]int{"cents": cents}); err != nil {
+		return 0, err
+	}
+	return awaitApproval(ctx, run, "")
 }
 
 func report(_ context.Context, _ *workflow.Run, in struct{ Region string }) (string, error) {
