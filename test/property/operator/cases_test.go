@@ -122,3 +122,19 @@ func TestOverrideExcusesOnlyWhatWasToldOfAnotherCall(t *testing.T) {
 		}
 	}
 }
+
+// Two tasks have the same intent. The first one's call was lost on its way, and the second one's was executed.
+func TestOperatorDoesNotCreditAnEffectToAnotherOpenCall(t *testing.T) {
+	t.Parallel()
+	request := script.Request{Step: "s1"}
+	j := &activeJob{trial: &trial{history: &history{}}, operations: []operation{
+		{ID: "first", Tool: "ship", Status: "unknown", Request: request},
+		{ID: "second", Tool: "ship", Status: "prepared", Request: request},
+	}}
+	j.history.add(event{kind: executed, tool: "ship", operation: "second", request: request})
+	for _, o := range j.operations {
+		if _, happened := j.effectOf(o); happened != (o.ID == "second") {
+			t.Errorf("the %s call has happened: %t", o.ID, happened)
+		}
+	}
+}

@@ -149,10 +149,14 @@ func (j *activeJob) lostEffects() []event {
 }
 
 // effectOf looks for an operation's request among the unrecorded effects. The undo of a compensation
-// run shows that the workflow had ended, so it does not stand for the workflow's own undo.
+// run shows that the workflow had ended, so it does not stand for the workflow's own undo. An effect with the id
+// of another open call of that request is that call's.
 func (j *activeJob) effectOf(o operation) (event, bool) {
 	return find(j.unrecorded(), func(e event) bool {
-		return e.tool == o.Tool && e.request == o.Request && (!e.ofCompensation() || run{Task: o.Task}.isUndo())
+		ofAnother := e.operation != o.ID && slices.ContainsFunc(j.operations, func(other operation) bool {
+			return other.ID == e.operation && other.open() && other.Request == e.request
+		})
+		return e.tool == o.Tool && e.request == o.Request && !ofAnother && (!e.ofCompensation() || run{Task: o.Task}.isUndo())
 	})
 }
 
