@@ -12,7 +12,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 	"github.com/leasehold/leasehold/test/lab"
@@ -56,6 +58,7 @@ func (u *upgrade) run(scenarios []scenario, workflows []workflow.Workflow) {
 	}
 	if len(workflows) > 0 {
 		u.old.replayExport(workflows)
+		u.old.checkRuns(workflows)
 	}
 
 	u.new.migrate()
@@ -128,6 +131,21 @@ func (v version) replayExport(workflows []workflow.Workflow) {
 	file := filepath.Join(v.t.TempDir(), "runs.jsonl")
 	writeFile(v.t, file, runs.String())
 	workflowtest.Replay(v.t, file, workflows...)
+}
+
+// checkRuns runs the working tree's check on the schema of the newest release, as before a deploy.
+func (v version) checkRuns(workflows []workflow.Workflow) {
+	if v.tree != releases[len(releases)-1] {
+		return
+	}
+	for _, wf := range workflows {
+		var out strings.Builder
+		args := []string{"run", "check", "--workflow", wf.Name(), "--set", "database.dsn=" + v.DB.DSN("auditor")}
+		code := cli.Main(v.t.Context(), args, cli.Streams{Out: &out, Err: &out}, runner.Program{Workflows: workflows})
+		if code != cli.ExitOK || !strings.Contains(out.String(), " 0 cannot tell") {
+			v.t.Errorf("run check exits with %d for unchanged code:\n%s", code, &out)
+		}
+	}
 }
 
 func (v version) signal(task protocol.TaskID, name, data string, flags ...string) {
