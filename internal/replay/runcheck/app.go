@@ -46,9 +46,9 @@ func (p *appProcess) has(name string) bool { return slices.Contains(p.Workflows,
 // replay calls attempt with a workflow of the running app. A run that ends the app or blocks its event loop takes
 // the concurrent replays with it. So a breakdown counts only if it happens again, alone in a new process.
 func (p *appProcess) replay(ctx context.Context, name string, attempt func(workflow.Workflow) (finding, error)) (finding, error) {
-	// try reports whether the app has lasted.
 	var found finding
 	var err error
+	// try reports whether the app has lasted.
 	try := func() bool {
 		token := p.token
 		found, err = attempt(apphost.App{Address: p.Address, Token: func() (string, error) { return token, nil }}.Workflow(name))
