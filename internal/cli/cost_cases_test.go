@@ -245,7 +245,7 @@ var unmeasured = map[string]string{
 		console hash-password, console new-token, console new-cookie-key,
 		tool entries, tool import, tool preview, completion bash, completion zsh, completion fish, completion powershell,
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,
-	"replays every live run": `run check`,
+	"replays every live run":                    `run check`,
 	"starts a process":                          `dev, process`,
 	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback`,
 	"processes the whole history, in batches":   `archive run, archive check, archive export, archive verify`,

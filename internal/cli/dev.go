@@ -129,7 +129,7 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	}
 	e.announce(cluster, file, dir, o.ephemeral, children)
 	if o.app != "" {
-		defer e.checkInBackground(ctx, o.app, app.Description, cluster.DSN("operator"))()
+		defer e.checkInBackground(ctx, o.app, app.Description, file, cluster.DSN("operator"))()
 	}
 	err = superviseDev(ctx, children, cluster.Done())
 	e.say("stopped")

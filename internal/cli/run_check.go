@@ -94,7 +94,7 @@ func (e *env) check(ctx context.Context, reference string, q control.CheckQuery)
 	}
 	line := newProgress(e.Err)
 	q.Progress = func(runs int) { line.show("checking run %d", runs) }
-	report, err := e.checkRuns(ctx, st, q, reference, description)
+	report, err := e.checkRuns(ctx, e.service(st), q, reference, description)
 	line.clear()
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func entriesOf(cfg *config.Config) (entries []runcheck.Entry) {
 
 // checkRuns checks the linked workflows, and those of the app unless reference is empty.
 func (e *env) checkRuns(
-	ctx context.Context, st *store.Store, q control.CheckQuery, reference string, description appconfig.Description,
+	ctx context.Context, service *control.Service, q control.CheckQuery, reference string, description appconfig.Description,
 ) (runcheck.Report, error) {
 	code := runcheck.Code{Workflows: e.program.Workflows}
 	if reference != "" {
@@ -142,20 +142,22 @@ func (e *env) checkRuns(
 			return cmd
 		}}
 	}
-	return e.service(st).CheckRuns(ctx, q, code)
+	return service.CheckRuns(ctx, q, code)
 }
 
 // checkInBackground is the check of `leasehold dev`. It prints only findings, and decides nothing: a
 // release that some runs do not fit may be the rollback that the others need.
-func (e *env) checkInBackground(ctx context.Context, reference string, description appconfig.Description, dsn string) (stop func()) {
+func (e *env) checkInBackground(ctx context.Context, reference string, description appconfig.Description, file, dsn string) (stop func()) {
+	// The user's settings may name another database than dev's own.
+	own := &env{Streams: e.Streams, program: e.program, configFile: file, set: []string{"database.roles.operator.dsn=" + dsn}}
 	ctx, cancel := context.WithCancel(ctx)
 	var check sync.WaitGroup
 	check.Go(func() {
 		var report runcheck.Report
-		st, err := store.Open(ctx, store.Config{DSN: dsn, MaxConns: checkConnections, AppName: app.SessionName("cli")})
+		st, err := own.openWith(ctx, store.Config{MaxConns: checkConnections, AppName: app.SessionName("cli")})
 		if err == nil {
 			defer st.Close()
-			report, err = e.checkRuns(ctx, st, control.CheckQuery{}, reference, description)
+			report, err = e.checkRuns(ctx, own.service(st), control.CheckQuery{}, reference, description)
 		}
 		switch {
 		case ctx.Err() != nil:

@@ -158,7 +158,9 @@ func (s steps) wait() error {
 	return err
 }
 
-func (s steps) either(before, after int) int { return map[bool]int{false: before, true: after}[s.edited] }
+func (s steps) either(before, after int) int {
+	return map[bool]int{false: before, true: after}[s.edited]
+}
 
 type cardRequest struct {
 	Number string `json:"number"`

@@ -74,7 +74,9 @@ func (s *Service) eachRun(ctx context.Context, q CheckQuery, visit func(store.Ru
 	byCause := q.Stuck || q.Cause != ""
 	for position := (store.Page{Limit: checkPage}); ; {
 		page, err := scanPage(position, RunCursor,
-			func(p store.Page) ([]store.RunView, store.Cursor, error) { return s.store.ScanRuns(ctx, q.RunFilter, p) })
+			func(p store.Page) ([]store.RunView, store.Cursor, error) {
+				return s.store.ScanRuns(ctx, q.RunFilter, p)
+			})
 		if err == nil && byCause {
 			err = s.explainRuns(ctx, page.Items)
 		}

@@ -124,7 +124,9 @@ func TestMemoryDoesNotGrowWithTheNumberOfRuns(t *testing.T) { //nolint:parallelt
 
 func TestEntriesAreComparedWithTheApp(t *testing.T) {
 	t.Parallel()
-	signed := func(digest string) json.RawMessage { return []byte(`{"$comment": "leasehold-signature:` + digest + `"}`) }
+	signed := func(digest string) json.RawMessage {
+		return []byte(`{"$comment": "leasehold-signature:` + digest + `"}`)
+	}
 	var app appconfig.Description
 	for _, name := range []string{"same", "changed", "handwritten", "added"} {
 		app.Tools = append(app.Tools, appconfig.Tool{Name: name, InputSchema: signed("new")})
