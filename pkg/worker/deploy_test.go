@@ -110,11 +110,13 @@ func TestCallOfARenamedToolNeedsPermissionToRepeat(t *testing.T) {
 			if greets {
 				err = charge(ctx, r, "greet", "echo", order{})
 			}
-			return errors.Join(err, charge(ctx, r, protocol.StepID(tool), tool, order{Cents: 1}), r.Sleep(ctx, "wait", time.Hour))
+			// The shop serves only "echo", so this call stays open.
+			workflow.Tool[order, order]{Name: tool}.Start(ctx, r, protocol.StepID(tool), order{Cents: 1})
+			return errors.Join(err, r.Sleep(ctx, "wait", time.Hour))
 		}).strict()
 	}
 	s.deploy(release("bill", false))
-	eventually(t, "the call", func() bool { return s.number(t, `SELECT count(*) FROM leasehold.tool_operations`) == 1 }, func() any { return nil })
+	s.sleeps("wait")
 	s.deploy(release("invoice", true))
 
 	view := s.blocked("greet")
