@@ -37,8 +37,7 @@ than the last applied audit. Audit and release again for those.`,
 		case all == (tool != ""):
 			return usageError{errors.New("exactly one of --tool and --all must be given")}
 		}
-		by := e.by()
-		done, err := st.ReleaseCaughtUp(ctx, tool, despite, by.Name, by.Reason)
+		done, err := st.ReleaseCaughtUp(ctx, tool, despite, e.by())
 		if err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -41,4 +42,9 @@ type maintenance interface {
 
 	SetCanary(ctx context.Context, c store.Canary, by store.Actor) (changed bool, err error)
 	ListCanaries(ctx context.Context) ([]store.Canary, error)
+}
+
+// ReleaseCaughtUp ends the holds after a loss for a tool, or for all if it is empty. It leaves out the tasks that are still catching up.
+func (s *Service) ReleaseCaughtUp(ctx context.Context, tool string, despiteAudit bool, by store.Actor) (dbquery.Release, error) {
+	return s.Recovery.ReleaseCaughtUp(ctx, tool, despiteAudit, by.Name, by.Reason)
 }

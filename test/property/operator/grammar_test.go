@@ -53,7 +53,7 @@ var changes = []change{
 	{command: "failover open", methods: "SetGate"},
 	{command: "failover acknowledge", methods: "AcknowledgeFailover"},
 	{command: "failover audit", methods: "AuditEffect"},
-	{command: "failover release"},
+	{command: "failover release", methods: "ReleaseCaughtUp"},
 	{methods: "StartCall CancelCall"}, // at /mcp
 
 	{"operation assign", "AssignOperation", onlyInbox},
