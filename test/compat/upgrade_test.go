@@ -135,7 +135,7 @@ func (v version) replayExport(workflows []workflow.Workflow) {
 
 // checkRuns runs the working tree's check on the schema of the newest release, as before a deploy.
 func (v version) checkRuns(workflows []workflow.Workflow) {
-	if v.tree != releases[len(releases)-1] {
+	if v.tree != latest {
 		return
 	}
 	for _, wf := range workflows {
