@@ -31,6 +31,7 @@ type Process struct {
 
 	exited       chan struct{} // closed after cmd.Wait returns
 	exitExpected bool          // the test expects the process to exit; guarded by mu
+	recovers     bool          // its log may quote a panic; guarded by mu
 
 	mu    sync.Mutex
 	lines []string
@@ -189,7 +190,13 @@ func (p *Process) cleanup() {
 	default:
 		p.Kill()
 	}
-	for _, sign := range []string{"DATA RACE", "panic: ", "fatal error: "} {
+	signs := []string{"DATA RACE", "fatal error: "}
+	p.mu.Lock()
+	if !p.recovers {
+		signs = append(signs, "panic: ")
+	}
+	p.mu.Unlock()
+	for _, sign := range signs {
 		if p.Count(sign) > 0 {
 			t.Errorf("%s reports a %s", p.Name, sign)
 		}
@@ -234,6 +241,14 @@ func (p *Process) Terminate() {
 
 // MayEnd allows the process to exit by itself without failing the test.
 func (p *Process) MayEnd() *Process { p.expectExit(); return p }
+
+// MayRecover allows the process to log the panics of its workflows without failing the test.
+func (p *Process) MayRecover() *Process {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.recovers = true
+	return p
+}
 
 // Freeze sends SIGSTOP and waits until every thread has stopped. The signal is asynchronous, and a
 // thread that is still running could do what the test means to prevent.

@@ -102,7 +102,7 @@ func runTrial(t *testing.T, first uint64) {
 
 // startWorker starts the worker. Without its cache, every park is followed by a replay.
 func (tr *trial) startWorker(cache bool) {
-	options := []lab.Option{lab.WithFile(tr.File(tr.config)), lab.Env("SERVICE=" + tr.service.address)}
+	options := []lab.Option{tr.As("worker"), lab.WithFile(tr.File(tr.config)), lab.Env("SERVICE=" + tr.service.address)}
 	if !cache {
 		options = append(options, lab.Set("worker.cache_mib", "0"))
 	}

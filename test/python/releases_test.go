@@ -125,7 +125,7 @@ func TestRunBlocksOnAnEntryOfAnotherRelease(t *testing.T) {
 	worker.Terminate()
 	worker.Wait()
 	_, rest, _ := strings.Cut(s.config, "\nhttp:")
-	s.config = s.printEntries("[]") + "http:" + rest
+	s.config = s.printEntries(s.app, "[]") + "http:" + rest
 	s.startRoles("worker")
 	s.expectSuccess([]string{"noted", "modelled"}, "parcel fragile")
 }

@@ -3,6 +3,9 @@
 package python_test
 
 import (
+	"cmp"
+	"fmt"
+
 	"github.com/leasehold/leasehold/internal/testutil/pythontest"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -13,16 +16,23 @@ type appServer struct {
 
 	site                     *site
 	part, address, tokenFile string
+	// app replaces the site's, unless it is empty.
+	app string
 }
 
 func (s *site) newServer(part string) *appServer {
 	return &appServer{site: s, part: part, address: pythontest.ReserveAddress(s.t), tokenFile: s.File("the-token-of-the-" + part)}
 }
 
+// settings returns the configuration of the roles, without tools. Its worker runs the given workflows in this process.
+func (a *appServer) settings(workflows string) string {
+	return fmt.Sprintf("http: {listen: '127.0.0.1:0'}\nworker: {app: {address: %q, token_file: %q, workflows: %s}}\n", a.address, a.tokenFile, workflows)
+}
+
 // start does not wait until the process listens.
 func (a *appServer) start() {
 	s := a.site
-	a.Process = s.StartCommand(a.part, s.environ, s.python, "-m", "leasehold", a.part, s.app, "--listen", a.address, "--token-file", a.tokenFile)
+	a.Process = s.StartCommand(a.part, s.environ, s.python, "-m", "leasehold", a.part, cmp.Or(a.app, s.app), "--listen", a.address, "--token-file", a.tokenFile)
 }
 
 func (a *appServer) listens() bool { return pythontest.Listens(a.site.Ctx, a.address) }

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -37,20 +38,28 @@ func newSite(t *testing.T, app, workflows, rules string) *site {
 // newSiteIn is newSite with another Python environment.
 func newSiteIn(t *testing.T, environment, app, workflows, rules string) *site {
 	t.Helper()
-	bin := filepath.Join(environment, "bin")
-	s := &site{World: labtest.New(t, &programs), t: t, service: startService(t), python: filepath.Join(bin, "python3"), app: app}
-	s.environ = append(pythontest.Environ(environment, programs.Root, filepath.Join(programs.Root, "test/python/testdata")), "SERVICE="+s.service.address)
+	s := newEmptySite(t, labtest.New(t, &programs), environment, programs.Root)
+	s.app = app
 	s.workflows = s.newServer("workflows")
+	s.config = s.printEntries(app, rules) + s.workflows.settings(workflows)
+	return s
+}
+
+// newEmptySite returns a site without an app. It uses the Python package of the source tree, and also imports from folders.
+func newEmptySite(t *testing.T, world *lab.World, environment, source string, folders ...string) *site {
+	t.Helper()
+	bin := filepath.Join(environment, "bin")
+	s := &site{World: world, t: t, service: startService(t), python: filepath.Join(bin, "python3")}
+	folders = append(folders, filepath.Join(programs.Root, "test/python/testdata"))
+	s.environ = append(pythontest.Environ(environment, source, strings.Join(folders, ":")), "SERVICE="+s.service.address)
 	s.tools = s.newServer("tools")
-	s.config = s.printEntries(rules) + fmt.Sprintf("http: {listen: '127.0.0.1:0'}\nworker: {app: {address: %q, token_file: %q, workflows: %s}}\n",
-		s.workflows.address, s.workflows.tokenFile, workflows)
 	t.Cleanup(s.explainFailure)
 	return s
 }
 
-func (s *site) printEntries(rules string) string {
+func (s *site) printEntries(app, rules string) string {
 	s.t.Helper()
-	return s.Leasehold(s.environ, "tool", "entries", "--app", s.app, "--config", s.File("tools: "+rules),
+	return s.Leasehold(s.environ, "tool", "entries", "--app", app, "--config", s.File("tools: "+rules),
 		"--base-url", "http://"+s.tools.address, "--tools-token-file", s.tools.tokenFile).Must(s.t)
 }
 

@@ -1,15 +1,17 @@
-// Command goworker is the standard worker with the workflow "go", which interprets generated programs.
-// It is the reference for testdata/interpreter.py.
+// Command goworker is the leasehold command with the workflow "go", which interprets generated programs.
+// It is the reference for testdata/interpreter.py. It also has the workflows of the file that RELEASE names.
 package main
 
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
 	"net/url"
 	"os"
 
+	"github.com/leasehold/leasehold/pkg/command"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -17,7 +19,15 @@ import (
 func main() {
 	p := runner.Builtins()
 	p.Workflows = append(p.Workflows, workflow.Define("go", interpret))
-	os.Exit(runner.Worker(p))
+	if file := os.Getenv("RELEASE"); file != "" {
+		workflows, err := loadRelease(file)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		p.Workflows = append(p.Workflows, workflows...)
+	}
+	os.Exit(command.Main(p))
 }
 
 var errRefused = errors.New("refused")
