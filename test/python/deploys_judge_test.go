@@ -86,16 +86,19 @@ func (tr *deployTrial) judgeEffects() {
 func (tr *deployTrial) judgeRepeats(o *order, made map[string][]effect) {
 	for _, effects := range made {
 		for _, earlier := range effects[:len(effects)-1] {
-			skips := func(s shown) bool {
-				return slices.ContainsFunc(s.Detail.Skips, func(e protocol.SkippedEffect) bool { return string(e.OperationID) == earlier.key })
-			}
-			if slices.ContainsFunc(o.accepted, skips) {
+			if o.sawSkipped(earlier) {
 				tr.figures["repeats that were shown"]++
 			} else {
 				tr.fault("repeated", o, fmt.Sprintf("%+v; shown: %s", effects, o.accepted))
 			}
 		}
 	}
+}
+
+func (o *order) sawSkipped(e effect) bool {
+	return slices.ContainsFunc(o.accepted, func(s shown) bool {
+		return slices.ContainsFunc(s.Detail.Skips, func(skip protocol.SkippedEffect) bool { return string(skip.OperationID) == e.key })
+	})
 }
 
 // toldPattern matches an entry of a trace: a call, and what it returned.
@@ -118,6 +121,9 @@ func (tr *deployTrial) judgeLosses(o *order, e ending, made map[string][]effect)
 		case receipt == name && len(made[name]) > 0:
 		case receipt != name && len(made[receipt]) > 0 && o.mayTakeOutcome(name, receipt):
 			tr.figures["losses that were shown"]++
+		case receipt == "" && old[name].ForModel && slices.ContainsFunc(made[name], o.sawSkipped):
+			// A model's call that comes before a dropped reply reads "not executed". The operator saw that its effect stands.
+			tr.figures["declined calls that were shown"]++
 		default:
 			tr.fault("lost", o, fmt.Sprintf("%s got the receipt of %q: %s; shown: %s", name, receipt, e.Text, o.accepted))
 		}

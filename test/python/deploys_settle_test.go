@@ -31,7 +31,10 @@ type liveRun struct {
 
 const liveRunsSQL = `
 SELECT r.run_id::text, r.task_id, coalesce(origin.input, r.input) ->> 'task',
-  tried AND e.payload ? 'blocked', tried AND (e.kind = 'retry' OR e.payload ? 'missing_tool'),
+  -- The execution that is continued past a Do had expected that step. It may block where the next one does not.
+  tried AND e.payload ? 'blocked' AND NOT EXISTS (SELECT FROM leasehold.run_journal j
+    WHERE j.run_id = r.run_id AND j.epoch = e.epoch AND j.payload #>> '{note,allowed,recorded}' LIKE 'Do %'),
+  tried AND (e.kind = 'retry' OR e.payload ? 'missing_tool'),
   CASE WHEN NOT EXISTS (SELECT FROM leasehold.run_events v WHERE v.run_id = r.run_id AND v.name = e.payload #>> '{events,0}')
     THEN coalesce(e.payload #>> '{events,0}', '') ELSE '' END,
   coalesce(o.tool_name, ''),
