@@ -141,3 +141,19 @@ func TestCallThatMeetsAnotherServerIsSentAgain(t *testing.T) {
 	s.submitCall("plan", "send", `{"task": "plan"}`)
 	s.expectSuccess([]string{"plan"}, "parcel")
 }
+
+func TestToolsThatRenameAProtectedFieldWaitForItsRule(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "releases:old", "[noted]", "[{name: issue, data: {result: {/secret: mask}}}]")
+	s.app = "releases:new"
+	s.startRoles("worker", "dispatcher")
+	s.startServers(s.tools)
+	s.submitCall("plan", "issue", `{"task": "plan"}`)
+	// The data rule withholds the response's status from the evidence.
+	s.await("the app has refused the call", func() bool {
+		return len(s.service.effects("plan")) > 0 || s.Number(`SELECT count(*) FROM leasehold.operation_journal WHERE basis = 'not_executed'`) > 0
+	})
+	if effects := s.service.effects("plan"); len(effects) > 0 {
+		t.Errorf("the function has run: %q", effects)
+	}
+}

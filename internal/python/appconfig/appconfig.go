@@ -28,7 +28,9 @@ type Tool struct {
 	InputSchema  json.RawMessage `json:"input_schema"`
 	Lookup       bool            `json:"lookup"`
 	ResultSchema json.RawMessage `json:"result_schema"`
-	Undo         Undo            `json:"undo"`
+	// ResultFields has the paths that the result's type declares, such as "items.*.price".
+	ResultFields []string `json:"result_fields"`
+	Undo         Undo     `json:"undo"`
 }
 
 // Undo is the function that undoes another. It is zero if there is none.
@@ -140,6 +142,7 @@ func (t Tool) complete(entry *yaml.Node, server Server) error {
 	if class := ensure(section(config, "capabilities"), "class", text("none")); t.Lookup && class.Value != "none" {
 		section(config, "query")
 	}
+	t.nameProtectedResult(entry)
 	return t.checkDataRules(entry)
 }
 

@@ -3,6 +3,7 @@ package appconfig
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 	"strings"
 
@@ -65,6 +66,35 @@ func (t Tool) checkDataRules(entry *yaml.Node) error {
 		}
 	}
 	return nil
+}
+
+const protectedResultHeader = "Leasehold-Protected-Result"
+
+// nameProtectedResult has the entry tell the app which declared fields of the result its data rules cover. The tools of
+// another release then refuse the call if they have renamed one, because no rule would cover the new name.
+func (t Tool) nameProtectedResult(entry *yaml.Node) {
+	var protected []string
+	for _, field := range t.ResultFields {
+		parts := strings.Split(field, ".")
+		if slices.ContainsFunc(rulesOf(entry, "result"), func(rule []*yaml.Node) bool {
+			pointer := strings.Split(rule[0].Value, "/")[1:]
+			return len(parts) <= len(pointer) && slices.EqualFunc(parts, pointer[:len(parts)], func(a, b string) bool { return a == "*" || a == b })
+		}) {
+			protected = append(protected, url.QueryEscape(field))
+		}
+	}
+	headers := slices.DeleteFunc(slices.Clone(get(entry, "config", "headers").Content), func(header *yaml.Node) bool {
+		return get(header, "name").Value == protectedResultHeader // from an earlier print
+	})
+	if protected != nil {
+		header := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
+		set(header, "name", text(protectedResultHeader))
+		set(header, "value", text(strings.Join(protected, " ")))
+		headers = append(headers, header)
+	}
+	if given := get(entry, "config", "headers"); given.Kind == yaml.SequenceNode || given.IsZero() && protected != nil {
+		set(section(entry, "config"), "headers", &yaml.Node{Kind: yaml.SequenceNode, Content: headers})
+	}
 }
 
 // passRules gives an undo the data rules of the values that it gets from its call, unless it has its own for them.

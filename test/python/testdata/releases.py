@@ -1,4 +1,5 @@
-"""Two releases of an app. In the new one, a tool has a further parameter, and an argument a further field."""
+"""Two releases of an app. In the new one, a tool has a further parameter, an argument a further field,
+and a result another name for its field."""
 
 import contextlib
 
@@ -71,3 +72,21 @@ async def priced(run: leasehold.Run) -> str:
 async def undone(run: leasehold.Run) -> None:
     await priced(run)
     await run.sleep("wait", 3600)
+
+
+class OldKey(pydantic.BaseModel):
+    secret: str
+
+
+class Key(pydantic.BaseModel):
+    token: str = pydantic.Field(validation_alias=pydantic.AliasChoices("token", "secret"))
+
+
+@old.tool(name="issue")
+def old_issue(task: str) -> OldKey:
+    return OldKey(secret=service.call("post", task, "key"))
+
+
+@new.tool
+def issue(task: str) -> Key:
+    return Key(token=service.call("post", task, "key"))

@@ -110,6 +110,7 @@ def describe(app: App) -> dict[str, Any]:
             "description": inspect.getdoc(tool.function) or "",
             "input_schema": tool.input_schema,
             "result_schema": tool.result.schema,
+            "result_fields": tool.result.type["fields"],
             "undo": tool.undo and {"tool": tool.undo.name, "parameters": list(tool.undo.signature.parameters)},
             "lookup": tool.lookup is not None,
         }

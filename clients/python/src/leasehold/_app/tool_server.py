@@ -7,6 +7,7 @@ import logging
 import math
 import socket
 import traceback
+import urllib.parse
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 
@@ -120,6 +121,8 @@ class ToolServer:
             missing = f"the app has no {'lookup of' if lookup else 'tool'}"
             _log.warning("%s %r", missing, name)  # a data policy may hide the response from operators
             return _fail(503, "not_executed", f"{missing} {name}")
+        if lost := _lost_fields(request.headers.get("Leasehold-Protected-Result", ""), invocation.result):
+            return _fail(409, "not_executed", f"the entry has a data rule for {lost}, which the result of {name} lacks")
         with self._track(operation, lookup):
             return await _invoke(name, invocation, lookup, int(limit) / 1000)
 
@@ -131,6 +134,12 @@ class ToolServer:
             yield
         finally:
             self._running -= own
+
+
+def _lost_fields(protected: str, result: Codec) -> str:
+    """Name the protected fields that a result type lacks. Under a new name, their values would be stored in plain."""
+    fields = map(urllib.parse.unquote_plus, protected.split())
+    return "" if result.untyped else ", ".join(field for field in fields if field not in result.type["fields"])
 
 
 def _found(value: object, result: Codec) -> object:
