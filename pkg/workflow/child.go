@@ -96,6 +96,9 @@ func (c Child[In, Out]) StartWith(ctx context.Context, run *Run, id StepID, inpu
 // encodeInput returns a run's input in canonical form, and its digest.
 func encodeInput[In any](input In) (body json.RawMessage, digest string, err error) {
 	raw, err := json.Marshal(input)
+	if err != nil {
+		err = unencodable("the input of another run", err)
+	}
 	if err := cmp.Or(err, protocol.CheckSize(len(raw), protocol.MaxInputBytes)); err != nil {
 		return nil, "", fmt.Errorf("input: %w", err)
 	}

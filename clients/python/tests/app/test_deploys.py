@@ -105,6 +105,10 @@ async def not_a_number(run: Run) -> float:
 NOT_A_STRING: Any = 5
 
 
+@app.workflow
+async def greets(run: Run, name: str) -> None: ...
+
+
 @pytest.mark.parametrize(
     ("bug", "kind"),
     [
@@ -113,7 +117,8 @@ NOT_A_STRING: Any = 5
         (lambda run: run.do("step", typo), "AttributeError"),
         (missing_module, "ModuleNotFoundError"),
         (not_a_number, "TypeError"),
-        (lambda run: pay(NOT_A_STRING), "a call's arguments"),
+        (lambda run: pay(NOT_A_STRING), "arguments do not fit"),
+        (lambda run: run.child("child", greets, NOT_A_STRING), "arguments do not fit"),
     ],
 )
 def test_bug_blocks_the_run_until_a_fix(env: Env, bug: Callable[[Run], Awaitable[object]], kind: str) -> None:

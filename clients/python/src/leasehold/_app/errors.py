@@ -18,7 +18,7 @@ class PermanentError(LeaseholdError):
 
 
 class ArgumentsError(PermanentError):
-    """The arguments of a call do not fit their types."""
+    """The arguments of a call, or the input of another run, do not fit their types."""
 
 
 class RejectedError(LeaseholdError):
@@ -145,7 +145,7 @@ def _bug_in(error: BaseException) -> str:
     if isinstance(error, StepError):
         return error._bug
     if isinstance(error, ArgumentsError):
-        return "a call's arguments do not fit their types"
+        return "arguments do not fit their types"
     # Python's own subclasses count, such as ModuleNotFoundError. Those of a library or of the app do not.
     is_bug = isinstance(error, TypeError | AttributeError | NameError | ImportError)
     return type(error).__name__ if is_bug and type(error).__module__ == "builtins" else ""

@@ -145,7 +145,7 @@ class Run:
             op="child",
             id=id,
             name=own.name if own else cast(str, workflow),
-            value=given.encode_valid(input, f'the input of step "{id}"'),
+            value=given.encode_request(input, f'the input of step "{id}"'),
             input=given.type,
             history=given.history,
             result=result.type,
@@ -274,7 +274,7 @@ class Run:
     def continue_as_new(self, input: object = None) -> NoReturn:
         """End this run, and give its task a new one with this input and an empty journal."""
         self._execution.admit(Origin.here("run.continue_as_new"))
-        raise _Continued(self._workflow.input.encode_valid(input, "the input of the next run"))
+        raise _Continued(self._workflow.input.encode_request(input, "the input of the next run"))
 
     def _call_by_name(
         self,

@@ -90,7 +90,7 @@ class Codec:
         return data
 
     def encode_request(self, value: object, what: str) -> Any:
-        """Like encode_valid, for the arguments of a call."""
+        """Like encode_valid, for the arguments of a call, or the input of another run."""
         try:
             return self.encode_valid(value, what)
         except PermanentError as error:
