@@ -26,6 +26,8 @@ type MismatchDetail struct {
 	Skips []SkippedEffect `json:"skips,omitempty"`
 	// Repeats is set if the new call is a skipped one under another tool's name. To continue, an operator must allow the repeat.
 	Repeats bool `json:"repeats,omitempty"`
+	// Unreadable is set if a stored value does not fit the code's type. A run that continues gets an error or an empty field for it.
+	Unreadable bool `json:"unreadable,omitempty"`
 	// Error and Traceback describe a bug in the code. They can quote values, so data rules apply to them.
 	Error     string `json:"error,omitempty"`
 	Traceback string `json:"traceback,omitempty"`

@@ -71,8 +71,8 @@ func (s *Store) continueRun(ctx context.Context, run protocol.RunID, seen protoc
 	case "missing":
 		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
 	case "repeats":
-		return fmt.Errorf("%s: %w: it would repeat the effect of %s under another tool's name. Roll back, or keep the old call under a patch. "+
-			"To send it again, give --repeat-effects", verb, protocol.ErrNotAllowed, seen.Recorded)
+		return fmt.Errorf("%s: %w: its next call has the request of %s, whose tool is gone, so it may repeat that effect under a new name. "+
+			"Roll back, or keep the old call under a patch. To send it anyway, give --repeat-effects", verb, protocol.ErrNotAllowed, seen.Recorded)
 	case "not_blocked":
 		return fmt.Errorf("%s: %w: the run is not blocked", verb, protocol.ErrNotAllowed)
 	}

@@ -215,7 +215,7 @@ func (r *Run) checkFit(v storedValue, t valueType, err error) error {
 		if e, ok := errors.AsType[*hosting.MisfitError](err); ok && e.Field != "" {
 			m.Requested += ", with field " + e.Field
 		}
-		return cmp.Or(r.block(m), err)
+		return cmp.Or(r.blockWith(m, unreadable), err)
 	}
 	return r.checkRenamed(v, r.shapes.journaled[v.shape], t)
 }
@@ -231,8 +231,10 @@ func (r *Run) checkRenamed(v storedValue, before []string, t valueType) error {
 		return nil
 	}
 	m.Recorded, m.Requested = fmt.Sprintf("%s with field %s", v.source, from), fmt.Sprintf("%s as %s, with field %s", v.source, t.name, to)
-	return r.block(m)
+	return r.blockWith(m, unreadable)
 }
+
+func unreadable() protocol.MismatchDetail { return protocol.MismatchDetail{Unreadable: true} }
 
 // decodeResult decodes a step's result. If it does not fit T, the run is blocked until the code is corrected.
 func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMessage) (T, error) {

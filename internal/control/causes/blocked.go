@@ -24,8 +24,11 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 	if len(d.Fields) > 0 {
 		summary += " in " + strings.Join(d.Fields, ", ")
 	}
-	return newCause(store.CauseBlocked, f.Since, summary,
-		"Roll back, or put the change under a patch. The run then goes on by itself. "+IfContinued(m, d))
+	cure := "Roll back to the code that wrote the journal, or put the change under a patch."
+	if d.Unreadable {
+		cure = "Deploy a workflow whose type reads the stored value: roll back if that type has changed, or finish the rollout if a newer tool or worker wrote the value."
+	}
+	return newCause(store.CauseBlocked, f.Since, summary, cure+" The run then goes on by itself. "+IfContinued(m, d))
 }
 
 // IfContinued says what `run continue` would do to a blocked run. detail may be nil, as after a block by an older worker.
@@ -39,8 +42,10 @@ func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
 	switch {
 	case m.Recorded == "":
 		return "It cannot be continued: " + m.Reason + "."
+	case d.Unreadable:
+		return "`run continue` would give the code an error or an empty field in place of " + m.Recorded + ", which can fail the run and start its undos."
 	case d.Repeats:
-		return "`run continue` needs --repeat-effects, because it would repeat an effect. It would send " + d.Sends + ", although " + standing + "."
+		return "`run continue` needs --repeat-effects, because it may repeat an effect under a new name. It would send " + d.Sends + ", although " + standing + "."
 	case d.Sends != "" && len(skips) > 0:
 		return "`run continue` would send " + d.Sends + ", although " + standing + "."
 	case d.Sends != "":
