@@ -121,9 +121,6 @@ func (tr *deployTrial) judgeLosses(o *order, e ending, made map[string][]effect)
 		case receipt == name && len(made[name]) > 0:
 		case receipt != name && len(made[receipt]) > 0 && o.mayTakeOutcome(name, receipt):
 			tr.figures["losses that were shown"]++
-		case receipt == "" && old[name].ForModel && slices.ContainsFunc(made[name], o.sawSkipped):
-			// A model's call that comes before a dropped reply reads "not executed". The operator saw that its effect stands.
-			tr.figures["declined calls that were shown"]++
 		default:
 			tr.fault("lost", o, fmt.Sprintf("%s got the receipt of %q: %s; shown: %s", name, receipt, e.Text, o.accepted))
 		}

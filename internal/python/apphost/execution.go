@@ -71,6 +71,11 @@ func execute(
 			worker.Interrupt(hosting.ErrReplay)
 			return nil, hosting.ErrReplay
 		}
+		if tool := e.sequence.wronglyDeclined(m); tool != "" {
+			e.block(protocol.Mismatch{Requested: "the call of " + tool, Reason: "the code lacks a model request that came before the recorded call of " +
+				tool + ". Put that change under `if await run.patched(...)`"})
+			return nil, context.Cause(ctx)
+		}
 		switch m := m.(type) {
 		case request:
 			e.caughtUp.Store(e.sequence.endsWith(m))

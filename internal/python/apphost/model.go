@@ -45,9 +45,9 @@ func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) 
 }
 
 // declineEarlyCall answers a call that overtakes a recorded reply. Only a model can be told to go on without it.
-func (e *execution) declineEarlyCall(ctx context.Context, r *callRequest) (raw, error) {
+func (e *execution) declineEarlyCall(ctx context.Context, r *callRequest, reply protocol.StepID) (raw, error) {
 	if r.ForModel {
-		e.sequence.naming.takeBack(r.ID)
+		e.sequence.decline(r, reply)
 		return raw(notSentThen), nil
 	}
 	e.block(protocol.Mismatch{Requested: "the call of " + r.Name, Reason: fmt.Sprintf(

@@ -26,6 +26,8 @@ type sequence struct {
 	passed int
 	// nextTurns has the recorded step that each open model URL has yet to request.
 	nextTurns map[protocol.StepID]struct{}
+	// declined has, for such a step, the tool of a recorded call that was declined because it came first.
+	declined map[protocol.StepID]string
 }
 
 func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
@@ -34,6 +36,7 @@ func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
 	s := sequence{engine: engine, naming: newNaming(engine, worker, recorded), rank: map[protocol.StepID]int{}}
 	s.expected = slices.DeleteFunc(recorded, engine.Excused)
 	s.nextTurns = map[protocol.StepID]struct{}{}
+	s.declined = map[protocol.StepID]string{}
 	for i, id := range s.expected {
 		s.rank[id] = i + 1
 	}

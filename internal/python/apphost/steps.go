@@ -39,8 +39,8 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 	case *modelRequest:
 		return e.askModel(ctx, r)
 	case *callRequest:
-		if e.sequence.overtakesReply(r) {
-			return e.declineEarlyCall(root, r)
+		if reply := e.sequence.overtakenReply(r); reply != "" {
+			return e.declineEarlyCall(root, r, reply)
 		}
 		if r.ForModel {
 			return e.callForModel(root, ctx, r)
