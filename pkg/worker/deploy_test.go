@@ -139,6 +139,23 @@ func TestCallOfARenamedToolNeedsPermissionToRepeat(t *testing.T) {
 	}, func() any { return nil })
 }
 
+func TestEachRenamedCallNeedsItsOwnPermission(t *testing.T) {
+	t.Parallel()
+	release := func(a, b protocol.StepID) workflow.Workflow {
+		return code(func(ctx context.Context, r *workflow.Run) error {
+			return errors.Join(charge(ctx, r, a, "echo", order{Cents: 1}), charge(ctx, r, b, "echo", order{Cents: 2}), r.Sleep(ctx, "wait", time.Hour))
+		}).strict()
+	}
+	s := newShop(t, store.NewTask{})
+	s.deploy(release("a", "b"))
+	s.sleeps("wait")
+	s.deploy(release("first", "second"))
+	s.continuePast("a recorded call is requested under another step id")
+	if sends := s.blocked("second").BlockedDetail.Sends; !strings.Contains(sends, `"second"`) {
+		t.Errorf("the run would send %s", sends)
+	}
+}
+
 func TestContinuedInputIsLeftToTheWorkerThatWroteItsNewField(t *testing.T) {
 	t.Parallel()
 	type withCursor struct{ Page, Cursor int }
@@ -163,6 +180,9 @@ var bugs = map[string]func(context.Context, *workflow.Run) (float64, error){
 	"a runtime error": func(_ context.Context, r *workflow.Run) (float64, error) { return []float64{}[len(r.TaskID())], nil },
 	"a call's request does not fit JSON": func(ctx context.Context, r *workflow.Run) (float64, error) {
 		return workflow.Tool[float64, float64]{Name: "echo"}.Call(ctx, r, "ship", math.NaN())
+	},
+	"the input of another run does not fit JSON": func(context.Context, *workflow.Run) (float64, error) {
+		return 0, workflow.ContinueAsNew(math.NaN())
 	},
 	"the workflow's result does not fit JSON": func(context.Context, *workflow.Run) (float64, error) { return math.NaN(), nil },
 }

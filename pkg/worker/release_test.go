@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -57,7 +58,9 @@ func TestRenamedFieldOfAContinuationBlocks(t *testing.T) {
 		s.follow(2)
 		s.deploy(workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ byCursor) (int, error) { return 0, pay(ctx, r, "again") }))
 		s.exec(`DELETE FROM leasehold.queue_pauses`)
-		s.shows("blocked", "field Page", "field Cursor")
+		if advice := s.blocked("field Page", "field Cursor").Cause.Advice; !strings.Contains(advice, "finish the rollout") {
+			t.Errorf("the advice is %q", advice)
+		}
 		s.deploy(old)
 		s.ends(protocol.RunSucceeded, "next")
 	}

@@ -62,10 +62,7 @@ func (h *hostedRun) Registered(id protocol.StepID) bool { return len(h.run.journ
 
 func (h *hostedRun) Requested(id protocol.StepID, tool string, request json.RawMessage, history []hosting.FieldHistory) bool {
 	in, err := h.run.intent(Call{Step: id, Tool: tool, Request: request})
-	return err == nil && slices.ContainsFunc(h.run.journal.calls[id], func(op operation) bool {
-		sealed, err := h.run.sealAsRecorded(in, op, history)
-		return err == nil && op.Tool == tool && sealed.Digest == op.Digest
-	})
+	return err == nil && h.run.requested(id, in, history)
 }
 
 func (h *hostedRun) Skipped() (ids []protocol.StepID) {
@@ -73,6 +70,10 @@ func (h *hostedRun) Skipped() (ids []protocol.StepID) {
 		ids = append(ids, m.Step)
 	}
 	return ids
+}
+
+func (h *hostedRun) ExcusedAhead() []protocol.StepID {
+	return slices.DeleteFunc(stepsOf(h.run.excusedCalls()), func(id protocol.StepID) bool { return !h.run.isExcusedAhead(id) })
 }
 
 func (h *hostedRun) Ended() error { return h.run.endedError() }

@@ -104,6 +104,8 @@ type journal struct {
 	// allowed has the mismatches that an operator let pass, and excused the steps that were skipped then.
 	allowed []protocol.Mismatch
 	excused []protocol.StepID
+	// excusedAt has the position of the first permission that excused each of them. The execution adds to it.
+	excusedAt map[protocol.StepID]int
 }
 
 type step struct {
@@ -291,10 +293,8 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 	case n.Patched != nil:
 		j.patches[string(e.Step)] = patch{applied: *n.Patched, position: position}
 	case n.Allowed != nil:
-		j.allowed, j.excused = append(j.allowed, *n.Allowed), append(j.excused, n.Excused...)
-		for _, id := range n.Excused {
-			delete(j.unvisited, id)
-		}
+		j.allowed = append(j.allowed, *n.Allowed)
+		j.excuse(n.Excused, position)
 	case n.Final:
 		j.final, j.finalRun = *n, e.RunID
 		if n.Chosen {
@@ -302,6 +302,15 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 		}
 	case n.Retry != nil:
 		j.addRetry(n, position, !j.isOwn(e.RunID))
+	}
+}
+
+// excuse lets the code skip steps, by a permission at that position.
+func (j *journal) excuse(steps []protocol.StepID, position int) {
+	j.excused = append(j.excused, steps...)
+	for _, id := range steps {
+		delete(j.unvisited, id)
+		put(&j.excusedAt, id, cmp.Or(j.excusedAt[id], position))
 	}
 }
 

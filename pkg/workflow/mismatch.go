@@ -32,10 +32,7 @@ func (r *Run) block(m protocol.Mismatch, excused ...protocol.StepID) error {
 	if err := r.writeNote(r.ctx, &note{Allowed: &m, Excused: excused}); err != nil {
 		return err
 	}
-	r.journal.excused = append(r.journal.excused, excused...)
-	for _, id := range excused {
-		delete(r.journal.unvisited, id)
-	}
+	r.journal.excuse(excused, r.journal.length+1)
 	return nil
 }
 
@@ -193,7 +190,7 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 	if err := r.checkRenamedAhead(c.span, c.sealed.describe, same); err != nil {
 		return err
 	}
-	if err := r.checkRenamedTool(c); err != nil {
+	if err := r.checkRenamedCall(c); err != nil {
 		return err
 	}
 	return r.checkSkipped(r.skippedBefore(c.span), c.sealed.describe, true, func(op milestone) string {

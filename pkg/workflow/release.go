@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -121,10 +122,10 @@ func (r *Run) checkNewDo(id protocol.StepID) error {
 	return r.block(protocol.Mismatch{Reason: "a recorded step was skipped", Recorded: fmt.Sprintf("Do %q", recorded), Requested: fmt.Sprintf("Do %q", id)}, recorded)
 }
 
-// checkRenamedTool blocks, under edition 2, a new call that has the request of a skipped effect whose tool the worker
-// no longer has. It is most likely the same call under a new name, so an operator must allow the repeat. A
-// permission to skip that effect for another call does not cover this one.
-func (r *Run) checkRenamedTool(c *pendingCall) error {
+// checkRenamedCall blocks, under edition 2, a new call that has the request of a skipped effect, and is most likely the same
+// call under a new name. If the worker no longer has that effect's tool, an operator must allow the repeat. A permission
+// to skip the effect has named another call, so it does not cover this one.
+func (r *Run) checkRenamedCall(c *pendingCall) error {
 	worker, knows := r.backend.(interface{ HasTool(name string) bool })
 	if !knows || r.state.Edition < 2 || !r.options.Strict || len(r.journal.unvisited)+len(r.journal.excused) == 0 {
 		return nil
@@ -132,22 +133,47 @@ func (r *Run) checkRenamedTool(c *pendingCall) error {
 	skipped := r.skippedBefore(c.span)
 	candidates := r.standing(slices.Concat(skipped, r.excusedCalls()))
 	i := slices.IndexFunc(candidates, func(m milestone) bool {
-		formerly := c.intent
-		formerly.Tool = m.Tool
-		return m.child == nil && m.Tool != c.intent.Tool && !worker.HasTool(m.Tool) && r.sameRequest(formerly, m.Step)
+		formerly := Intent{ID: c.intent.ID, Step: c.intent.Step, Tool: m.Tool, Body: c.intent.Body, Digest: c.intent.Digest}
+		// checkSkipped finds a call to the same tool, unless it is excused.
+		renamed := m.Tool == c.intent.Tool && r.isExcusedAhead(m.Step) || m.Tool != c.intent.Tool && !worker.HasTool(m.Tool)
+		return m.child == nil && renamed && r.requested(m.Step, formerly, r.hosted[c.intent.Step].History)
 	})
 	if i < 0 || stepctx.IsReadOnly(r.ctx, c.intent.Tool) {
 		return nil
 	}
-	m := protocol.Mismatch{Reason: reasonSkipped, Recorded: candidates[i].describe(), Requested: c.sealed.describe()}
+	repeats := candidates[i].Tool != c.intent.Tool
+	m := protocol.Mismatch{Reason: reasonRenamed, Recorded: candidates[i].describe(), Requested: c.sealed.describe()}
+	if repeats {
+		m.Reason = reasonSkipped
+	}
 	return r.blockWith(m, func() protocol.MismatchDetail {
 		detail := r.skipDetail(candidates, m.Requested, true)
-		detail.Repeats = true
+		detail.Repeats = repeats
 		return detail
 	}, stepsOf(skipped)...)
 }
 
-// excusedCalls returns the calls that an operator has let the run skip, and that the code has not reached.
+// requested reports whether an operation of a step has the tool of an unsealed intent, and its request in any form.
+func (r *Run) requested(id protocol.StepID, in Intent, history []hosting.FieldHistory) bool {
+	return slices.ContainsFunc(r.journal.calls[id], func(op operation) bool {
+		sealed, err := r.sealAsRecorded(in, op, history)
+		return err == nil && op.Tool == in.Tool && sealed.Digest == op.Digest
+	})
+}
+
+// isExcusedAhead reports whether the code may yet come to an excused step, because it has reached none that was recorded
+// later. Steps after the permission do not count: the new code has put them first.
+func (r *Run) isExcusedAhead(id protocol.StepID) bool {
+	j := r.journal
+	for reached := range r.used {
+		if start := j.startOf(reached); j.startOf(id) < start && start < j.excusedAt[id] {
+			return false
+		}
+	}
+	return j.excusedAt[id] > 0
+}
+
+// excusedCalls returns the calls that an operator has let the run skip, and that the code has not reached, oldest first.
 func (r *Run) excusedCalls() (calls []milestone) {
 	for _, id := range sortedSet(r.journal.excused) {
 		_, reached := r.used[id]
@@ -155,6 +181,7 @@ func (r *Run) excusedCalls() (calls []milestone) {
 			calls = append(calls, milestone{operation: op})
 		}
 	}
+	slices.SortStableFunc(calls, func(a, b milestone) int { return cmp.Compare(a.position, b.position) })
 	return calls
 }
 

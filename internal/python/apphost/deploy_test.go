@@ -49,14 +49,17 @@ func TestRemovedCallDoesNotAnswerACallAfterAWait(t *testing.T) {
 	app.play(`< {"op":"reply","ref":21,"value":"balance"}`)
 }
 
-func TestExcusedCallIsNotSentAgain(t *testing.T) {
+func TestExcusedCallsAreNotSentAgain(t *testing.T) {
 	const newCall = `> {"op":"call","ref":1,"name":"refund","value":{},"alone":true}`
 	s := setup(t)
-	s.paidDeposit().replay().play(newCall).play(`< closed`)
-	app := s.continued("a recorded call was skipped").play(newCall)
+	app := s.paidDeposit().play(payBalance)
+	s.succeed("pay", `"balance"`)
+	app.play(`< {"op":"reply","ref":21}`).replay().play(newCall).play(`< closed`)
+	app = s.continued("a recorded call was skipped").play(newCall)
 	s.succeed("refund", `{}`)
 	app.play(`< {"op":"reply","ref":1}`).replay().play(newCall).play(`< {"op":"reply","ref":1}`).
-		play(payDeposit).play(`< {"op":"reply","ref":20,"id":"pay:015abd7f5c:1","value":"deposit"}`)
+		play(payDeposit).play(`< {"op":"reply","ref":20,"id":"pay:015abd7f5c:1","value":"deposit"}`).
+		play(payBalance).play(`< {"op":"reply","ref":21,"value":"balance"}`)
 }
 
 func TestDroppedModelRequestDeclinesNoCallAfterAWait(t *testing.T) {
@@ -85,4 +88,30 @@ func TestChangedCallStaysPairedBehindANewDo(t *testing.T) {
 		< {"op":"reply","ref":1,"value":2}
 	`).play(payBalance).play(`< closed`)
 	s.awaitRecord(`"the request changed".*"fields": ?\["/b"\]`)
+}
+
+func TestPermissionForANewCallDoesNotCoverAChangedOne(t *testing.T) {
+	const newCall = `> {"op":"call","ref":1,"name":"refund","value":{},"alone":true}`
+	s := setup(t)
+	s.paidDeposit().replay().play(newCall).play(`< closed`)
+	app := s.continued("a recorded call was skipped").play(newCall)
+	s.succeed("refund", `{}`)
+	app.play(`< {"op":"reply","ref":1}`).replay().play(newCall).play(`< {"op":"reply","ref":1}`).play(payBalance).play(`< closed`)
+	s.continued("the request changed").play(newCall).play(`< {"op":"reply","ref":1}`).
+		play(payBalance).play(`< {"op":"reply","ref":21,"value":"deposit"}`)
+}
+
+func TestDroppedModelRequestBlocksIfARecordedCallWasDeclined(t *testing.T) {
+	const call = `> {"op":"call","ref":10,"name":"pay","value":{},"for_model":true,"alone":true}`
+	const declined = `< {"op":"reply","ref":10,"value":"Error: the call was not executed"}`
+	const paid = `< {"op":"reply","ref":10,"value":"~paid"}`
+	s := setup(t)
+	app := s.execution().play(turn(1)).play(turn(2)).play(call)
+	s.succeed("pay", `"paid"`)
+	// A framework that goes on to the recorded reply is not blocked.
+	app = app.play(paid).play(pause).replay().play(turn(1)).play(call).play(declined).play(turn(2)).play(call).play(paid).play(pause)
+	app.replay().play(turn(1)).play(call).play(declined).play(`
+		> {"op":"sleep","ref":22,"id":"pause","ms":0,"alone":true}
+		< closed`)
+	s.awaitBlocked("lacks a model request")
 }

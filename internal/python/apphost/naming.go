@@ -66,8 +66,13 @@ func (n *naming) takeBack(id protocol.StepID) {
 // asChanged returns the id of a skipped call to the tool of a new one, or else the new one's. The run blocks either way.
 // But if an operator continues it, a changed call gets the recorded outcome, where a new one would be sent.
 func (n *naming) asChanged(r *callRequest, isAhead func(protocol.StepID) bool) protocol.StepID {
-	for _, id := range n.engine.Skipped() {
-		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) && isAhead(id) {
+	if n.engine.Registered(r.ID) {
+		return r.ID // an excused call is not awaited, but is no new one either
+	}
+	// A permission for a new call excuses all recorded ones behind it, but does not cover a change of those.
+	ahead := slices.DeleteFunc(n.engine.Skipped(), func(id protocol.StepID) bool { return !isAhead(id) })
+	for _, id := range append(ahead, n.engine.ExcusedAhead()...) {
+		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {
 			return id
 		}
 	}

@@ -62,6 +62,8 @@ type Engine interface {
 	Requested(id protocol.StepID, tool string, request json.RawMessage, history []FieldHistory) bool
 	// Skipped lists the recorded steps, oldest first, for which a new call would block the run.
 	Skipped() []protocol.StepID
+	// ExcusedAhead lists the excused calls, oldest first, that the code has neither reached nor passed.
+	ExcusedAhead() []protocol.StepID
 	// Ended returns the error that has ended the execution, or nil. Any other error is a step's outcome.
 	Ended() error
 	// Wrote reports whether this execution has added to the journal.

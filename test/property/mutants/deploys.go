@@ -28,7 +28,7 @@ func deploys() []mutant {
 		{
 			"deploy: excused call", "a call that an operator let the run skip is sent again",
 			[]edit{{file: host + "sequence.go", old: "newNaming(engine, worker, recorded)", new: "newNaming(engine, worker, slices.DeleteFunc(slices.Clone(recorded), engine.Excused))"}},
-			app("TestExcusedCallIsNotSentAgain"),
+			app("TestExcusedCallsAreNotSentAgain"),
 		},
 		{
 			"deploy: renamed tool", "a call is repeated under its tool's new name without a permission",
