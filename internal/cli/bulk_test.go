@@ -114,6 +114,7 @@ func TestInvalidBulkRequestChangesNothing(t *testing.T) {
 		{"console", "/bulk/cancel reason=r", "another filter"},
 		{"console", "/bulk/cancel?workflow=w&since=today reason=r", "must be a duration"},
 		{"console", "/bulk/delete?workflow=w reason=r", "cancel or retry"},
+		{"console", "/bulk/continue?workflow=w reason=r", "cancel or retry"},
 	} {
 		s.expect(c.via, c.request, 422, c.want)
 	}

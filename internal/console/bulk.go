@@ -1,10 +1,11 @@
 package console
 
 import (
-	"fmt"
+	"errors"
 	"html/template"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -20,6 +21,9 @@ const (
 	// maxSkippedShown bounds the errors that the form carries from batch to batch.
 	maxSkippedShown = 20
 )
+
+// bulkActions lacks continue, because the preview does not show what each run would send.
+var bulkActions = []store.BulkAction{store.BulkCancel, store.BulkRetry}
 
 // bulkPage is the dry run or the progress of a bulk action. Its form holds all state, so any
 // replica can serve the next batch.
@@ -46,7 +50,7 @@ func (p bulkPage) Processed() int { return p.Changed + p.Skipped }
 
 // bulkLinks returns the bulk actions that fit the filter of the run list.
 func (q *request) bulkLinks(f store.RunQuery) (links []tab) {
-	for _, action := range []store.BulkAction{store.BulkCancel, store.BulkRetry} {
+	for _, action := range bulkActions {
 		if control.CheckBulk(store.BulkRequest{Action: action, Filter: f, DryRun: true}) == nil {
 			links = append(links, tab{Name: bulkTitle(action), Href: "/bulk/" + string(action) + "?" + q.runFilterValues().Encode()})
 		}
@@ -63,8 +67,8 @@ func (q *request) bulkRequest() (store.BulkRequest, bulkPage, error) {
 	r := store.BulkRequest{Action: store.BulkAction(q.PathValue("action")), Filter: f}
 	p := bulkPage{frame: q.frame(bulkTitle(r.Action), "runs"), Action: r.Action, Filter: q.runFilterValues()}
 	p.Still = true
-	if r.Action == store.BulkContinue { // the preview does not show what each run would send
-		err = fmt.Errorf("bulk action %s: %w", r.Action, protocol.ErrNotFound)
+	if !slices.Contains(bulkActions, r.Action) {
+		err = &protocol.FieldError{Field: "action", Err: errors.New("must be cancel or retry")}
 	}
 	return r, p, err
 }
