@@ -157,6 +157,7 @@ var withoutLease = map[string]string{
 	"acquire_runs_v2":           "as acquire_runs",
 	"acquire_lease_v2":          "as acquire_lease",
 	"continue_run":              "operator; only the mismatch that was seen, audited",
+	"continue_run_v2":           "as continue_run",
 	"send_signal_v2":            "as send_signal",
 	"signal_with_start_v2":      "as signal_with_start",
 	"entry_role":                "reads only its arguments",
