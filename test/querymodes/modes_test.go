@@ -22,8 +22,8 @@ const root = "../.."
 
 // exempt has the reason for each statement that no role sends in the mode of its DSN.
 var exempt = map[string]string{
-	`rules."SET LOCAL ROLE leasehold_owner"`: "the migrator connects directly",
-	"rules.unfinishedRunsSQL":                "the migrator connects directly",
+	`dbquery."SET LOCAL ROLE leasehold_owner"`: "the migrator connects directly",
+	"dbquery.unfinishedRunsSQL":                "the migrator connects directly",
 }
 
 func TestEveryStatementRunsInEachDocumentedMode(t *testing.T) {
