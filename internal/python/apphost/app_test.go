@@ -78,6 +78,14 @@ func TestShutdownParksTheRunWithoutUsingAnAttempt(t *testing.T) {
 	s.awaitRun(`{"status":"succeeded","attempts":1}`)
 }
 
+func TestStalledAppParksTheRunWithThatCause(t *testing.T) {
+	s := setup(t)
+	s.execution().play(`
+		> {"op":"shutdown","stalled":true}
+		< closed`)
+	s.awaitRecord("code blocks the app's event loop")
+}
+
 func shortLease(s *settings) {
 	s.worker.LeaseTTL = 3 * time.Second
 	s.worker.HeartbeatInterval = 700 * time.Millisecond

@@ -169,7 +169,7 @@ func (e *execution) read() {
 		case *resultMessage:
 			e.results.put(m)
 		case *shutdownMessage:
-			e.worker.Interrupt(hosting.UnavailableError("the app is shutting down"))
+			e.worker.Interrupt(m.cause())
 		case *misuseMessage:
 			e.block(m.Misuse)
 		case *raiseMessage:

@@ -315,7 +315,19 @@ type resultMessage struct {
 }
 
 // shutdownMessage announces that the app stops, so the run is parked without using an attempt.
-type shutdownMessage struct{ unrecorded }
+type shutdownMessage struct {
+	unrecorded
+
+	// Stalled says that the app gives the run up because its event loop is blocked. The process may recover.
+	Stalled bool `json:"stalled"`
+}
+
+func (m *shutdownMessage) cause() hosting.UnavailableError {
+	if m.Stalled {
+		return "code blocks the app's event loop. The app's log names the line"
+	}
+	return "the app is shutting down"
+}
 
 // misuseMessage blocks the run, because its code has broken a rule.
 type misuseMessage struct {

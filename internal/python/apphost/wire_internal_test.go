@@ -21,7 +21,7 @@ func TestPythonTypesHaveTheSameMembers(t *testing.T) {
 	want := map[string][]string{
 		"Hello":        membersOf(hello{}),
 		"Welcome":      without(membersOf(welcome{}), "refused"),
-		"refuse":       {"op", "refused"},
+		"refuse":       {"op", "refused", "stalled"}, // the last is for the readiness probe
 		"Header":       without(membersOf(header{}), "op", "id"),
 		"ValueType":    membersOf(hosting.Type{}),
 		"FieldHistory": membersOf(hosting.FieldHistory{}),

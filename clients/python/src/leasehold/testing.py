@@ -11,13 +11,13 @@ from typing import Any, Generic, ParamSpec, TypeVar, overload
 from urllib.parse import quote
 
 from ._app.app import App, find_workflow
+from ._app.attempt import Invocation
 from ._app.engine import Engine, Engines
 from ._app.errors import RejectedError, format_error
 from ._app.execution import invoke
 from ._app.run import Run
 from ._app.steps import UNTYPED
 from ._app.tool import Tool
-from ._app.tool_server import Invocation
 from ._app.values import Codec
 from ._errors import ApiError, TaskCancelledError, TaskFailedError
 

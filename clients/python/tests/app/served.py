@@ -24,8 +24,6 @@ async def act(how: str) -> int:
             raise ExceptionGroup("two", [leasehold.RejectedError("no"), TimeoutError()])
         case "exit":
             sys.exit(1)
-        case "hang":
-            await asyncio.Event().wait()
         case "slow":
             while not Path("finish").exists():
                 await asyncio.sleep(0.01)

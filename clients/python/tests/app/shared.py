@@ -65,7 +65,7 @@ def evict(env: Env) -> None:
     """End the parked executions, as a deploy does."""
     assert env._engine
     server = env._engine.server
-    old = set(server._executions)
+    old = set(server.connections)
     for execution in old:
-        server.code.put(execution.drain)
-    until(lambda: not old & server._executions)
+        server.loops.code.put(execution.drain)
+    until(lambda: not old & set(server.connections))

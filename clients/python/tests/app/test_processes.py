@@ -1,53 +1,14 @@
 import contextlib
 import json
-import os
 import socket
 import subprocess
-import sys
-import uuid
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-import httpx
 import pytest
+from server import ENVIRON, TOKEN, Server
 from shared import until
-
-TOKEN = "0123456789abcdef"
-ENVIRON = os.environ | {"PYTHONPATH": os.pathsep.join([str(Path(__file__).parent), os.environ.get("PYTHONPATH", "")])}
-
-
-class Server:
-    def __init__(self, part: str, folder: Path) -> None:
-        self.folder = folder
-        (folder / "token").write_text(f"\ufeffthe-token-before-a-rotation\r\n{TOKEN}\r\n")
-        # A bound socket that does not listen keeps the port from other tests.
-        with socket.socket() as reserved:
-            reserved.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            reserved.bind(("127.0.0.1", 0))
-            self.address = reserved.getsockname()
-            flags = [f"--listen=127.0.0.1:{self.address[1]}", "--token-file=token"]
-            self.process = subprocess.Popen(
-                [sys.executable, "-m", "leasehold", part, "served:app", *flags], cwd=folder, env=ENVIRON
-            )
-            until(self.listens)
-
-    def listens(self) -> bool:
-        with socket.socket() as probe:
-            return probe.connect_ex(self.address) == 0
-
-    def close(self) -> None:
-        self.process.terminate()
-        assert self.process.wait(60) == 0
-
-    def call(self, path: str, how: object, *, token: str = TOKEN, key: str = "", limit: int = 60_000) -> httpx.Response:
-        headers = {
-            "Authorization": f"Bearer {token}".strip(),
-            "X-Operation-Id": key or uuid.uuid4().hex,
-            "Leasehold-Limit-Ms": str(limit),
-        }
-        url = f"http://127.0.0.1:{self.address[1]}/tools/{path}"
-        return httpx.post(url, json={"how": how}, headers=headers, timeout=60, trust_env=False, verify=False)
 
 
 @pytest.fixture(scope="module")
@@ -71,7 +32,6 @@ def workflows(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
         ("act", "absent", "unknown", "AbsentError"),
         ("act", "group", "unknown", "ExceptionGroup"),
         ("act", "exit", "unknown", "SystemExit"),
-        ("act", "hang", "unknown", "TimeoutError"),
         ("act/lookup", "absent", "absent", ""),
         ("act/lookup", "return", "unknown", "AbsentError"),
         ("notify/lookup", None, "unknown", "AbsentError"),
@@ -82,7 +42,7 @@ def workflows(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Server]:
     ],
 )
 def test_outcome_of_a_function(tools: Server, path: str, how: object, outcome: str, text: str) -> None:
-    response = tools.call(path, how, limit=100)
+    response = tools.call(path, how)
     assert response.headers["Leasehold-Outcome"] == outcome
     assert text in response.text
     assert response.headers.get("Retry-After") == ("2" if how == "busy" else None)

@@ -75,7 +75,7 @@ class App:
         if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
             raise TypeError(f"tool {name} must return its result, not yield it")
         definition = self._tools[name] = Definition(name, function)
-        return (AsyncTool if inspect.iscoroutinefunction(inspect.unwrap(function)) else SyncTool)(definition)
+        return (SyncTool if definition.blocking else AsyncTool)(definition)
 
 
 def _check_name(kind: str, name: str, function: object, taken: list[str]) -> str:

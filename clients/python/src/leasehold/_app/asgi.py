@@ -2,20 +2,25 @@
 
 import asyncio
 import contextlib
+import select
 import selectors
 import socket
 import time
 from collections.abc import Iterator
+from typing import Any
 
 import uvicorn
 from starlette.applications import Starlette
+from starlette.requests import Request
 from starlette.routing import Route
+from uvicorn.protocols.http.auto import AutoHTTPProtocol
 
 
 async def serve(routes: list[Route], listener: socket.socket, stop: asyncio.Event, grace: int | None = None) -> None:
     """Serve until stop is set, and then until the open requests have ended, or for `grace` seconds."""
     config = uvicorn.Config(
         Starlette(routes=routes),
+        http=_Protocol,
         lifespan="off",
         ws="none",
         log_config=None,
@@ -24,6 +29,33 @@ async def serve(routes: list[Route], listener: socket.socket, stop: asyncio.Even
         timeout_graceful_shutdown=grace,
     )
     await _Server(config, stop).serve([listener])
+
+
+def has_hung_up(request: Request) -> bool:
+    """Report whether the client has closed the connection of a request whose body has been read.
+
+    Any thread may call it. It asks the kernel, because the server's loop may not have read the close yet.
+    """
+    transport: asyncio.BaseTransport = request.state.transport
+    poll = select.poll()
+    try:
+        poll.register(transport.get_extra_info("socket"), select.POLLIN)
+    except (OSError, TypeError, ValueError):  # the socket is closed
+        return True
+    # is_closing comes last, because another connection may have taken the descriptor of a closed one.
+    return bool(poll.poll(0)) or transport.is_closing()
+
+
+class _Protocol(AutoHTTPProtocol):  # type: ignore[misc,valid-type]
+    """Adds the connection's transport to the state of each request."""
+
+    def __init__(self, **options: Any) -> None:
+        self._request_state: dict[str, object] = {}
+        super().__init__(**options | {"app_state": self._request_state})
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._request_state["transport"] = transport
+        super().connection_made(transport)
 
 
 async def _finish_accepting(listeners: list[socket.socket]) -> None:

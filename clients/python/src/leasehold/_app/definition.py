@@ -48,6 +48,7 @@ class Definition:
         self.name = name
         self.function = function
         self.signature = inspect.signature(function)
+        self.blocking = not inspect.iscoroutinefunction(inspect.unwrap(function))
         self.lookup: Callable[..., object] | None = None
         self.undo: Definition | None = None
         self.is_undo = False

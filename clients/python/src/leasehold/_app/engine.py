@@ -20,12 +20,13 @@ import httpx
 from .._errors import ApiError, LeaseholdError
 from . import exact
 from .app import App, describe
+from .attempt import Invocation
+from .loops import Loops
 from .main import listen
 from .steps import UNTYPED
-from .threads import allow_threads
 from .tokens import Tokens
 from .tool import operation_id
-from .tool_server import Binder, Invocation, ToolServer
+from .tool_server import Binder, ToolServer
 from .workflow_server import WorkflowServer
 
 _START_TIMEOUT = 300  # the first start may download PostgreSQL
@@ -78,21 +79,18 @@ class Engine:
         workflows = listen("127.0.0.1:0")
         tools = listen("127.0.0.1:0")
         started: Future[WorkflowServer] = Future()
-        stop = asyncio.Event()
 
         async def serve() -> None:
-            allow_threads()
-            server = WorkflowServer(app, Tokens(token_file))
+            loops = Loops()
+            server = WorkflowServer(app, Tokens(token_file), loops)
             started.set_result(server)
-            await asyncio.gather(
-                server.serve(workflows, stop), ToolServer(self._bind, Tokens(token_file)).serve(tools, stop)
-            )
+            await loops.run(server.serve(workflows), ToolServer(self._bind, Tokens(token_file), loops).serve(tools))
 
         thread = threading.Thread(target=asyncio.run, args=[serve()], name="leasehold app", daemon=True)
         thread.start()
         self.server = started.result(_START_TIMEOUT)
         self._cleanup.callback(thread.join, 30)
-        self._cleanup.callback(self.server.code.put, stop.set)
+        self._cleanup.callback(self.server.loops.stop)
         return {
             "workflow_server": {"address": f"127.0.0.1:{workflows.getsockname()[1]}", "token_file": str(token_file)},
             "tool_server": {"address": f"http://127.0.0.1:{tools.getsockname()[1]}", "token_file": str(token_file)},

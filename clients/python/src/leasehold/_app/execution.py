@@ -59,17 +59,14 @@ class _Open:
     context: contextvars.Context = field(default_factory=contextvars.copy_context)
 
 
-async def invoke(function: Callable[[], object], limit: float | None = None) -> object:
-    """Call a user's function. A plain one gets a thread, so that it can block. The limit cannot stop a thread."""
+async def invoke(function: Callable[[], object]) -> object:
+    """Call a user's function. A plain one gets a thread, so that it can block."""
     value = function() if inspect.iscoroutinefunction(function) else await asyncio.to_thread(function)
-    if not inspect.isawaitable(value):
-        return value
-    async with asyncio.timeout(limit):
-        return await value
+    return await value if inspect.isawaitable(value) else value
 
 
 class Execution:
-    """It lives on the app's event loop. Other threads call only `admit`, `refuse` and `is_running`."""
+    """It lives on the app's event loop. Other threads call only `admit`, `refuse` and the `is_` methods."""
 
     def __init__(self, loop: asyncio.AbstractEventLoop, write: Callable[[bytes], None]) -> None:
         self.loop = loop
@@ -102,10 +99,10 @@ class Execution:
             if waiting:
                 waiting.cancel()
 
-    def drain(self, *, now: bool = False) -> None:
+    def drain(self) -> None:
         """Have the worker park the run, once no step's function is running."""
         self._draining = True
-        if now or not self._functions:
+        if not self._functions:
             self._over = True
             self._send({"op": "shutdown"})
 
@@ -145,6 +142,14 @@ class Execution:
         """Report whether the event loop is in a task of this execution."""
         task = asyncio.current_task(self.loop)
         return task is self._main or task in self.tasks
+
+    def is_holding_loop(self) -> bool:
+        """Like is_running, but the function of a step counts too."""
+        return self.is_running() or asyncio.current_task(self.loop) in self._functions.copy().values()
+
+    def is_in_step(self) -> bool:
+        """Report whether a function or a model request is under way, which a replay would repeat."""
+        return bool(self._functions or self._open_model())
 
     async def leaves_functions(self, timeout: float) -> bool:
         """Wait until no step's function is running. Without another task, only such a function can be the caller."""
@@ -256,7 +261,8 @@ class Execution:
         self._over = True
 
     def _open_model(self) -> Origin | None:
-        return next((e.request.origin for e in self._open.values() if e.request.message["op"] == "model"), None)
+        entries = self._open.copy().values()  # another thread may be the caller
+        return next((e.request.origin for e in entries if e.request.message["op"] == "model"), None)
 
     async def _execute(self, ref: int, request: Request) -> None:
         _inside.set(request.origin)

@@ -4,14 +4,15 @@ import functools
 import importlib
 import logging
 import os
-import signal
 import socket
 import sys
 from pathlib import Path
 
 from . import errors, exact
 from .app import App, describe
-from .threads import allow_threads
+from .forks import detach_children
+from .loops import Loops
+from .shutdown import limit_cleanup, stop_on_signals
 from .tokens import Tokens
 from .tool_server import ToolServer, bind
 from .workflow_server import WorkflowServer
@@ -83,11 +84,21 @@ def listen(address: str) -> socket.socket:
 
 
 async def _serve(command: str, app: App, tokens: Tokens, listener: socket.socket) -> None:
-    allow_threads()
-    stop = asyncio.Event()
-    for number in (signal.SIGTERM, signal.SIGINT):
-        asyncio.get_running_loop().add_signal_handler(number, stop.set)
+    loops = Loops()
+    ports = [listener.getsockname()[1]]
+    server: WorkflowServer | ToolServer
     if command == "workflows":
-        await WorkflowServer(app, tokens).serve(listener, stop)
+        server = WorkflowServer(app, tokens, loops)
+        ports.append(server.relay.port)
     else:
-        await ToolServer(functools.partial(bind, app._tools), tokens).serve(listener, stop)
+        server = ToolServer(functools.partial(bind, app._tools), tokens, loops)
+    stop_on_signals(loops)
+    detach_children(ports)
+
+    async def serve() -> None:
+        try:
+            await server.serve(listener)
+        finally:
+            limit_cleanup()
+
+    await loops.run(serve())

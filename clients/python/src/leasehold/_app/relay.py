@@ -30,7 +30,7 @@ class Relay:
     def __init__(self) -> None:
         self._listener = socket.create_server(("127.0.0.1", 0), backlog=socket.SOMAXCONN)
         self._listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        self._address = f"http://127.0.0.1:{self._listener.getsockname()[1]}"
+        self.port: int = self._listener.getsockname()[1]
         self._code_thread = threading.get_ident()
         self._conversations: weakref.WeakValueDictionary[str, Conversation] = weakref.WeakValueDictionary()
 
@@ -38,7 +38,7 @@ class Relay:
         """Return a URL that only its holder can know. The caller keeps the conversation."""
         secret = secrets.token_urlsafe()
         self._conversations[secret] = conversation
-        return f"{self._address}/{secret}"
+        return f"http://127.0.0.1:{self.port}/{secret}"
 
     async def serve(self, stop: asyncio.Event) -> None:
         route = Route("/{secret}/{path:path}", self._handle, methods=["GET", "POST", "DELETE"])

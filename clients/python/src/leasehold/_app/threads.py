@@ -2,11 +2,13 @@
 
 import asyncio
 import concurrent.futures
+import functools
 import threading
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar
 
 from .execution import Execution, Request
+from .thread_pool import ThreadPool
 
 P = ParamSpec("P")
 T = TypeVar("T")
@@ -27,28 +29,41 @@ class _Job(concurrent.futures.Future[T]):
             execution.abandon(request)
         return super().cancel()
 
-    def run(self, function: Callable[[], T]) -> None:
+    def run(self, function: Callable[[], T], keep_thread: Callable[[], None]) -> None:
+        """A function that raises loses its thread, and with it any broken connection that a library keeps there."""
         if not self.set_running_or_notify_cancel():
             return
         _thread.job = self
         try:
-            self.set_result(function())
+            result = function()
         except BaseException as error:
             self.set_exception(error)
+        else:
+            keep_thread()
+            self.set_result(result)
         finally:
             del _thread.job
 
 
 class _Executor(concurrent.futures.ThreadPoolExecutor):
+    """asyncio requires this base class, whose own threads would never end."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._pool = ThreadPool()
+
     def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
         job: _Job[T] = _Job()
-        super().submit(job.run, lambda: function(*args, **kwargs))
+        self._pool.start(functools.partial(job.run, lambda: function(*args, **kwargs)))
         return job
+
+    def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
+        self._pool.close(wait)
 
 
 def allow_threads() -> None:
     """Give every plain function a thread at once. The slots of the worker and of each tool bound their number."""
-    asyncio.get_running_loop().set_default_executor(_Executor(10_000))
+    asyncio.get_running_loop().set_default_executor(_Executor())
 
 
 def perform(execution: Execution, request: Request) -> Any:

@@ -1,23 +1,26 @@
 """Conversion between typed values and JSON."""
 
+import contextlib
+import dataclasses
 import functools
 import inspect
 import math
 import re
 import types
 import typing
-from collections.abc import Awaitable, Callable, Coroutine, Iterator
+from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from itertools import islice
 from typing import Any
 
 import pydantic
 from pydantic.json_schema import GenerateJsonSchema
-from pydantic_core import core_schema
+from pydantic_core import core_schema, to_jsonable_python
 
 from . import exact, wire
 from .errors import ArgumentsError, PermanentError
 
 _MAX_FIELDS = 500
+_MAX_DEPTH = 100
 _ALIASES = "x-aliases"
 Schema = dict[str, Any]
 
@@ -28,6 +31,22 @@ class MisfitError(PermanentError):
     def __init__(self, field: str, problem: str) -> None:
         super().__init__(f"{field}: {problem}" if field else problem)
         self.field = field
+
+
+class UnstorableError(MisfitError):
+    """JSON cannot hold a value. `problem` names the cure, and has no text from the user's code or data."""
+
+    def __init__(self, field: str, problem: str) -> None:
+        super().__init__(field, problem)
+        self.problem = problem
+
+    @staticmethod
+    def of(error: Exception) -> "UnstorableError":
+        """Convert any error of encoding. The text of a serializer or a validator is dropped: it may quote the value."""
+        if isinstance(error, UnstorableError):
+            return error
+        field = error.field if isinstance(error, MisfitError) else ""
+        return UnstorableError(field, "it cannot be written as its declared type. Check that type and its serializers")
 
 
 class _Schemas(GenerateJsonSchema):
@@ -74,20 +93,24 @@ class Codec:
         try:
             data = self._adapter.dump_python(value, mode="json", by_alias=True, round_trip=True, warnings=False)
         except (TypeError, ValueError) as error:
-            raise MisfitError("", str(error)) from None
+            raise _find_unstorable(value, "", set()) or MisfitError("", str(error)) from None
         return _correct(data, value, "")
 
+    def encode_checked(self, value: object) -> Any:
+        """Like encode, but refuse what could not be read back."""
+        data = self.encode(value)
+        if not self.untyped and (once := self.encode(self.decode(data))) != data:
+            # A value is validated at each hop, so the second time must change nothing.
+            for field, _ in _differences(once, self.encode(self.decode(once)), ""):
+                raise MisfitError(field, "a validator changes it each time that it is read")
+        return data
+
     def encode_valid(self, value: object, what: str) -> Any:
-        """Like encode, but refuse what could not be read back. `what` names the value."""
+        """Like encode_checked, for a workflow. `what` names the value."""
         try:
-            data = self.encode(value)
-            if not self.untyped and (once := self.encode(self.decode(data))) != data:
-                # A value is validated at each hop, so the second time must change nothing.
-                for field, _ in _differences(once, self.encode(self.decode(once)), ""):
-                    raise MisfitError(field, "a validator changes it each time that it is read")
+            return self.encode_checked(value)
         except MisfitError as error:
             raise PermanentError(f"{what}: {error}") from None
-        return data
 
     def encode_request(self, value: object, what: str) -> Any:
         """Like encode_valid, for the arguments of a call, or the input of another run."""
@@ -205,13 +228,41 @@ def _differences(old: object, new: object, path: str) -> Iterator[tuple[str, boo
         yield path[1:], old is ...
 
 
+def _find_unstorable(value: object, path: str, outer: set[int]) -> UnstorableError | None:
+    """Find the part of a value that Pydantic cannot write. Pydantic's own error has no path."""
+    with contextlib.suppress(TypeError, ValueError):
+        to_jsonable_python(value)
+        return None
+    if id(value) in outer or len(outer) > _MAX_DEPTH:
+        return UnstorableError(path[1:], "it contains itself, or is nested too deeply. Use an id instead")
+    parts: Iterable[tuple[object, object]]
+    if isinstance(value, pydantic.RootModel):
+        return _find_unstorable(value.root, path, outer | {id(value)})
+    if isinstance(value, dict):
+        parts = value.items()
+    elif isinstance(value, list | tuple | set | frozenset):
+        parts = enumerate(value)
+    elif isinstance(value, pydantic.BaseModel):
+        fields = type(value).model_fields
+        parts = [(f.alias or name, getattr(value, name, None)) for name, f in fields.items() if not f.exclude]
+    elif dataclasses.is_dataclass(value):
+        parts = [(field.name, getattr(value, field.name, None)) for field in dataclasses.fields(value)]
+    elif isinstance(value, bytes | bytearray):
+        return UnstorableError(path[1:], "JSON has no binary data. Use base64, or a reference to the data")
+    else:
+        kind = f"{type(value).__module__}.{type(value).__qualname__}".removeprefix("builtins.")
+        return UnstorableError(path[1:], f"JSON has no {kind}. Convert it to an int, float, str, list or dict")
+    found = (_find_unstorable(part, f"{path}.{name}", outer | {id(value)}) for name, part in parts)
+    return next(filter(None, found), None)
+
+
 def _correct(data: Any, value: Any, path: str) -> Any:
     """Correct Pydantic's JSON for a value, where it would lose data or differ between two processes."""
     if isinstance(value, float) and not math.isfinite(value) and not isinstance(data, str):
-        raise MisfitError(path[1:], f"JSON has no {value}")
+        raise UnstorableError(path[1:], f"JSON has no {value}. Use None or a str")
     if isinstance(data, str):
         if data == "**********" and hasattr(value, "get_secret_value"):
-            raise MisfitError(path[1:], "a secret type would be sent as stars. Use str, and a data rule")
+            raise UnstorableError(path[1:], "a secret type would be sent as stars. Use str, and a data rule")
         return value if isinstance(value, exact.Number) else data
     if isinstance(data, dict):
         members = _members(value, data)

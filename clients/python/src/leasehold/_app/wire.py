@@ -109,6 +109,7 @@ class Welcome(TypedDict):
 class Refuse(TypedDict):
     op: Literal["refuse"]
     refused: str
+    stalled: bool
 
 
 # Orders of the worker
@@ -309,6 +310,7 @@ class Result(TypedDict):
 
 class Shutdown(TypedDict):
     op: Literal["shutdown"]
+    stalled: NotRequired[bool]
 
 
 class Misuse(TypedDict):

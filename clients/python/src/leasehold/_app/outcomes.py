@@ -1,0 +1,123 @@
+"""The responses of the tools' port.
+
+Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
+`returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
+"""
+
+import logging
+import math
+import traceback
+import urllib.parse
+from dataclasses import dataclass
+from typing import Literal
+
+from starlette.responses import Response
+
+from . import errors, exact
+from .values import Codec, UnstorableError
+
+# A longer text is dropped. Cutting it could split a value that a data rule would otherwise find and mask.
+_MAX_ERROR = 3000
+
+_log = logging.getLogger("leasehold")
+
+
+def _respond(status: int, outcome: str, body: object) -> Response:
+    return Response(exact.dumps(body), status, {"Leasehold-Outcome": outcome} if outcome else {}, "application/json")
+
+
+def fail(status: int, outcome: str, text: str) -> Response:
+    """Without an outcome, the status decides. The caller then allows for an earlier attempt that was executed."""
+    if len(exact.dumps(text)) > _MAX_ERROR:
+        text = f"an error text of {len(text)} characters is too long to keep"
+    return _respond(status, outcome, {"error": text})
+
+
+def refuse(reason: str) -> Response:
+    """The reason is also logged, because a data policy may hide the response from operators."""
+    _log.warning("%s", reason)
+    return fail(503, "not_executed", reason)
+
+
+@dataclass(frozen=True)
+class Outcomes:
+    """Makes the response for each way in which a call or a lookup can end."""
+
+    tool: str
+    lookup: bool
+    operation: str
+    limit: float
+
+    @property
+    def _subject(self) -> str:
+        return f"the lookup of {self.tool}" if self.lookup else f"tool {self.tool}"
+
+    def not_started(self, reason: str) -> Response:
+        return refuse(f"{self._subject} was not started, because {reason}")
+
+    def returned(self, value: object, result: Codec) -> Response:
+        # What may mean "not found" confirms no effect.
+        if self.lookup and (value is None or value is False or ((result.void or result.untyped) and _is_empty(value))):
+            return self._unknown("returned", "returned an empty value. Return what it has found, or raise AbsentError")
+        try:
+            if self.lookup:
+                return _respond(200, "succeeded", None if result.void else result.encode_checked(value))
+            # A call's effect exists even if its result does not fit.
+            return _respond(200, "succeeded", result.encode(value))
+        except Exception as error:
+            return self._unstorable(error, result)
+
+    def raised(self, error: BaseException, cancelled: bool) -> Response:
+        """`cancelled` says that the limit had cancelled the function before."""
+        if isinstance(error, errors.RejectedError):
+            return fail(400, "rejected", errors.text_of(error))
+        if isinstance(error, errors.NotExecutedError):
+            response = fail(503, "not_executed", errors.text_of(error))
+            response.headers["Retry-After"] = str(math.ceil(error.retry_after))
+            return response
+        if cancelled:
+            return self._over_limit("was cancelled at", _stack(error.__cause__ or error))
+        if self.lookup and isinstance(error, errors.AbsentError):
+            return fail(404, "absent", "the lookup found no effect")
+        kind = type(error).__name__
+        return self._unknown("raised", f"raised {kind}", f"{kind}: {errors.text_of(error)}", _stack(error))
+
+    def still_running(self) -> Response:
+        return self._over_limit("cannot be stopped, and is still running after")
+
+    def _over_limit(self, event: str, stack: str = "") -> Response:
+        event += f" its limit of {self.limit:g}s. If it needs longer, raise `timeout` in the tool's entry"
+        return self._unknown("limit", event, stack=stack)
+
+    def _unstorable(self, error: Exception, result: Codec) -> Response:
+        event = "returned a value that cannot be stored"
+        own = UnstorableError.of(error)
+        # The key of a dict may be data, so only the evidence gets it.
+        field = result.describe(own)["field"]
+        masked = UnstorableError(field, own.problem)
+        response = self._unknown("returned", f"{event}: {masked}", f"{self._subject} {event}: {own}")
+        if field:
+            response.headers["Leasehold-Field"] = urllib.parse.quote(field, safe="*")
+        return response
+
+    def _unknown(
+        self, ended: Literal["raised", "returned", "limit"], event: str, evidence: str = "", stack: str = ""
+    ) -> Response:
+        """`evidence` replaces `event` in the response. Data rules apply to that, but not to the log."""
+        event = f"{self._subject} {event}"
+        _log.warning("%s. Its outcome is unknown. See `leasehold operation show %s`%s", event, self.operation, stack)
+        response = fail(500, "unknown", evidence or event)
+        response.headers["Leasehold-Ended"] = ended
+        return response
+
+
+def _is_empty(value: object) -> bool:
+    try:
+        return not value
+    except Exception:  # an array of NumPy has no truth value
+        return False
+
+
+def _stack(error: BaseException) -> str:
+    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not errors.is_library(frame.filename)]
+    return "".join(["\n", *traceback.format_list(frames)]).rstrip()
