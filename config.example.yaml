@@ -63,12 +63,12 @@ worker:
 # Calls tools.
 dispatcher:
   claim_ttl: 60s # an operation without a response then becomes unknown
-  send_margin: 5s # request timeout + send_margin < claim_ttl
+  send_margin: 5s # a slow tool's claims last its timeout and two margins
   slots: 0 # concurrent requests; 0 means the sum of the tools' slots
   claim_batch: 100
   poll_interval: 1s
   pause_cap: 30s # maximum pause of an unreachable tool
-  drain_timeout: 45s # after SIGTERM; at least the longest request timeout
+  drain_timeout: 45s # after SIGTERM; a tool with a longer timeout gets that
 
 # Recovers expired leases and claims, and resolves unknown operations.
 reconciler:

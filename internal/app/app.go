@@ -51,6 +51,8 @@ type Prepared struct {
 	Start Start
 	// Tools has the capabilities of the role's tools.
 	Tools map[string]tools.Capabilities
+	// ExtraDrain is how long calls of slow tools can prolong the configured drain.
+	ExtraDrain time.Duration
 	// Close releases what Prepare opened, and may be nil. It is called after the role ends, or if
 	// it never starts.
 	Close func() error

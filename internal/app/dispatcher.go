@@ -26,13 +26,15 @@ func Dispatcher(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 				return Prepared{}, err
 			}
 			dc := dispatcherConfig(cfg.Dispatcher)
+			var extra time.Duration
+			dc.DrainTimeout, extra = drainTimes(cfg.Dispatcher, reg, dc.DrainTimeout, dc.ClaimTTL)
 			if err := dc.Validate(reg); err != nil {
 				return Prepared{}, errors.Join(err, reg.Close())
 			}
 			start := func(env Env) (func(context.Context) error, error) {
 				return startDispatcher(env, dc, adopting(env.Rules, cfg, reg, keys))
 			}
-			return Prepared{Start: start, Tools: capabilitiesOf(reg), Close: reg.Close}, nil
+			return Prepared{Start: start, Tools: capabilitiesOf(reg), ExtraDrain: extra, Close: reg.Close}, nil
 		},
 	}
 }

@@ -116,7 +116,7 @@ func (p *process) supervise(
 	drain := func(why string) {
 		p.health.Drain()
 		stop(errStopped)
-		limit := p.role.Drain(p.cfg)
+		limit := p.role.Drain(p.cfg) + p.made.ExtraDrain
 		timer := time.NewTimer(limit + p.grace)
 		tooLate = timer.C
 		p.log.InfoContext(ctx, "process is draining", "reason", why, "limit", limit.String())

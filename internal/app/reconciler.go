@@ -34,6 +34,8 @@ func Reconciler(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 			if err != nil {
 				return Prepared{}, errors.Join(err, reg.Close())
 			}
+			var extra time.Duration
+			rc.DrainTimeout, extra = drainTimes(cfg.Dispatcher, reg, rc.DrainTimeout, rc.ClaimTTL)
 			if err := rc.Validate(reg); err != nil {
 				return Prepared{}, errors.Join(err, reg.Close())
 			}
@@ -44,7 +46,7 @@ func Reconciler(factories []tools.Factory, kms ...datapolicy.KMS) Role {
 			start := func(env Env) (func(context.Context) error, error) {
 				return startReconciler(env, cfg, rc, reg, keys, routes)
 			}
-			return Prepared{Start: start, Tools: capabilitiesOf(reg), Close: reg.Close}, nil
+			return Prepared{Start: start, Tools: capabilitiesOf(reg), ExtraDrain: extra, Close: reg.Close}, nil
 		},
 	}
 }

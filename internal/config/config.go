@@ -124,7 +124,7 @@ type Prefilter struct {
 
 // Dispatcher configures tool calls.
 type Dispatcher struct {
-	// Claim lifetime. An operation without a response then becomes unknown.
+	// Claim lifetime. An operation without a response then becomes unknown. A tool with a longer timeout gets longer claims.
 	ClaimTTL time.Duration `yaml:"claim_ttl"`
 	// Concurrent requests. 0 means the sum of the tools' slots.
 	Slots int `yaml:"slots"`
@@ -136,7 +136,7 @@ type Dispatcher struct {
 	SendMargin time.Duration `yaml:"send_margin"`
 	// Maximum pause of a failing tool. A remote service can request up to 1h.
 	PauseCap time.Duration `yaml:"pause_cap"`
-	// Time for requests to finish at shutdown. The rest become unknown.
+	// Time for requests to finish at shutdown. The rest become unknown. A tool with a longer timeout gets that.
 	DrainTimeout time.Duration `yaml:"drain_timeout"`
 }
 

@@ -250,7 +250,6 @@ func relationList() string {
 // toolRelations describes the rules of checkTimeout.
 func toolRelations() []string {
 	return []string{
-		"a tool's request timeout + dispatcher.send_margin must be less than dispatcher.claim_ttl and reconciler.claim_ttl: the response is stored under the claim",
-		"a tool's request timeout must be at most dispatcher.drain_timeout: otherwise restarts leave unknown operations",
+		"a tool's timeout + dispatcher.send_margin must be less than 1h: no claim lasts longer",
 	}
 }

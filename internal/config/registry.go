@@ -5,7 +5,8 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
+
+	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -151,7 +152,7 @@ func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, er
 			t.Kind, strings.Join(kinds, ", "), didYouMean(t.Kind, kinds))
 	}
 	settings := f.Config()
-	err := decodeSettings(t.Config, "config", settings)
+	err := errors.Join(decodeSettings(t.presetDefaults(), "config", settings), decodeSettings(t.Config, "config", settings))
 	switch {
 	case err != nil:
 	case t.IsOverride() && f.Pattern != nil:
@@ -163,6 +164,15 @@ func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, er
 		err = fmt.Errorf("name: a tool of kind %q cannot be a pattern", t.Kind)
 	}
 	return f, settings, err
+}
+
+// presetDefaults returns the settings that replace a factory's defaults for this tool, or nil. The HTTP adapter derives
+// a Python tool's timeout if that is zero. It could not tell its general default from an explicit setting of that value.
+func (t Tool) presetDefaults() *yaml.Node {
+	if t.Kind != "http" || t.Config == nil || scalarUnder(t.Config, "preset") != "python" {
+		return nil
+	}
+	return &yaml.Node{Kind: yaml.MappingNode, Content: []*yaml.Node{{Kind: yaml.ScalarNode, Value: "timeout"}, {Kind: yaml.ScalarNode, Value: "0s"}}}
 }
 
 func kinds(factories []tools.Factory) (map[string]tools.Factory, error) {
@@ -185,31 +195,13 @@ func (p *problems) addTool(t Tool, err error) {
 	}
 }
 
-// checkTimeout rejects a request timeout that can outlive the claim. The response could then no
-// longer be stored, and every slow call would become unknown.
+// checkTimeout rejects a timeout that outlasts the longest claim. The response could then no longer be stored.
 func (c *Config) checkTimeout(a tools.Adapter) error {
-	limited, ok := a.(tools.Bounded)
-	if !ok {
-		return nil
+	if limited, ok := a.(tools.Bounded); ok && limited.RequestTimeout()+c.Dispatcher.SendMargin >= maxTTL {
+		return fmt.Errorf("timeout (%s) + dispatcher.send_margin (%s) must be less than %s: for longer work, start a job and wait for its callback or a signal",
+			display(limited.RequestTimeout()), display(c.Dispatcher.SendMargin), display(maxTTL))
 	}
-	timeout, margin := limited.RequestTimeout(), c.Dispatcher.SendMargin
-	var errs []error
-	for _, claim := range []struct {
-		key string
-		ttl time.Duration
-	}{{"dispatcher.claim_ttl", c.Dispatcher.ClaimTTL}, {"reconciler.claim_ttl", c.Reconciler.ClaimTTL}} {
-		if timeout+margin >= claim.ttl {
-			errs = append(errs, fmt.Errorf(
-				"request timeout (%s) + dispatcher.send_margin (%s) must be less than %s (%s)",
-				display(timeout), display(margin), claim.key, display(claim.ttl)))
-		}
-	}
-	if drain := c.Dispatcher.DrainTimeout; timeout > drain {
-		errs = append(errs, fmt.Errorf(
-			"request timeout (%s) must be at most dispatcher.drain_timeout (%s): otherwise restarts leave unknown operations",
-			display(timeout), display(drain)))
-	}
-	return errors.Join(errs...)
+	return nil
 }
 
 // unjoin flattens joined errors, so that each becomes a separate problem.

@@ -223,14 +223,11 @@ func TestToolErrorsNameTheTool(t *testing.T) {
 			"tools.a (f:1): url is missing", "tools.a (f:1): a is unusable",
 			"tools.b (f:1): url is missing", "tools.b (f:1): b is unusable",
 		}},
-		{name: "a request that outlives its claims", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 55s}}]", want: []string{
-			"tools.a (f:1): request timeout (55s) + dispatcher.send_margin (5s) must be less than dispatcher.claim_ttl (1m)",
-			"tools.a (f:1): request timeout (55s) + dispatcher.send_margin (5s) must be less than reconciler.claim_ttl (1m)",
-			"tools.a (f:1): request timeout (55s) must be at most dispatcher.drain_timeout (45s): otherwise restarts leave unknown operations",
+		{name: "a request that outlives its claims", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 1h}}]", want: []string{
+			"tools.a (f:1): timeout (1h) + dispatcher.send_margin (5s) must be less than 1h: for longer work, start a job and wait for its callback or a signal",
 		}},
 		{
-			name: "a request just inside of them", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 54s}}]",
-			set: []string{"dispatcher.drain_timeout=54s"},
+			name: "a request just inside of them", yaml: "tools: [{name: a, kind: fake, config: {url: x, timeout: 59m50s}}]",
 		},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -3,8 +3,11 @@ package dispatcher
 import (
 	"context"
 	"fmt"
+	"maps"
 	"sync"
+	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -45,18 +48,43 @@ func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
 	}
 }
 
-// claim claims operations and starts a send for each one that the database has confirmed. It
-// returns their number by tool. first makes the first try, and a lost response is recovered with
-// ClaimOperations.
+// claimFunc is a store method that claims operations.
+type claimFunc = func(context.Context, store.ClaimRequest) ([]store.ClaimedOperation, error)
+
+// claim serves an offer with one claim for each length that its tools need, and returns the number of
+// operations by tool. Only the first claim uses first.
+func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, calls *sending.CallGroup, first claimFunc) (map[string]int, error) {
+	byLength := map[time.Duration]map[string]int{}
+	for name, slots := range offer {
+		tool, _ := d.tools.Get(name)
+		length := toolcall.ClaimLength(tool, d.cfg.ClaimTTL, d.cfg.Margin)
+		if byLength[length] == nil {
+			byLength[length] = map[string]int{}
+		}
+		byLength[length][name] = slots
+	}
+	got := make(map[string]int, len(offer))
+	for length, part := range byLength {
+		claimed, err := d.claimFor(ctx, length, part, calls, first)
+		if err != nil {
+			return got, err
+		}
+		maps.Copy(got, claimed)
+		first = d.store.ClaimOperations
+	}
+	return got, nil
+}
+
+// claimFor claims operations for length, and starts a send for each one that the database has confirmed.
+// first makes the first try, and a lost response is recovered with ClaimOperations.
 //
 // A call in progress ignores the end of ctx. Abandoning a claim that may have committed would leave
 // its operations unsent until the claim expires.
-func (d *Dispatcher) claim(
-	ctx context.Context, offer map[string]int, calls *sending.CallGroup,
-	first func(context.Context, store.ClaimRequest) ([]store.ClaimedOperation, error),
+func (d *Dispatcher) claimFor(
+	ctx context.Context, length time.Duration, offer map[string]int, calls *sending.CallGroup, first claimFunc,
 ) (map[string]int, error) {
 	request := store.ClaimRequest{
-		Owner: protocol.NewOwner(), Slots: offer, TTL: d.cfg.ClaimTTL, Limits: d.fleet, Limited: d.slots.Defer,
+		Owner: protocol.NewOwner(), Slots: offer, TTL: length, Limits: d.fleet, Limited: d.slots.Defer,
 	}
 	// The deadline counts from before the call, so it precedes the database's.
 	began := protocol.Now()
@@ -76,13 +104,14 @@ func (d *Dispatcher) claim(
 	if err != nil {
 		return nil, fmt.Errorf("claim operations for owner %s: %w", request.Owner, err)
 	}
-	deadline := sending.NewDeadline(began.Elapsed, d.cfg.ClaimTTL, d.cfg.Margin)
 	got := make(map[string]int, len(offer))
 	for _, op := range claimed {
 		got[op.Tool]++
 		d.slots.Take(op.Tool)
 		d.hooks.Waited(d.tools.Group(op.Tool), op.Waited)
-		calls.Go(func(ctx context.Context) { d.send(ctx, op, deadline) })
+		tool, _ := d.tools.Get(op.Tool) // it exists, because only the registry's tools are claimed
+		deadline := sending.CallDeadline(began.Elapsed, tool, d.cfg.ClaimTTL, d.cfg.Margin)
+		calls.Go(func(ctx context.Context) { d.send(calls.CallContext(ctx, deadline), tool, op, deadline) })
 	}
 	return got, nil
 }

@@ -4,14 +4,15 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // Config configures a [Dispatcher]. Start from [DefaultConfig].
 type Config struct {
-	// ClaimTTL is how long a claim lasts. Sending must end Margin before the claim expires.
+	// ClaimTTL is how long a claim lasts. Sending must end Margin before the claim expires. A tool whose
+	// timeout does not fit gets longer claims, and a shutdown waits for its calls.
 	ClaimTTL time.Duration
 	Margin   time.Duration
 	// Slots limits the calls in flight across all tools. Zero means the sum of the tools' slots.
@@ -98,14 +99,11 @@ func (c Config) Validate(reg *tools.Registry) error {
 	return c.validateTools(reg)
 }
 
-// validateTools rejects a tool whose slowest call cannot finish within a claim. Its responses would
-// regularly arrive too late, and each would leave an unknown operation.
 func (c Config) validateTools(reg *tools.Registry) error {
 	for _, name := range reg.Names() {
 		tool, _ := reg.Get(name)
-		if limit, ok := sending.RequestTimeout(tool); ok && limit+c.Margin >= c.ClaimTTL {
-			return fmt.Errorf("dispatcher: tool %q: request timeout %s plus margin %s must be less than the claim TTL %s",
-				name, limit, c.Margin, c.ClaimTTL)
+		if err := toolcall.CheckTimeout(tool, c.Margin); err != nil {
+			return fmt.Errorf("dispatcher: tool %q: %w", name, err)
 		}
 	}
 	return nil

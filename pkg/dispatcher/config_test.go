@@ -18,13 +18,13 @@ func TestNewNamesInvalidSetting(t *testing.T) {
 		change func(*dispatcher.Config)
 		want   string
 	}{
-		"margin equal to claim TTL":       {func(c *dispatcher.Config) { c.Margin = c.ClaimTTL }, "margin"},
-		"claim TTL below request timeout": {func(c *dispatcher.Config) { c.ClaimTTL, c.Margin = 2*time.Second, time.Second }, `"slow"`},
-		"zero poll interval":              {func(c *dispatcher.Config) { c.Poll = 0 }, "poll interval"},
-		"claim batch above 100":           {func(c *dispatcher.Config) { c.ClaimBatch = 101 }, "claim batch"},
-		"zero backlog":                    {func(c *dispatcher.Config) { c.BacklogBytes = 0 }, "backlog"},
-		"longest pause below cap":         {func(c *dispatcher.Config) { c.PauseLongest = time.Second }, "pauses"},
-		"zero drain grace":                {func(c *dispatcher.Config) { c.DrainGrace = 0 }, "drain grace"},
+		"margin equal to claim TTL":        {func(c *dispatcher.Config) { c.Margin = c.ClaimTTL }, "margin"},
+		"timeout beyond the longest claim": {func(c *dispatcher.Config) { c.ClaimTTL, c.Margin = time.Hour, time.Hour-time.Second }, `"slow"`},
+		"zero poll interval":               {func(c *dispatcher.Config) { c.Poll = 0 }, "poll interval"},
+		"claim batch above 100":            {func(c *dispatcher.Config) { c.ClaimBatch = 101 }, "claim batch"},
+		"zero backlog":                     {func(c *dispatcher.Config) { c.BacklogBytes = 0 }, "backlog"},
+		"longest pause below cap":          {func(c *dispatcher.Config) { c.PauseLongest = time.Second }, "pauses"},
+		"zero drain grace":                 {func(c *dispatcher.Config) { c.DrainGrace = 0 }, "drain grace"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -53,7 +53,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	d.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:    st.PauseTool,
 		Tenants:  d.store.tenants,
-		Suspects: d.store.suspects,
+		Suspects: d.store.db,
 		Paused:   d.hooks.Paused,
 		Backoff:  func(n int) time.Duration { return backoff.Delay(cfg.PauseBase, cfg.PauseCap, n) },
 		Longest:  cfg.PauseLongest,

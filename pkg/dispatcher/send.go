@@ -10,11 +10,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
 // send makes the single attempt for a claim, and queues the result for storage.
-func (d *Dispatcher) send(ctx context.Context, op store.ClaimedOperation, deadline sending.Deadline) {
+func (d *Dispatcher) send(ctx context.Context, tool tools.Tool, op store.ClaimedOperation, deadline sending.Deadline) {
 	defer d.slots.Free(op.Tool)
 	group, began := d.tools.Group(op.Tool), time.Now()
 	ctx, span := d.cfg.Tracer.Call(ctx, "call", tracing.Call{
@@ -22,10 +23,11 @@ func (d *Dispatcher) send(ctx context.Context, op store.ClaimedOperation, deadli
 		Tool: op.Tool, Attempt: op.Attempt, Waited: op.Waited,
 	})
 	defer span.End()
-	verdict := d.call(ctx, op, deadline)
+	verdict := d.call(ctx, tool, op, deadline)
 	span.Answered(string(verdict.Kind), verdict.Status == protocol.OperationUnknown)
 	d.hooks.Outcome(group, string(verdict.Kind), verdict.Took, tracing.Kept(ctx))
 	left := d.pauser.Observe(ctx, group, verdict, began)
+	verdict = sending.RejectExhaustedRead(ctx, d.store.db, d.cfg.StoreTimeout, tool, op.Claim.OperationID, verdict)
 
 	level := slog.LevelDebug
 	if verdict.Status == protocol.OperationUnknown {
@@ -53,7 +55,7 @@ func (d *Dispatcher) send(ctx context.Context, op store.ClaimedOperation, deadli
 	}})
 }
 
-func (d *Dispatcher) call(ctx context.Context, op store.ClaimedOperation, deadline sending.Deadline) sending.Verdict {
+func (d *Dispatcher) call(ctx context.Context, tool tools.Tool, op store.ClaimedOperation, deadline sending.Deadline) sending.Verdict {
 	request, err := toolcall.NewRequest(op)
 	if err != nil {
 		d.log.ErrorContext(ctx, "operation is corrupt and was not sent",
@@ -61,7 +63,5 @@ func (d *Dispatcher) call(ctx context.Context, op store.ClaimedOperation, deadli
 		return sending.Corrupt(err)
 	}
 	request.TraceParent = tracing.TraceParent(ctx)
-	// The tool exists, because only the registry's tools are claimed.
-	tool, _ := d.tools.Get(op.Tool)
 	return sending.Call(ctx, d.log, tool, request, deadline)
 }

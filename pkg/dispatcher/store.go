@@ -57,7 +57,7 @@ type adaptedStore struct {
 	// embeds *store.Store: a wrapper expects calls of its own CompleteOperations and ClaimOperations.
 	unwrapped *store.Store
 	tenants   sending.TenantPauser
-	suspects  dbquery.Database
+	db        dbquery.Database
 	// missing maps the methods that the store lacks to the feature that needs them.
 	missing map[string]string
 }
@@ -77,9 +77,9 @@ func adaptStore(st Store) adaptedStore {
 	if s.annotations == nil {
 		s.missing["RecordReadOnlyTools"] = "trust_annotations"
 	}
-	s.suspects, _ = st.(dbquery.Database)
-	if s.suspects == nil {
-		s.missing["Pool"] = "probing with the newest call"
+	s.db, _ = st.(dbquery.Database)
+	if s.db == nil {
+		s.missing["Pool"] = "probing with the newest call, and capabilities.attempts"
 	}
 	s.tenants, _ = st.(sending.TenantPauser)
 	if s.tenants == nil {

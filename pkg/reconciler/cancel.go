@@ -18,7 +18,7 @@ func (r *Reconciler) cancel(ctx context.Context, rd round, f tools.Facts, reques
 		return refused.conclusion, refused.claimHeld
 	}
 	rd.op.Claim = claim
-	v := r.callTool(ctx, "cancel", rd, request, r.deadline(granted), sending.Cancel)
+	v := r.callTool(ctx, "cancel", rd, request, r.grantDeadline(rd, granted), sending.Cancel)
 	r.hooks.Cancelled(rd.group, string(v.Kind), v.Took, tracing.Kept(ctx))
 	f.Cancelled, f.RetryAfter = v.Kind, v.RetryAfter
 	return r.conclude(ctx, rd, f, tools.Converge(rd.capabilities, f), v, request)

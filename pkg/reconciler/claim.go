@@ -75,7 +75,7 @@ func (r *Reconciler) claim(ctx context.Context, offer map[string]int, calls *sen
 		calls.Go(func(ctx context.Context) {
 			defer r.slots.Free(d.Tool)
 			ctx, span := r.cfg.Tracer.Doubt(ctx, spanOf(d.ClaimedOperation))
-			c, ok := r.runRound(ctx, r.newRound(d, before, after))
+			c, ok := r.runRound(ctx, r.newRound(d, before, after, calls))
 			if !ok {
 				span.End()
 				return
@@ -105,7 +105,7 @@ func (r *Reconciler) callTool(
 	ctx, span := r.cfg.Tracer.Call(ctx, verb, attrs)
 	defer span.End()
 	request.TraceParent = tracing.TraceParent(ctx)
-	v := do(ctx, r.log, rd.tool, request, deadline)
+	v := do(rd.calls.CallContext(ctx, deadline), r.log, rd.tool, request, deadline)
 	span.Answered(string(v.Kind), v.Status == protocol.OperationUnknown)
 	return v
 }
@@ -117,7 +117,7 @@ func (r *Reconciler) backlogFull() bool {
 	return results >= r.cfg.BacklogResults || bytes >= r.cfg.BacklogBytes
 }
 
-// deadline returns the send deadline of a claim or grant that was requested at the given instant.
-func (r *Reconciler) deadline(before protocol.Instant) sending.Deadline {
-	return sending.NewDeadline(before.Elapsed, r.cfg.ClaimTTL, r.cfg.Margin)
+// grantDeadline returns the send deadline of a grant that was requested at the given instant.
+func (r *Reconciler) grantDeadline(rd round, before protocol.Instant) sending.Deadline {
+	return sending.CallDeadline(before.Elapsed, rd.tool, r.cfg.ClaimTTL, r.cfg.Margin)
 }

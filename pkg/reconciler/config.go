@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
@@ -14,6 +14,7 @@ import (
 type Config struct {
 	// ClaimTTL is how long a claim on an unknown operation lasts, and also a grant for a resend or
 	// cancellation. Requests must end Margin before either expires.
+	// A tool whose timeout does not fit gets longer grants, and a shutdown waits for its calls.
 	ClaimTTL time.Duration
 	Margin   time.Duration
 	// Slots limits the operations in progress across all tools. Zero means the sum of the tools'
@@ -146,9 +147,8 @@ func (c Config) Validate(reg *tools.Registry) error {
 	}
 	for _, name := range reg.Names() {
 		tool, _ := reg.Get(name)
-		if limit, ok := sending.RequestTimeout(tool); ok && limit+c.Margin >= c.ClaimTTL {
-			return fmt.Errorf("reconciler: tool %q: request timeout %s plus margin %s must be less than the claim TTL %s",
-				name, limit, c.Margin, c.ClaimTTL)
+		if err := toolcall.CheckTimeout(tool, c.Margin); err != nil {
+			return fmt.Errorf("reconciler: tool %q: %w", name, err)
 		}
 	}
 	return nil

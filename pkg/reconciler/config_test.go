@@ -18,12 +18,12 @@ func TestNewNamesInvalidSetting(t *testing.T) {
 		change func(*reconciler.Config)
 		want   string
 	}{
-		"margin equal to claim TTL":       {func(c *reconciler.Config) { c.Margin = c.ClaimTTL }, "margin"},
-		"claim TTL below request timeout": {func(c *reconciler.Config) { c.ClaimTTL, c.Margin = 2*time.Second, time.Second }, `"slow"`},
-		"retry cap below base":            {func(c *reconciler.Config) { c.RetryCap = c.RetryBase / 2 }, "retry"},
-		"zero sweep interval":             {func(c *reconciler.Config) { c.SweepEvery = 0 }, "sweep interval"},
-		"sweep limit above 100":           {func(c *reconciler.Config) { c.SweepLimit = 101 }, "sweep limit"},
-		"zero stuck limit":                {func(c *reconciler.Config) { c.StuckAfter = 0 }, "stuck limit"},
+		"margin equal to claim TTL":        {func(c *reconciler.Config) { c.Margin = c.ClaimTTL }, "margin"},
+		"timeout beyond the longest claim": {func(c *reconciler.Config) { c.ClaimTTL, c.Margin = time.Hour, time.Hour-time.Second }, `"slow"`},
+		"retry cap below base":             {func(c *reconciler.Config) { c.RetryCap = c.RetryBase / 2 }, "retry"},
+		"zero sweep interval":              {func(c *reconciler.Config) { c.SweepEvery = 0 }, "sweep interval"},
+		"sweep limit above 100":            {func(c *reconciler.Config) { c.SweepLimit = 101 }, "sweep limit"},
+		"zero stuck limit":                 {func(c *reconciler.Config) { c.StuckAfter = 0 }, "stuck limit"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

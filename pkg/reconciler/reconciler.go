@@ -58,7 +58,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	r.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:    st.PauseTool,
 		Tenants:  r.store.tenants,
-		Suspects: r.store.suspects,
+		Suspects: r.store.db,
 		Paused:   r.hooks.Paused,
 		Backoff:  func(n int) time.Duration { return backoff.Delay(cfg.PauseBase, cfg.PauseCap, n) },
 		Longest:  cfg.PauseLongest,

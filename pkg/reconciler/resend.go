@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -28,9 +29,10 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 	rd.op.Claim = claim
 	request.Attempt = rd.op.Attempt + 1
 	began := time.Now()
-	v := r.callTool(ctx, "resend", rd, request, r.deadline(granted), sending.Call)
+	v := r.callTool(ctx, "resend", rd, request, r.grantDeadline(rd, granted), sending.Call)
 	r.hooks.Resent(rd.group, string(v.Kind), v.Took, tracing.Kept(ctx))
 	left := r.pauser.Observe(ctx, rd.group, v, began)
+	v = sending.RejectExhaustedRead(ctx, r.store.db, r.cfg.StoreTimeout, rd.tool, claim.OperationID, v)
 	r.log.InfoContext(ctx, "operation was sent again",
 		"operation_id", claim.OperationID, "run_id", rd.op.RunID, "owner", claim.Owner, "revision", claim.Revision,
 		"tool", rd.op.Tool, "attempt", request.Attempt, "kind", v.Kind, "detail", v.Detail)
@@ -85,7 +87,7 @@ func (r *Reconciler) grant(
 	claim, err := sending.Confirm(ctx, r.cfg.ClaimTTL, func(bool) (protocol.Claim, error) {
 		call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 		defer stop()
-		return requestGrant(call, rd.op.Claim, id, r.cfg.ClaimTTL)
+		return requestGrant(call, rd.op.Claim, id, toolcall.ClaimLength(rd.tool, r.cfg.ClaimTTL, r.cfg.Margin))
 	})
 	switch {
 	case errors.Is(err, protocol.ErrClaimLost):

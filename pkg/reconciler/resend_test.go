@@ -77,10 +77,10 @@ func TestReadOnlyOperationIsResentWithoutWaitingForEarlierAttempts(t *testing.T)
 	b.expectNoFinding(t, "resend-too-early")
 }
 
-func (b bundle) expectNoFinding(t *testing.T, code string) {
+func (b bundle) expectNoFinding(t *testing.T, codes ...string) {
 	t.Helper()
 	findings, err := b.Operator.Doctor(t.Context(), store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorLedger}})
-	if err != nil || slices.ContainsFunc(findings, func(f store.Finding) bool { return f.Code == code }) {
+	if err != nil || slices.ContainsFunc(findings, func(f store.Finding) bool { return slices.Contains(codes, f.Code) }) {
 		t.Errorf("doctor: %+v, %v", findings, err)
 	}
 }

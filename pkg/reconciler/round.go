@@ -21,6 +21,8 @@ type round struct {
 	// side.
 	before, after protocol.Instant
 	tool          tools.Tool
+	// calls is the group in which the round runs.
+	calls *sending.CallGroup
 	// group is the name under which the tool is paused and counted.
 	group string
 	// capabilities is the snapshot from the operation's registration. If that cannot be parsed,
@@ -31,7 +33,7 @@ type round struct {
 	steady, maxJump time.Duration
 }
 
-func (r *Reconciler) newRound(d store.Doubt, before, after protocol.Instant) round {
+func (r *Reconciler) newRound(d store.Doubt, before, after protocol.Instant, calls *sending.CallGroup) round {
 	tool, _ := r.tools.Get(d.Tool) // it exists, because only the registry's tools are claimed
 	capabilities, err := tools.ParseCapabilities(d.Capabilities)
 	if err != nil {
@@ -39,7 +41,10 @@ func (r *Reconciler) newRound(d store.Doubt, before, after protocol.Instant) rou
 			"operation_id", d.Claim.OperationID, "run_id", d.RunID, "error", err)
 		capabilities = tools.Capabilities{}
 	}
-	rd := round{op: d, before: before, after: after, tool: tool, group: r.tools.Group(d.Tool), capabilities: capabilities}
+	if r.store.db == nil {
+		capabilities.Attempts = 0
+	}
+	rd := round{op: d, before: before, after: after, tool: tool, calls: calls, group: r.tools.Group(d.Tool), capabilities: capabilities}
 	rd.steady, rd.maxJump = r.clock.read(d.TakenAt, before, after)
 	return rd
 }
@@ -102,12 +107,15 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 	var reply sending.Verdict
 	step := tools.Converge(rd.capabilities, facts)
 	if step.Do == tools.ActionQuery || step.Do == tools.ActionPoll {
-		reply = r.callTool(ctx, "query", rd, request, r.deadline(rd.before), sending.Query)
+		reply = r.callTool(ctx, "query", rd, request, sending.NewDeadline(rd.before.Elapsed, r.cfg.ClaimTTL, r.cfg.Margin), sending.Query)
 		r.hooks.Queried(rd.group, string(reply.Kind), reply.Took, tracing.Kept(ctx))
 		// The other delays keep their values from before the query. A query that began inside the
 		// settle window proves nothing, however long it took.
 		facts.RetentionLeft = rd.facts().RetentionLeft
 		facts.Asked, facts.RetryAfter = reply.Kind, reply.RetryAfter
+		if facts.Delivered, err = r.countDelivered(ctx, rd, reply); err != nil {
+			return rd.notGranted("another attempt", err, r.backoff(rd)), true
+		}
 		step = tools.Converge(rd.capabilities, facts)
 	}
 	if step.Do == tools.ActionCancel {
@@ -127,6 +135,7 @@ func (r *Reconciler) conclude(
 	case tools.ActionConcludeFailed:
 		return rd.failed(facts, step, reply), true
 	case tools.ActionResend:
+		r.recordAbsence(ctx, rd, step, reply)
 		return r.resend(ctx, rd, step, request)
 	case tools.ActionPerson:
 		return rd.forReview(facts, step, reply), true

@@ -85,7 +85,7 @@ type adaptedStore struct {
 	limiter   FleetLimiter
 	purger    PurgeStore
 	tenants   sending.TenantPauser
-	suspects  dbquery.Database
+	db        dbquery.Database
 	// missing maps the methods that the store lacks to the feature that needs them.
 	missing map[string]string
 }
@@ -108,9 +108,9 @@ func adaptStore(st Store) adaptedStore {
 	if s.purger == nil {
 		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
 	}
-	s.suspects, _ = st.(dbquery.Database)
-	if s.suspects == nil {
-		s.missing["Pool"] = "probing with the newest call"
+	s.db, _ = st.(dbquery.Database)
+	if s.db == nil {
+		s.missing["Pool"] = "probing with the newest call, and capabilities.attempts"
 	}
 	s.tenants, _ = st.(sending.TenantPauser)
 	if s.tenants == nil {

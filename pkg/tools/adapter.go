@@ -115,9 +115,9 @@ type Effect struct {
 }
 
 // Bounded is implemented by adapters whose calls and queries have a timeout. It is
-// recommended: a claim TTL that is too short is then rejected at start-up, and
-// calls do not start without enough time left. Otherwise such calls are
-// interrupted and become unknown.
+// recommended: claims and drains then last long enough for a call, and calls do
+// not start without enough time left. Otherwise such calls are interrupted and
+// become unknown.
 type Bounded interface {
 	// RequestTimeout returns the timeout, which must be positive and constant.
 	RequestTimeout() time.Duration
@@ -205,6 +205,9 @@ type Capabilities struct {
 	// SetsState declares that a call sets its resource to a state, such as on or off. A later call on
 	// that resource then frees the intent. Never set it for a call that adds something, such as a payment.
 	SetsState bool `json:"sets_state,omitempty"`
+	// Attempts, if positive, is how often a call is tried. With AbsenceIsProof, a call that is proven absent is resent
+	// until this many attempts have reached the tool. With ReadOnly, this many errors of the tool reject the call.
+	Attempts int `json:"attempts,omitempty"`
 }
 
 // Hidden lists the fields to hide from operators, as JSON Pointers into the

@@ -120,8 +120,18 @@ func (c Capabilities) Validate() error {
 	if c.SettleMS > 0 && !c.Query {
 		refuse("settle: needs a query")
 	}
+	if c.Attempts < 0 || c.Attempts > maxAttempts {
+		refuse("attempts: must be from 1 to %d, or absent, not %d", maxAttempts, c.Attempts)
+	}
+	if c.Attempts > 0 && !c.allowsAttempts() {
+		refuse("attempts: needs absence_is_proof or read_only, because otherwise another attempt could repeat the effect")
+	}
 	return errors.Join(errs...)
 }
+
+const maxAttempts = 100
+
+func (c Capabilities) allowsAttempts() bool { return c.AbsenceIsProof || c.ReadOnly }
 
 // Snapshot returns the JSON that is stored with an operation.
 func (c Capabilities) Snapshot() json.RawMessage {
@@ -139,6 +149,9 @@ func ParseCapabilities(snapshot json.RawMessage) (Capabilities, error) {
 	var c Capabilities
 	if err := json.Unmarshal(snapshot, &c); err != nil {
 		return Capabilities{}, fmt.Errorf("read stored capabilities: %w", err)
+	}
+	if !c.allowsAttempts() {
+		c.Attempts = 0 // the database withholds both capabilities from a reconciler whose settings differ from the sender's
 	}
 	if err := c.Validate(); err != nil {
 		return Capabilities{}, fmt.Errorf("read stored capabilities: %w", err)
@@ -167,6 +180,8 @@ type CapabilityConfig struct {
 	SeparateApprover bool `yaml:"separate_approver"`
 	// SetsState lets a later call on the same resource free an intent.
 	SetsState bool `yaml:"sets_state"`
+	// Attempts is how often a read, or a call that is proven absent, is tried.
+	Attempts int `yaml:"attempts"`
 }
 
 // Capabilities converts c. query reports whether the tool supports queries.
@@ -192,5 +207,6 @@ func (c CapabilityConfig) Capabilities(query bool) Capabilities {
 
 		SeparateApprover: c.SeparateApprover,
 		SetsState:        c.SetsState,
+		Attempts:         c.Attempts,
 	}
 }

@@ -66,6 +66,8 @@ type Facts struct {
 	RetryAfter time.Duration
 	// Rounds is the number of earlier reconciliation rounds.
 	Rounds int
+	// Delivered is the number of attempts that are not proven unexecuted. Only [Capabilities.Attempts] uses it.
+	Delivered int
 }
 
 // Step is the result of [Converge].
@@ -97,7 +99,9 @@ func Converge(c Capabilities, f Facts) Step {
 		// if only a callback can resolve it, since the callback may be lost, or if this round's
 		// query was inconclusive.
 		working := f.Asked == InProgress || f.Asked == "" && f.Basis == InProgress && (c.Query || c.Polls || !c.CallsBack)
-		if f.Rounds >= RoundsBeforePerson && !working {
+		// A call with attempts ends by itself while its query answers, however many rounds that takes.
+		retrying := c.Attempts > 0 && !c.ReadOnly && f.Asked == Absent
+		if f.Rounds >= RoundsBeforePerson && !working && !retrying {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
 		}
 	}
@@ -232,6 +236,12 @@ func absent(c Capabilities, f Facts) Step {
 	}
 	// After a rejected resend, another one would only be rejected again.
 	if mayResend(c, f) && f.Basis != Rejected {
+		if f.Delivered < c.Attempts {
+			return Step{Do: ActionResend, Reason: "the query proved absence, and the call has attempts left"}
+		}
+		if c.Attempts > 0 {
+			return failed("the query proved absence, and the call has used all its attempts")
+		}
 		switch c.Class {
 		case ClassIdempotencyKey:
 			if f.RetentionLeft > 0 {
@@ -248,10 +258,13 @@ func absent(c Capabilities, f Facts) Step {
 	if mayCancel(c, f) {
 		return cancel(f, "the query found nothing, which does not prove absence, and the run has ended")
 	}
-	if c.Class == ClassIdempotencyKey && c.RetentionMS == 0 && mayResend(c, f) && f.Basis != Rejected {
-		return wait(0, "the query found nothing, which does not prove absence, and a resend needs capabilities.retention, which the tool did not set")
+	if f.Basis == InProgress && (c.Polls || c.CallsBack) {
+		return wait(0, "the query found nothing, but the job that the service accepted may still be running")
 	}
-	return wait(0, "the query found nothing, which does not prove absence for this tool")
+	if c.Class == ClassIdempotencyKey && c.RetentionMS == 0 && mayResend(c, f) && f.Basis != Rejected {
+		return waitInInbox("the query found nothing, which does not prove absence, and a resend needs capabilities.retention, which the tool did not set")
+	}
+	return waitInInbox("the query found nothing, which does not prove absence for this tool")
 }
 
 // notExecuted returns the next step when every attempt is proven to have had no effect.
@@ -322,6 +335,9 @@ func resend(f Facts, reason string) Step {
 func wait(d time.Duration, reason string) Step {
 	return Step{Do: ActionWait, Wait: max(d, 0), Reason: reason}
 }
+
+// waitInInbox requests manual review while the queries go on. No attempt can act any more, so they are unlikely to find anything.
+func waitInInbox(reason string) Step { return Step{Do: ActionWait, Reason: reason, Attention: reason} }
 
 func manualReview(reason string) Step { return Step{Do: ActionPerson, Reason: reason} }
 

@@ -237,7 +237,9 @@ func TestConvergeDecisionTable(t *testing.T) {
 				if got.Reason == "" {
 					t.Errorf("%s: no reason given", c.Class)
 				}
-				if (got.Do == person) != (got.Attention != "") {
+				f := s.start()
+				unproven := got.Do == tools.ActionWait && f.Asked == tools.Absent && f.Cancelled == "" && got.Wait == 0
+				if (got.Do == person || unproven) != (got.Attention != "") {
 					t.Errorf("%s: %s with attention %q in the first round", c.Class, got.Do, got.Attention)
 				}
 			}

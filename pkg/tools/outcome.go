@@ -60,4 +60,22 @@ type Outcome struct {
 	// not quote a request, a response or an error that may contain either. If it is empty, a data
 	// policy withholds the whole detail. Without a policy it is not used.
 	OwnDetail string
+	// Ended says how a call with the kind [Unknown] ended, if the adapter knows.
+	Ended Ending
+	// MaxRequest, if positive, replaces the tool's max_request for this attempt of a long call. Set it only if
+	// the tool's code has ended by itself, so that only the requests that it made can still take effect.
+	MaxRequest time.Duration
 }
+
+// Ending says how a call ended without a verdict.
+type Ending string
+
+// The endings. The first two are responses of the tool itself, and count towards [Capabilities.Attempts] of a read.
+const (
+	// EndedWithError means that the tool reported an error. A gateway's error or a cancellation does not count.
+	EndedWithError Ending = "error"
+	// EndedWithBadResult means that the tool's function returned a value that cannot be stored.
+	EndedWithBadResult Ending = "bad_result"
+	// EndedByTimeout means that the call reached the tool's timeout.
+	EndedByTimeout Ending = "timeout"
+)

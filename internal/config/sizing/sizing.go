@@ -98,9 +98,9 @@ func (s Settings) List() []Setting {
 		{"worker.heartbeat_interval", s.HeartbeatInterval, "what pause, missed renewals and margins leave of it"},
 		{"worker.heartbeat_timeout", s.HeartbeatTimeout, "ten times the database's p99"},
 		{"worker.trust_margin", s.TrustMargin, "ten times the database's p99, at least 500ms"},
-		{"dispatcher.claim_ttl", s.ClaimTTL, "the longest tool timeout, and the margin twice"},
+		{"dispatcher.claim_ttl", s.ClaimTTL, "the longest tool timeout up to 1m, and the margin twice"},
 		{"dispatcher.send_margin", s.SendMargin, "time to store the answer under its claim"},
-		{"dispatcher.drain_timeout", s.DrainTimeout, "the longest tool timeout, and the margin"},
+		{"dispatcher.drain_timeout", s.DrainTimeout, "the longest tool timeout up to 1m, and the margin"},
 		{"reconciler.claim_ttl", s.ClaimTTL, "as the dispatcher's"},
 		{"reconciler.drain_timeout", s.DrainTimeout, "as the dispatcher's"},
 	}
@@ -172,8 +172,10 @@ func leases(l Load) (Settings, error) {
 // before its claim expires.
 func claims(l Load, s *Settings) {
 	s.SendMargin = up(max(2*timeoutFactor*l.DatabaseP99, time.Second))
-	s.ClaimTTL = up(l.ToolTimeout + 2*s.SendMargin)
-	s.DrainTimeout = up(l.ToolTimeout + s.SendMargin)
+	// A slower tool gets longer claims by itself. A longer claim_ttl would delay the recovery of all the others.
+	usual := min(l.ToolTimeout, time.Minute)
+	s.ClaimTTL = up(usual + 2*s.SendMargin)
+	s.DrainTimeout = up(usual + s.SendMargin)
 }
 
 func (l Load) check() error {

@@ -63,7 +63,7 @@ func TestPlanIsAValidConfigurationThatMeetsTheRequirements(t *testing.T) {
 		if last > s.LeaseTTL-s.TrustMargin {
 			t.Errorf("%+v: a worker that is well may give up after %s", s, last)
 		}
-		if l.ToolTimeout+s.SendMargin > s.ClaimTTL {
+		if min(l.ToolTimeout, time.Minute)+s.SendMargin > s.ClaimTTL || s.ClaimTTL > 2*(time.Minute+s.SendMargin) {
 			t.Errorf("%+v: an answer in time may come after its claim", s)
 		}
 		if (p.Workers-1)*l.Slots < l.Runs || float64((p.Dispatchers-1)*l.InFlight) < p.InFlight {

@@ -37,7 +37,7 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 		c.AskedBy = AskedBy(f.Creators)
 		return c
 	case unknown && o.Attention != "":
-		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention, reviewAdvice(o))
+		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention+endingOf(o), reviewAdvice(o)+endingAdvice(o))
 	case o.Pause.ByOperator && o.Pause.Until.After(f.Now):
 		return cause(store.CausePaused, "tool "+o.Tool+" is paused by "+o.Pause.Reason, "Resume the tool, or wait for the end of its pause.")
 	case f.Gate == "open" && !o.DueAt.IsZero() && f.Now.Sub(later(o.DueAt, o.Pause.Until)) >= patience:
@@ -56,6 +56,9 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 		return cause(store.CauseToolDown, "tool "+o.Tool+" is unavailable", retried+" To end its backoff, run leasehold tool resume.")
 	case unknown && o.Describes != "":
 		return cause(store.CauseToolDown, "the server of "+o.Describes+" does not list its tools", retried)
+	case unknown && endingOf(o) != "":
+		return cause(store.CauseLostResponse, "outcome of the call to "+o.Tool+" is unknown"+endingOf(o),
+			"The reconciler queries the tool or resends the call."+endingAdvice(o))
 	case unknown:
 		return cause(store.CauseLostResponse, "outcome of the call to "+o.Tool+" is unknown",
 			"The reconciler queries the tool or resends the call. If this lasts, check that the tool and a reconciler are running.")
@@ -74,6 +77,9 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 
 func reviewAdvice(o dbquery.OperationFacts) string {
 	const resolve = "Find out at the remote service whether the call took effect, and resolve the operation."
+	if o.Ended == endedWithBadResult {
+		return "The function has done its work. Mark the operation succeeded, and supply its result."
+	}
 	if isRefusedAlone(o) && !o.DueAt.IsZero() {
 		return resolve + " It is still resent. " + resendAdvice(o)
 	}

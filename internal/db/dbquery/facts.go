@@ -119,6 +119,11 @@ type OperationFacts struct {
 	// ResponseStatus is the HTTP status of the last send, or 0. ResponseHidden is set if a data policy hides it.
 	ResponseStatus int  `json:"response_status"`
 	ResponseHidden bool `json:"response_hidden"`
+	// Ended is the tools.Ending of the last send, or empty.
+	Ended string `json:"ended"`
+	// ReadOnly and MaxAttempts are the stored capabilities read_only and attempts.
+	ReadOnly    bool `json:"read_only"`
+	MaxAttempts int  `json:"max_attempts"`
 	// Basis is the kind of the newest trusted evidence.
 	Basis        string `json:"basis"`
 	ResourceBusy bool   `json:"resource_busy"`

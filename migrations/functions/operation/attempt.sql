@@ -53,6 +53,10 @@ BEGIN
         WHERE l.n = 1 OR (l.key_retained AND (l.accepted OR v_key_first)))
       OR NOT EXISTS (
         SELECT FROM delivered d WHERE NOT EXISTS (
+          -- A proof of absence covers the attempts before it.
+          SELECT FROM operation_journal j
+          WHERE j.operation_id = p.operation_id AND j.revision >= d.revision AND j.kind = 'query' AND j.evidence @> '{"absence_proven":true}'
+        ) AND NOT EXISTS (
           SELECT FROM responses r
           WHERE r.basis = 'rejected' AND r.revision >= d.revision
             AND (r.revision = d.revision OR r.kind = 'ask_cancel'
@@ -72,17 +76,24 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   ORDER BY j.to_status = 'succeeded' DESC, j.revision DESC, j.entry DESC LIMIT 1
 $$;
 
--- unexecuted_at returns when the holder of the newest claim or grant recorded that
--- its request was not sent or not executed, or null if it has not.
-CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS timestamptz
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-  SELECT min(e.created_at)
+-- last_attempt_results returns what the holder of the newest claim or grant recorded while it held it. It returns
+-- nothing if that grant was for a cancellation.
+CREATE OR REPLACE FUNCTION leasehold.last_attempt_results(p_operation text) RETURNS SETOF leasehold.operation_journal
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT e.*
   FROM (SELECT j.revision, j.owner, j.kind FROM operation_journal j
         WHERE j.operation_id = p_operation AND j.entry = 0 AND j.kind IN ('claim','resend','ask_cancel')
         ORDER BY j.revision DESC LIMIT 1) a
   JOIN operation_journal e ON e.operation_id = p_operation AND e.claim_revision = a.revision AND e.owner = a.owner
-  WHERE a.kind <> 'ask_cancel' AND e.kind IN ('result','query') AND e.trusted AND e.basis IN ('not_sent','not_executed')
-$$;
+  WHERE a.kind <> 'ask_cancel' AND e.kind IN ('result','query') AND e.trusted;
+END $$;
+
+-- unexecuted_at returns when the holder of the newest claim or grant recorded that
+-- its request was not sent or not executed, or null if it has not.
+CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT min(e.created_at) FROM last_attempt_results(p_operation) e WHERE e.basis IN ('not_sent','not_executed') $$;
 
 -- extend_send_window returns last_send_until for a new grant. The column may only
 -- grow, and a grant after an unexecuted attempt can end before that attempt's claim.
@@ -98,9 +109,19 @@ END $$;
 
 -- send_window_end returns when the last claim or grant has ended and the remote can no longer be
 -- executing a request made under it.
+--
+-- A claim for a long call may last an hour, although the call fails in its first second. Its holder therefore records with
+-- the result how long the attempt can still act. That time cannot be computed here: the stored max_request is the
+-- worker's, which may not have the sender's long timeout yet.
 CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
-$$ SELECT coalesce(p.last_send_until, p.created_at) + greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms')) $$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_max_request interval := greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms'));
+BEGIN
+  RETURN least(coalesce(p.last_send_until, p.created_at) + v_max_request, (
+    SELECT max(e.created_at + capability_ms(e.evidence -> 'window', 'left_ms')) FROM last_attempt_results(p.operation_id) e
+    WHERE e.evidence ? 'window' AND capability_ms(e.evidence -> 'window', 'max_request_ms') >= v_max_request));
+END $$;
 
 -- in_flight_until returns when no request of the operation can be in flight any more. Only the
 -- newest attempt matters, because its grant waited for all earlier ones. Attempts of a read-only
@@ -132,6 +153,14 @@ CREATE OR REPLACE FUNCTION leasehold.absence_proven_at(p leasehold.tool_operatio
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT send_window_end(p) + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(last_promises(p), 'settle_ms')) $$;
 
+-- absence_is_proven reports whether a query that finds nothing at p_at proves that p has no effect, and will have none.
+CREATE OR REPLACE FUNCTION leasehold.absence_is_proven(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT reliable_capabilities(p) @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at
+     AND NOT has_hold(p.operation_id, 'failover')  -- a lost resend may not be visible yet
+     AND NOT seen_succeeded(p.operation_id)
+$$;
+
 -- last_basis returns the basis of the newest trusted evidence. A claim or a grant counts, with the
 -- basis "unknown", because its request may have been sent.
 CREATE OR REPLACE FUNCTION leasehold.last_basis(p_operation text) RETURNS text
@@ -146,14 +175,7 @@ $$;
 -- a throttled query nothing about any. After a loss of history, the journal may lack an attempt.
 CREATE OR REPLACE FUNCTION leasehold.none_executed(p_operation text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT NOT EXISTS (
-    SELECT FROM operation_journal a
-    WHERE a.operation_id = p_operation AND a.entry = 0 AND a.kind IN ('claim','resend')
-      AND NOT EXISTS (
-        SELECT FROM operation_journal e
-        WHERE e.operation_id = p_operation AND e.claim_revision = a.revision AND e.owner = a.owner
-          AND e.kind IN ('result','query') AND e.trusted AND e.basis IN ('not_sent','not_executed')))
-    AND NOT has_hold(p_operation, 'failover')
+  SELECT delivered_attempts(p_operation) = 0 AND NOT has_hold(p_operation, 'failover')
 $$;
 
 -- cancel_requested reports whether the tool has been asked to cancel the operation.

@@ -31,12 +31,13 @@ LANGUAGE sql STABLE AS $$
     -- An operator has accepted a duplicate.
     WHEN leasehold.resend_authorized(p.operation_id, p.revision) THEN NULL
     WHEN leasehold.sender_differs(p.operation_id) THEN 'it was sent with other settings'
+    WHEN leasehold.may_resend_absent(p, p_at) THEN leasehold.missed_guard(p, p_required)
     WHEN leasehold.may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
     WHEN NOT leasehold.deduplicates_at(p, p_until) THEN 'the tool may have forgotten the key'
   END
 $$;
 
--- missed_guard returns why a resend is refused, or null. It refuses if no attempt was executed, and the tool has since been
+-- missed_guard returns why a resend is refused, or null. It refuses if no attempt had an effect, and the tool has since been
 -- given approval or once_within. Those guards apply to prepared operations, and p cannot become prepared again. So an
 -- operator must decide, unless the rule lapses.
 CREATE OR REPLACE FUNCTION leasehold.missed_guard(p leasehold.tool_operations, p_required jsonb) RETURNS text
@@ -44,7 +45,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   IF (p_required ? 'approval' AND p.approved_until IS NULL AND NOT p.capabilities ? 'approval')
      OR (p_required ? 'once_within_ms' AND NOT p.capabilities ?| '{once_within_ms,read_only}') THEN
-    RETURN CASE WHEN none_executed(p.operation_id)
+    RETURN CASE WHEN (none_executed(p.operation_id) OR has_absence_proof(p))
                  AND NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'authorize')
       THEN 'it was not executed, and its tool has since got approval or once_within: resend it or mark it failed' END;
   END IF;

@@ -179,8 +179,7 @@ BEGIN
     -- A read-only operation of an ended run needs no evidence to fail.
     WHEN q.status = 'failed_final' AND NOT (o.capabilities @> '{"read_only":true}' AND v_ended) AND NOT CASE
       WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
-      WHEN q.basis = 'absent' THEN coalesce((reliable_capabilities(o) ->> 'absence_is_proof')::boolean, false) AND absence_proven_at(o) <= p_at
-        AND NOT has_hold(o.operation_id, 'failover')  -- a lost resend may not be visible yet
+      WHEN q.basis = 'absent' THEN absence_is_proven(o, p_at)
       WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_ended
       ELSE false END THEN false
     WHEN q.status = 'failed_final' AND seen_succeeded(o.operation_id) THEN false

@@ -79,6 +79,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     THEN p.capabilities - '{read_only,retention_ms,absence_is_proof,rejects_mismatch,key_checked_first}'::text[]
          || jsonb_build_object('class', CASE WHEN p.capabilities @> '{"query":true}' THEN 'operation_query' ELSE 'none' END)
     ELSE p.capabilities - CASE WHEN query_differs(p.operation_id) OR NOT last_promises(p) ? 'absence_is_proof' THEN 'absence_is_proof' ELSE '' END
+                        - CASE WHEN NOT last_promises(p) ? 'attempts' THEN 'attempts' ELSE '' END
                         - CASE WHEN NOT last_promises(p) ? 'key_checked_first' THEN 'key_checked_first' ELSE '' END END
 $$;
 

@@ -109,7 +109,7 @@ BEGIN
   RETURN (
     WITH operation AS NOT MATERIALIZED (
       SELECT x.run_id, x.operation_id, x.revision, x.tool_name, x.status, x.hold, x.attention, x.resource_key, x.attempts,
-             x.capabilities ? 'signature' AS has_signature,
+             x.capabilities ? 'signature' AS has_signature, x.capabilities ? 'read_only' AS read_only, x.capabilities -> 'attempts' AS max_attempts,
              x.capabilities #> '{hidden,evidence}' ?| '{"",/status}' AS omits_status, coalesce(x.unknown_since, x.updated_at) AS since,
              CASE WHEN x.status = 'prepared' THEN needs_approval(x, now()) END AS needs_approval,
              CASE x.tool_name WHEN 'leasehold.describe' THEN left(x.request_body ->> 'tool', 100) END AS describes,
@@ -126,6 +126,7 @@ BEGIN
       'rules', (SELECT jsonb_agg(s) FROM rule_sources(o.tool_name, CASE o.hold
                   WHEN 'rule' THEN '{checks_input,intent_key,intent_sealing,resource_key}'::text[] ELSE '{}' END) s),
       'has_signature', o.has_signature, 'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis,
+      'read_only', o.read_only, 'max_attempts', o.max_attempts, 'ended', r.ended,
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
       -- Only released programs read evidence. The newest entry may be a reconciler's, which lacks the tool's error.
@@ -153,5 +154,6 @@ BEGIN
       SELECT x.basis, CASE WHEN jsonb_typeof(x.evidence) = 'object' THEN x.evidence END AS evidence FROM operation_journal x
       WHERE o.status = 'unknown' AND x.operation_id = o.operation_id AND x.trusted AND x.basis IS NOT NULL
       ORDER BY x.revision DESC, x.entry DESC LIMIT 1) v ON true
-    LEFT JOIN LATERAL (SELECT (last_send_entry(o.operation_id)).evidence -> 'answer' WHERE o.status = 'unknown' OFFSET 0) r(answer) ON true);
+    LEFT JOIN LATERAL (
+      SELECT e.evidence -> 'answer', e.evidence ->> 'ended' FROM last_send_entry(o.operation_id) e WHERE o.status = 'unknown' OFFSET 0) r(answer, ended) ON true);
 END $$;

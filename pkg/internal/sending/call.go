@@ -26,7 +26,7 @@ func Call(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Requ
 	return invoke(ctx, log, tool, req, d, forCall, tool.Adapter.Call)
 }
 
-// Query looks up the outcome of req, with the same deadline check as [Call]. The tool's adapter
+// Query looks up the outcome of req, until the deadline at most. The tool's adapter
 // must be a tools.Querier.
 func Query(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	querier, ok := tool.Adapter.(tools.Querier)
@@ -41,9 +41,9 @@ func Query(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Req
 func Cancel(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	canceller, ok := tool.Adapter.(tools.Canceller)
 	if !ok {
-		return forQuery.skip("not queried: the adapter cannot cancel")
+		return forCancel.skip("not queried: the adapter cannot cancel")
 	}
-	return invoke(ctx, log, tool, req, d, forQuery, canceller.Cancel)
+	return invoke(ctx, log, tool, req, d, forCancel, canceller.Cancel)
 }
 
 func invoke(
@@ -60,8 +60,9 @@ func invoke(
 		return kind.skip(fmt.Sprintf("not sent: %v", cause(ctx, err)))
 	}
 	// Do not start a call that the deadline could interrupt. An unsent request is simply sent
-	// later. An interrupted one has an unknown outcome, and may need manual review.
-	if need, ok := RequestTimeout(tool); ok && d.Left() < need {
+	// later. An interrupted one has an unknown outcome, and may need manual review. A query can be
+	// interrupted safely, and must start although its tool's timeout exceeds the reconciler's claim.
+	if kind != forQuery && d.Left() < toolcall.Timeout(tool) {
 		return kind.skip("not sent: too little time was left for a whole call")
 	}
 
@@ -78,20 +79,27 @@ func invoke(
 	}
 	began := time.Now()
 	outcome := callAdapter(ctx, log, tool, req, protect, do)
+	took := time.Since(began)
+	var facts attemptFacts
+	if kind == forCall {
+		checkEnding(ctx, &outcome, tool, took)
+		facts = attemptFacts{Ended: outcome.Ended, Window: windowOf(outcome, tool, d, took)}
+	}
 	if tool.Guard != nil {
 		outcome.ErrorText = "" // a policy cannot find its fields in free text
 	}
 	protected := protect(outcome)
-	verdict := kind.verdict(protected)
+	verdict := kind.verdict(protected, facts)
 	verdict.PauseReason = pauseReason(verdict, protected)
 	verdict.RequestScoped = requestScoped(outcome, req.Attempt)
 	verdict.Tenant, _, _ = strings.Cut(string(req.OperationID), "/")
 	verdict.PauseByTenant = tool.PauseByTenant
 	if verdict.Kind == tools.Unknown {
 		verdict.ClientError = statusOf(outcome)/100 == 4
-		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && !resendsByItself(tool.Capabilities)
+		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && strands(tool.Capabilities, req.Attempt)
+		verdict.lastError = lastError(tool, req, facts.Ended, protected)
 	}
-	verdict.Took = time.Since(began)
+	verdict.Took = took
 	// An inconclusive outcome after our own cancellation says nothing about the tool's health.
 	// Nor does a rejection without a response, as of a request that does not fit the tool's URL.
 	verdict.Local = ctx.Err() != nil && !verdict.Status.Final() || verdict.Kind == tools.Rejected && outcome.Answer == nil

@@ -15,6 +15,8 @@ type CallGroup struct {
 
 	mu      sync.Mutex
 	running int // guarded by mu
+	// longUntil is the latest deadline of a long call. It is guarded by mu.
+	longUntil time.Time
 }
 
 // NewCallGroup returns an empty group. Its calls inherit the values of ctx, but not its
@@ -34,8 +36,31 @@ func (g *CallGroup) Go(fn func(ctx context.Context)) {
 	})
 }
 
-// Drain waits for the calls in flight. After limit, it cancels them with [ErrDrain]. After a
-// further grace it returns, so that an adapter that ignores its context cannot block shutdown. It
+// CallContext returns the context for a call that a function of the group makes under d. A drain does not
+// cancel a long call, but waits until its deadline.
+func (g *CallGroup) CallContext(ctx context.Context, d Deadline) context.Context {
+	if !d.isLong() {
+		return ctx
+	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if g.ctx.Err() != nil {
+		return ctx // the drain may have stopped waiting, so the call must not start
+	}
+	if until := time.Now().Add(d.Left()); until.After(g.longUntil) {
+		g.longUntil = until
+	}
+	return context.WithoutCancel(ctx)
+}
+
+func (g *CallGroup) longCallsLeft() time.Duration {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return max(0, time.Until(g.longUntil))
+}
+
+// Drain waits for the calls in flight. After limit, it cancels them with [ErrDrain], and waits for the long ones.
+// After a further grace it returns, so that an adapter that ignores its context cannot block shutdown. It
 // returns the number of calls that are still running. Do not call Go afterwards.
 func (g *CallGroup) Drain(limit, grace time.Duration) int {
 	done := make(chan struct{})
@@ -45,7 +70,7 @@ func (g *CallGroup) Drain(limit, grace time.Duration) int {
 	}()
 	if !within(done, limit) {
 		g.cancel(ErrDrain)
-		within(done, grace)
+		within(done, g.longCallsLeft()+grace)
 	}
 	g.cancel(ErrDrain)
 	return g.count(0)

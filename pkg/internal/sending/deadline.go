@@ -4,6 +4,9 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // Deadline is the time by which sending must end: the start of the claim or grant call, plus the
@@ -11,6 +14,8 @@ import (
 type Deadline struct {
 	elapsed func() time.Duration
 	limit   time.Duration
+	// usualTTL is the configured TTL if the claim is longer than that, and otherwise 0.
+	usualTTL time.Duration
 }
 
 // NewDeadline returns the deadline of a claim or grant. elapsed returns the time since just before
@@ -18,6 +23,19 @@ type Deadline struct {
 func NewDeadline(elapsed func() time.Duration, ttl, margin time.Duration) Deadline {
 	return Deadline{elapsed: elapsed, limit: ttl - margin}
 }
+
+// CallDeadline is NewDeadline for a claim or grant of the tool's own length.
+func CallDeadline(elapsed func() time.Duration, tool tools.Tool, ttl, margin time.Duration) Deadline {
+	length := toolcall.ClaimLength(tool, ttl, margin)
+	d := NewDeadline(elapsed, length, margin)
+	if length > ttl {
+		d.usualTTL = ttl
+	}
+	return d
+}
+
+// isLong reports whether the claim was lengthened for its tool's timeout.
+func (d Deadline) isLong() bool { return d.usualTTL > 0 }
 
 // Left returns the time until the deadline. It is zero or negative afterwards.
 func (d Deadline) Left() time.Duration { return d.limit - d.elapsed() }

@@ -36,6 +36,16 @@ func pauseReason(v Verdict, o tools.Outcome) string {
 	return reason
 }
 
+// strands reports whether an attempt with an unknown outcome counts towards a pause of its tool.
+func strands(c tools.Capabilities, attempt int) bool {
+	if c.Attempts > 0 {
+		// An outage would use up the attempts of every call. Resends do not count: they are the
+		// requests that failed before, so a few bad ones would keep a healthy tool paused.
+		return attempt <= 1
+	}
+	return !resendsByItself(c)
+}
+
 // resendsByItself reports whether the reconciler would resend an unknown call of a live run after finding nothing.
 // An outage then costs its calls only time.
 func resendsByItself(c tools.Capabilities) bool {

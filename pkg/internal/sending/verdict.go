@@ -49,24 +49,28 @@ type Verdict struct {
 	PauseReason string
 	// ClientError is set if the outcome is unknown, but a 4xx shows that the service is up.
 	ClientError bool
-	// Stranded is set for any other unknown outcome that no resend will follow. Unless the call
-	// took effect, it fails or needs an operator.
+	// Stranded is set for any other unknown outcome that costs its call more than time. Unless the call
+	// took effect, it fails, needs an operator, or has used one of its attempts.
 	Stranded bool
 	// Tenant is that of the call, and PauseByTenant that of its tool.
 	Tenant        string
 	PauseByTenant bool
 	// Took is the duration of the adapter call, or 0 if there was none.
 	Took time.Duration
+
+	// lastError is the result with which [RejectExhaustedRead] would reject the call, or nil.
+	lastError json.RawMessage
 }
 
 // requestKind determines which outcomes are valid. Only a query can report Absent. Only a call can
 // report NotSent or NotExecuted, because an unsent query says nothing about the operation. A
-// cancellation counts as a query.
+// cancellation counts as a query in this.
 type requestKind int
 
 const (
 	forCall requestKind = iota
 	forQuery
+	forCancel
 )
 
 func (r requestKind) allows(k tools.Kind) bool {
@@ -76,7 +80,7 @@ func (r requestKind) allows(k tools.Kind) bool {
 	case tools.NotSent, tools.NotExecuted:
 		return r == forCall
 	case tools.Absent:
-		return r == forQuery
+		return r != forCall
 	}
 	return false
 }
@@ -84,15 +88,15 @@ func (r requestKind) allows(k tools.Kind) bool {
 // skip returns the verdict for a request that was not passed to the adapter.
 func (r requestKind) skip(detail string) Verdict {
 	kind := tools.NotSent
-	if r == forQuery {
+	if r != forCall {
 		kind = tools.Unknown
 	}
-	v := r.verdict(tools.Outcome{Kind: kind, Detail: detail})
+	v := r.verdict(tools.Outcome{Kind: kind, Detail: detail}, attemptFacts{})
 	v.Local = true
 	return v
 }
 
-func (r requestKind) verdict(o tools.Outcome) Verdict {
+func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 	v := Verdict{
 		Kind:       o.Kind,
 		Status:     protocol.OperationUnknown,
@@ -116,20 +120,22 @@ func (r requestKind) verdict(o tools.Outcome) Verdict {
 		v.Attention = AttentionKeyConflict
 	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.Absent, tools.Unknown:
 	}
-	v.Evidence = evidence(v.Detail, o)
+	v.Evidence = evidence(v.Detail, o, facts)
 	return v
 }
 
 // evidence encodes the details of an outcome for operators. If encoding fails, it returns a
 // placeholder. The SQL function rejection_covers_all reads the member "replayed", and
 // decision_detail the member "error_text".
-func evidence(detail string, o tools.Outcome) json.RawMessage {
+func evidence(detail string, o tools.Outcome, facts attemptFacts) json.RawMessage {
 	b, err := json.Marshal(struct {
+		attemptFacts
+
 		Detail    string          `json:"detail,omitempty"`
 		Answer    json.RawMessage `json:"answer,omitempty"`
 		Replayed  bool            `json:"replayed,omitempty"`
 		ErrorText string          `json:"error_text,omitempty"`
-	}{detail, document(o.Answer), o.Replayed, Text(o.ErrorText[:min(len(o.ErrorText), maxErrorText)])})
+	}{facts, detail, document(o.Answer), o.Replayed, Text(o.ErrorText[:min(len(o.ErrorText), maxErrorText)])})
 	if err != nil {
 		return json.RawMessage(`{"detail":"the evidence could not be encoded"}`)
 	}

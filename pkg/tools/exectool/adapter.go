@@ -24,7 +24,7 @@ var (
 	_ tools.Querier = querier{}
 )
 
-// RequestTimeout returns the maximum duration of a call. The claim TTL must be longer.
+// RequestTimeout returns the maximum duration of a call.
 func (a *adapter) RequestTimeout() time.Duration { return a.Timeout + a.Grace + drain }
 
 // Call implements tools.Adapter.

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // variable is a validated environment variable.
@@ -29,7 +30,9 @@ type checked struct {
 
 // check validates cfg. It reads no secrets or files, because workers do not have them.
 func check(cfg *Config) (*checked, error) {
-	c := &checked{Config: cfg, caps: tools.CapabilityConfig(cfg.Capabilities).Capabilities(len(cfg.Query) > 0)}
+	declared := tools.CapabilityConfig(cfg.Capabilities)
+	declared.MaxRequest = verdict.MaxRequest(declared.MaxRequest, cfg.Timeout+cfg.Grace)
+	c := &checked{Config: cfg, caps: declared.Capabilities(len(cfg.Query) > 0)}
 	var errs []error
 	refuse := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
@@ -79,7 +82,7 @@ func check(cfg *Config) (*checked, error) {
 	if cfg.MaxAnswer < 1 || cfg.MaxAnswer > 64<<20 {
 		refuse("max_answer: must be between 1 and %d bytes, not %d", 64<<20, cfg.MaxAnswer)
 	}
-	if cfg.Timeout+cfg.Grace > cfg.Capabilities.MaxRequest {
+	if cfg.Timeout+cfg.Grace > declared.MaxRequest {
 		refuse("capabilities.max_request: must be at least timeout and grace together (%s): the command itself may run that long", cfg.Timeout+cfg.Grace)
 	}
 	if err := c.caps.Validate(); err != nil {

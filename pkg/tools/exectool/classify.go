@@ -36,6 +36,12 @@ func (a *adapter) judge(ctx context.Context, req tools.Request, mode string, x e
 		body = verdict.Body{}
 	}
 	o := d.Outcome(body, verdict.Fields{RemoteID: a.RemoteID})
+	switch {
+	case x.ended != nil:
+		o.Ended = tools.EndedByTimeout
+	case o.Kind == tools.Unknown && x.code >= 0: // a command that a signal killed has the code -1
+		o.Ended = tools.EndedWithError
+	}
 	omitStdout := verdict.Brief(ctx, req, o) && verdict.Repeats(o, raw)
 	if !x.stdout.more {
 		o.Result = a.known.JSON(o.Result)

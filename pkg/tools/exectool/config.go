@@ -48,7 +48,7 @@ type Promise tools.CapabilityConfig
 func defaults() *Config {
 	return &Config{
 		Dir:          "/",
-		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: time.Minute},
+		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: verdict.DefaultMaxRequest},
 		Timeout:      15 * time.Second,
 		Grace:        2 * time.Second,
 		MaxAnswer:    verdict.DefaultMaxAnswer,

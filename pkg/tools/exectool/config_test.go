@@ -23,7 +23,7 @@ func TestConfigErrorsNameTheKey(t *testing.T) {
 		{"no time", `{command: [/bin/true], timeout: 0s}`, "timeout:"},
 		{"no memory", `{command: [/bin/true], max_answer: 0}`, "max_answer:"},
 		{"a bad pointer", `{command: [/bin/true], remote_id: id}`, "remote_id:"},
-		{"longer than it may last", `{command: [/bin/true], timeout: 59s}`, "capabilities.max_request:"},
+		{"longer than it may last", `{command: [/bin/true], timeout: 29s, capabilities: {max_request: 30s}}`, "capabilities.max_request:"},
 		{"a class without its query", `{command: [/bin/true], capabilities: {class: operation_query}}`, "capabilities: class:"},
 	}
 	for _, tt := range tests {

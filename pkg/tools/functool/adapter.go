@@ -22,6 +22,8 @@ const maxErrorText = 4 << 10
 type caller[In, Out any] struct {
 	call    Func[In, Out]
 	timeout time.Duration
+	// afterReturn is how long the function's own requests can take effect after it has returned.
+	afterReturn time.Duration
 }
 
 func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
@@ -71,17 +73,25 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 		return o
 	}
 	if err != nil {
-		return failure(classify(err), err)
+		return c.returned(failure(classify(err), err), tools.EndedWithError)
 	}
 	result, err := json.Marshal(&out)
 	if err != nil {
-		return failure(tools.Unknown, fmt.Errorf("the function succeeded, but its output cannot be encoded: %w", err))
+		err = fmt.Errorf("the function succeeded, but its output cannot be encoded: %w", err)
+		return c.returned(failure(tools.Unknown, err), tools.EndedWithBadResult)
 	}
 	body := verdict.Complete(result)
 	if len(result) > protocol.MaxValueBytes {
 		body = verdict.Oversized(protocol.MaxValueBytes)
 	}
 	return verdict.Decision{Kind: tools.Succeeded, Reason: "the function succeeded"}.Outcome(body, verdict.Fields{})
+}
+
+// returned adds to o that the function has returned. The sender ignores that if the call was cancelled or reached its timeout.
+func (c caller[In, Out]) returned(o tools.Outcome, how tools.Ending) tools.Outcome {
+	o.Ended = how
+	o.MaxRequest = c.afterReturn
+	return o
 }
 
 // decode refuses unknown fields, so that a misspelled amount does not arrive as zero.

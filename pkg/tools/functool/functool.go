@@ -19,6 +19,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Kind identifies a function tool in the configuration file. An entry is needed only to set slots,
@@ -32,7 +33,7 @@ type Func[In, Out any] func(ctx context.Context, in In) (Out, error)
 // Options declares how a tool behaves. With the zero value, a call that may have had an effect is
 // never repeated automatically. [tools.Capabilities] describes the fields without a comment.
 type Options struct {
-	// Timeout ends the context of a call or query. The default is 30 seconds.
+	// Timeout ends the context of a call or query. The default is 30 seconds. A call may take almost an hour.
 	Timeout time.Duration
 	// Class defaults to tools.ClassNone, or to tools.ClassOperationQuery if there is a query.
 	Class tools.Class
@@ -57,6 +58,8 @@ type Options struct {
 	SeparateApprover bool
 	// SetsState is [tools.Capabilities.SetsState].
 	SetsState bool
+	// Attempts is [tools.Capabilities.Attempts].
+	Attempts int
 }
 
 // New returns the tool that workflows call by name. Invalid options fail at start-up. An empty
@@ -77,7 +80,7 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 	if name == "" {
 		panic("functool: empty tool name")
 	}
-	base := caller[In, Out]{call, options.Timeout}
+	base := caller[In, Out]{call, options.Timeout, cmp.Or(options.MaxRequest, verdict.DefaultMaxRequest)}
 	var adapter tools.Adapter = base
 	if query != nil {
 		adapter = querier[In, Out]{base, query}
@@ -98,12 +101,12 @@ func (o Options) capabilities(query bool) (tools.Capabilities, error) {
 	if query {
 		class = tools.ClassOperationQuery
 	}
-	maxRequest := cmp.Or(o.MaxRequest, max(o.Timeout, time.Minute))
+	maxRequest := cmp.Or(o.MaxRequest, max(o.Timeout, verdict.DefaultMaxRequest))
 	c := tools.CapabilityConfig{
 		Class: string(cmp.Or(o.Class, class)), Retention: o.Retention, MaxRequest: maxRequest, Settle: o.Settle,
 		ReadOnly: o.ReadOnly, AbsenceIsProof: o.AbsenceIsProof, KeyCheckedFirst: o.KeyCheckedFirst,
 		ResourceKey: o.ResourceKey, IntentKey: o.IntentKey, Approval: o.Approval, SecondPerson: o.SecondPerson, OnCancel: o.OnCancel,
-		OnceWithin: o.OnceWithin, SeparateApprover: o.SeparateApprover, SetsState: o.SetsState,
+		OnceWithin: o.OnceWithin, SeparateApprover: o.SeparateApprover, SetsState: o.SetsState, Attempts: o.Attempts,
 	}.Capabilities(query)
 	if o.Timeout < time.Millisecond || o.Timeout > maxRequest {
 		return c, fmt.Errorf("timeout: must be between 1ms and max_request (%s), not %s", maxRequest, o.Timeout)

@@ -21,7 +21,6 @@ type adapter struct {
 	*spec
 
 	client    *httpclient.Client
-	timeout   time.Duration
 	maxAnswer int64
 	known     *secret.Redactor
 	evidence  []string // the response headers to store
@@ -46,7 +45,7 @@ var (
 	_ tools.Canceller = querierCanceller{}
 )
 
-// RequestTimeout returns the maximum duration of a request. The claim TTL must be longer.
+// RequestTimeout returns the maximum duration of a request.
 func (a *adapter) RequestTimeout() time.Duration {
 	return a.timeout + a.client.TokenTimeout()
 }
@@ -74,6 +73,9 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.redact(unsendable(err, req.Attempt))
 	}
 	o := a.judgeCall(x, v, req)
+	if o.Kind == tools.Unknown {
+		a.addEnding(&o, x)
+	}
 	if a.poll != nil && o.Kind == tools.InProgress {
 		a.poll.remember(&o, hreq.URL, x.Header)
 		a.poll.rememberResource(&o, x, v)

@@ -67,7 +67,7 @@ type Config struct {
 	// Capabilities declares how the tool behaves.
 	Capabilities Promise `yaml:"capabilities"`
 
-	// Timeout limits a whole request.
+	// Timeout limits a whole request. With the preset python, zero means the tool's max_request.
 	Timeout time.Duration `yaml:"timeout"`
 	// ConnectTimeout bounds name lookup, TCP and TLS: until then nothing of the
 	// request has been sent.
@@ -193,6 +193,8 @@ type Promise struct {
 	SeparateApprover bool `yaml:"separate_approver"`
 	// SetsState lets a later call on the same resource free an intent.
 	SetsState bool `yaml:"sets_state"`
+	// Attempts is how often a read, or a call that is proven absent, is tried.
+	Attempts int `yaml:"attempts"`
 }
 
 // defaults returns the defaults that do not depend on the preset. Config.expand fills in the rest.
@@ -213,6 +215,7 @@ func (p Promise) capabilities(query, cancel bool) tools.Capabilities {
 		AbsenceIsProof: p.AbsenceIsProof, ResourceKey: p.ResourceKey, IntentKey: p.IntentKey, OnceWithin: p.OnceWithin,
 		Approval: p.Approval, SecondPerson: p.SecondPerson, OnCancel: p.OnCancel, KeyCheckedFirst: p.KeyCheckedFirst,
 		RejectsMismatch: p.RejectsMismatch != nil && *p.RejectsMismatch, SeparateApprover: p.SeparateApprover, SetsState: p.SetsState,
+		Attempts: p.Attempts,
 	}.Capabilities(query)
 	c.Cancel = cancel
 	return c

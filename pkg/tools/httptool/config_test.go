@@ -61,7 +61,7 @@ func TestConfigErrorsNameTheKey(t *testing.T) {
 		{"a name without a place", url + "query: {url: http://h/}\ncapabilities: {class: deterministic_id}", "key: a tool of class"},
 		{"a retention that no retry can use", url + "capabilities: {class: idempotency_key, retention: 30s}", "capabilities: retention:"},
 		{"less than a millisecond", url + "capabilities: {max_request: 60000000001ns}", "capabilities.max_request: "},
-		{"a timeout beyond what a request may take", url + "timeout: 2m", "capabilities.max_request: must be at least timeout"},
+		{"a timeout beyond what a request may take", url + "timeout: 2m\ncapabilities: {max_request: 90s}", "capabilities.max_request: must be at least timeout"},
 		{"no timeout", url + "timeout: 0s", "timeout:"},
 		{"a negative pause", url + "keep_alive: -1s", "keep_alive:"},
 		{"no answer at all", url + "max_answer: 0", "max_answer:"},

@@ -43,7 +43,6 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 	}
 	a := &adapter{
 		spec:      s,
-		timeout:   cfg.Timeout,
 		maxAnswer: cfg.MaxAnswer,
 		known:     &secret.Redactor{},
 		evidence:  slices.Concat(usualHeaders(), s.evidence),

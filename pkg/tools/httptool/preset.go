@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // PresetNone declares class none explicitly.
@@ -201,7 +202,7 @@ func (cfg *Config) expand(c *checker) *Config {
 	out.Key.Format = cmp.Or(out.Key.Format, formatRaw)
 	out.Key.Length = cmp.Or(out.Key.Length, 32)
 	out.Capabilities.Class = cmp.Or(out.Capabilities.Class, string(tools.ClassNone))
-	out.Capabilities.MaxRequest = cmp.Or(out.Capabilities.MaxRequest, time.Minute)
+	out.Capabilities.MaxRequest = cmp.Or(out.Capabilities.MaxRequest, max(out.Timeout, verdict.DefaultMaxRequest))
 	if q := out.Query; q != nil {
 		q.Method = cmp.Or(q.Method, http.MethodGet)
 		q.ContentType = cmp.Or(q.ContentType, "application/json")

@@ -20,17 +20,34 @@ const (
 	signatureHeader = "Leasehold-Signature"
 )
 
+// longestDefaultTimeout keeps a tool with a very long max_request within a claim, which lasts an hour at most.
+const longestDefaultTimeout = 50 * time.Minute
+
 func fillPython(cfg *Config) {
 	caps := &cfg.Capabilities
 	// The server cancels a function that takes longer.
-	caps.MaxRequest = cmp.Or(caps.MaxRequest, max(cfg.Timeout, time.Minute))
+	caps.MaxRequest = cmp.Or(caps.MaxRequest, max(cfg.Timeout, verdict.DefaultMaxRequest))
+	cfg.Timeout = cmp.Or(cfg.Timeout, min(caps.MaxRequest, longestDefaultTimeout))
 	cfg.Marks = append(slices.Clip(cfg.Marks), Mark{Place{Header: "Leasehold-Limit-Ms"}, strconv.FormatInt(caps.MaxRequest.Milliseconds(), 10)})
+	if caps.Attempts > 0 && !caps.ReadOnly {
+		// A function that cannot be cancelled could still act after its absence was proven. The app refuses to start one.
+		cfg.Marks = append(cfg.Marks, Mark{Place{Header: "Leasehold-Needs-Cancel"}, "1"})
+	}
 	if q := cfg.Query; q != nil {
 		q.Method = cmp.Or(q.Method, http.MethodPost)
 		q.URL = cmp.Or(q.URL, cfg.URL+"/lookup")
 		q.Body = cmp.Or(q.Body, "${request}")
 		caps.Class = cmp.Or(caps.Class, string(tools.ClassOperationQuery))
 	}
+}
+
+// responseTime returns how long the sender waits beyond the timeout. If the app cancels the function at that
+// moment, it needs time to say so, or that the function never started.
+func responseTime(cfg *Config) time.Duration {
+	if cfg.Preset == presetPython && cfg.Timeout == cfg.Capabilities.MaxRequest {
+		return 2 * time.Second
+	}
+	return 0
 }
 
 func (s *spec) addPythonConventions() {

@@ -44,7 +44,7 @@ var (
 	_ tools.Querier = querier{}
 )
 
-// RequestTimeout returns the maximum duration of a call. The claim TTL must be longer.
+// RequestTimeout returns the maximum duration of a call.
 func (a *adapter) RequestTimeout() time.Duration { return a.cfg.Timeout }
 
 // Close releases the shared sessions, which end when the server's last tool is closed.
@@ -165,7 +165,7 @@ func (a *adapter) exchangeChecked(ctx context.Context, tool string, args any, re
 	var partial bool
 	x.written, partial, x.httpResponse = f.snapshot()
 	if x.written && x.err != nil && bounded.Err() != nil {
-		a.server.keepUntil(sl, time.Now().Add(a.cfg.Capabilities.MaxRequest))
+		a.server.keepUntil(sl, time.Now().Add(a.caps.MaxRequest()))
 	}
 	var refusal *jsonrpc.Error
 	// The SDK misses an expired session if the 404 has a JSON-RPC body. Some servers

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // check reports every error in cfg by its key. It reads no secrets and opens nothing.
@@ -50,7 +51,9 @@ func check(cfg *Config) (tools.Capabilities, error) {
 	if cfg.List != nil {
 		cfg.checkList(refuse)
 	}
-	caps := tools.CapabilityConfig(cfg.Capabilities).Capabilities(cfg.Query != nil)
+	declared := tools.CapabilityConfig(cfg.Capabilities)
+	declared.MaxRequest = verdict.MaxRequest(declared.MaxRequest, cfg.Timeout)
+	caps := declared.Capabilities(cfg.Query != nil)
 	if !cfg.inPattern && (cfg.TrustAnnotations || cfg.Exclude != nil) {
 		refuse("trust_annotations and exclude need a name such as fs.*, which stands for all tools of a server")
 	}
@@ -69,7 +72,7 @@ func check(cfg *Config) (tools.Capabilities, error) {
 	if cfg.Timeout <= 0 {
 		refuse("timeout: must be above zero, not %s", cfg.Timeout)
 	}
-	if cfg.Timeout > cfg.Capabilities.MaxRequest {
+	if cfg.Timeout > declared.MaxRequest {
 		refuse("capabilities.max_request: must be at least timeout (%s): the server can execute a request for at least that long", cfg.Timeout)
 	}
 	return caps, errors.Join(errs...)

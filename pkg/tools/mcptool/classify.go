@@ -60,6 +60,7 @@ func (a *adapter) applyErrorRules(selected func(ErrorRule) bool, message string,
 	verdict.Append(&o, "", errors.New(message))
 	if o.Kind == tools.Unknown {
 		o.ErrorText = message
+		o.Ended = tools.EndedWithError
 	}
 	return o
 }

@@ -120,7 +120,7 @@ type Promise tools.CapabilityConfig
 func defaults() *Config {
 	return &Config{
 		Server:       Server{MaxAnswer: verdict.DefaultMaxAnswer},
-		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: time.Minute},
+		Capabilities: Promise{Class: string(tools.ClassNone), MaxRequest: verdict.DefaultMaxRequest},
 		Timeout:      30 * time.Second,
 	}
 }

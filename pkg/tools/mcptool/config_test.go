@@ -43,7 +43,7 @@ func TestConfigErrorsNameTheKey(t *testing.T) {
 		{"an operation's placeholder", server + "list: {tool: l, operation_id: /op, whole: true, arguments: {a: '${operation_id}'}}", "list.arguments.a:"},
 		{"a class without its query", server + "capabilities: {class: operation_query}", "capabilities:"},
 		{"a name without a place", server + "query: {tool: q}\ncapabilities: {class: deterministic_id}", "operation_id_argument:"},
-		{"a wait beyond the bound", server + "timeout: 2m", "capabilities.max_request:"},
+		{"a wait beyond the bound", server + "timeout: 2m\ncapabilities: {max_request: 90s}", "capabilities.max_request:"},
 		{"no wait", server + "timeout: 0s", "timeout:"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -30,7 +30,7 @@ var (
 	_ tools.Lister  = (*adapter)(nil)
 )
 
-// RequestTimeout returns the maximum duration of a call. The claim TTL must be longer.
+// RequestTimeout returns the maximum duration of a call.
 func (a *adapter) RequestTimeout() time.Duration { return a.Timeout }
 
 // Close ends the tool's connections, once they are no longer in use.

@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 // Config is the config section of a tool of kind sql.
@@ -72,7 +73,7 @@ type Promise struct {
 func defaults() *Config {
 	return &Config{
 		Rejects:      []string{"22", "23", "P0001"},
-		Capabilities: Promise{Retention: 365 * 24 * time.Hour, MaxRequest: time.Minute},
+		Capabilities: Promise{Retention: 365 * 24 * time.Hour, MaxRequest: verdict.DefaultMaxRequest},
 		Timeout:      10 * time.Second,
 		Connections:  4,
 
@@ -134,13 +135,15 @@ func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 	if cfg.Connections < 1 {
 		refuse("connections: must be above zero, not %d", cfg.Connections)
 	}
-	if cfg.Capabilities.MaxRequest < 2*cfg.Timeout {
+	declared := cfg.Capabilities
+	declared.MaxRequest = verdict.MaxRequest(declared.MaxRequest, 2*cfg.Timeout)
+	if declared.MaxRequest < 2*cfg.Timeout {
 		refuse("capabilities.max_request: must be at least twice the timeout (%s): a commit can take that long", cfg.Timeout)
 	}
 	if cfg.Capabilities.Retention <= 0 {
 		refuse("capabilities.retention: must be above zero")
 	}
-	caps := cfg.Capabilities.capabilities()
+	caps := declared.capabilities()
 	if err := caps.Validate(); err != nil {
 		refuse("capabilities: %w", err)
 	}

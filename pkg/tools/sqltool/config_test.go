@@ -21,7 +21,7 @@ func TestConfigErrorsNameTheKey(t *testing.T) {
 		{"no time", `{dsn: {value_env: A}, statement: SELECT 1, timeout: 0s}`, "timeout:"},
 		{"no commit", `{dsn: {value_env: A}, statement: SELECT 1, synchronous_commit: "off"}`, "synchronous_commit:"},
 		{"no connection", `{dsn: {value_env: A}, statement: SELECT 1, connections: 0}`, "connections:"},
-		{"a commit after max_request", `{dsn: {value_env: A}, statement: SELECT 1, timeout: 31s}`, "capabilities.max_request:"},
+		{"a commit after max_request", `{dsn: {value_env: A}, statement: SELECT 1, timeout: 16s, capabilities: {max_request: 30s}}`, "capabilities.max_request:"},
 		{"no retention", `{dsn: {value_env: A}, statement: SELECT 1, capabilities: {retention: 0s}}`, "capabilities.retention:"},
 	}
 	for _, tt := range tests {

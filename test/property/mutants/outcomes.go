@@ -38,19 +38,19 @@ func outcomes() []mutant {
 		{
 			"resend: refusal", "the refusal of a second attempt also settles the first",
 			[]edit{{
-				file: attemptSQL, in: function("none_executed"), old: "  SELECT NOT EXISTS (\n", through: "IN ('not_sent','not_executed')))\n",
-				new: "  SELECT last_basis(p_operation) IN ('not_sent','not_executed')\n",
+				file: attemptSQL, in: function("none_executed"), old: "delivered_attempts(p_operation) = 0",
+				new: "last_basis(p_operation) IN ('not_sent','not_executed')",
 			}},
 			store("TestUnexecutedResendDoesNotResolveTheFirstAttempt"),
 		},
 		{
 			"absence: declared proof", "\"not found\" fails an operation of a tool whose queries lag",
-			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "coalesce((reliable_capabilities(o) ->> 'absence_is_proof')::boolean, false)", new: "true"}},
+			[]edit{{file: attemptSQL, in: function("absence_is_proven"), old: `reliable_capabilities(p) @> '{"absence_is_proof":true}'`, new: "true"}},
 			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{
 			"absence: settled", "\"not found\" fails an operation that may still take effect",
-			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: " AND absence_proven_at(o) <= p_at"}},
+			[]edit{{file: attemptSQL, in: function("absence_is_proven"), old: " AND absence_proven_at(p) <= p_at"}},
 			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{

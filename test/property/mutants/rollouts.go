@@ -18,7 +18,8 @@ func rollouts() []mutant {
 		},
 		{
 			"rollout: refused call", "a call that was turned away misses a new approval",
-			change("operation/fence", "send_fence", "leasehold.missed_guard(p, p_required)", "NULL"), store("TestUnexecutedCallNeedsAnOperatorAfterANewApproval"),
+			change("operation/fence", "send_fence", "operation_id) THEN leasehold.missed_guard(p, p_required)", "operation_id) THEN NULL"),
+			store("TestUnexecutedCallNeedsAnOperatorAfterANewApproval"),
 		},
 		{
 			"rollout: dispute", "one process's window stops the calls of others",

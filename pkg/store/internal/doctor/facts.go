@@ -23,8 +23,10 @@ const failureWithoutEvidenceSQL = `
       || coalesce((SELECT coalesce(j.basis, '(none)') || ' at ' || j.created_at FROM leasehold.operation_journal j
                    WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'failed_final' LIMIT 1), '(none)')
   FROM checked_operations o
-  CROSS JOIN LATERAL (SELECT coalesce(o.last_send_until, o.created_at)
-    + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond' AS dead) s
+  CROSS JOIN LATERAL (SELECT least(
+    coalesce(o.last_send_until, o.created_at) + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond',
+    (SELECT ` + recordedWindowEnd + ` FROM leasehold.operation_journal e
+     WHERE e.operation_id = o.operation_id AND e.kind IN ('claim','resend','ask_cancel') ORDER BY e.revision DESC LIMIT 1)) AS dead) s
   WHERE o.status = 'failed_final' AND NOT o.capabilities @> '{"read_only":true}' AND NOT EXISTS (
     SELECT FROM leasehold.operation_journal j
     WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.to_status = 'failed_final' AND j.trusted
@@ -62,7 +64,9 @@ const unexplainedAttemptSQL = `
   )
   SELECT f.operation_id, 'resolved by ' || coalesce(f.resolved_by, '(none)') || '; the attempt at ' || s.unexplained || ' may have taken effect'
   FROM failures f CROSS JOIN LATERAL (
-    SELECT min(d.created_at) FILTER (WHERE NOT d.rejected AND d.covered IS NOT TRUE) AS unexplained,
+    SELECT min(d.created_at) FILTER (WHERE NOT d.rejected AND d.covered IS NOT TRUE AND NOT EXISTS (
+             SELECT FROM leasehold.operation_journal q
+             WHERE q.operation_id = f.operation_id AND q.revision >= d.revision AND ` + provesAbsence + `)) AS unexplained,
            bool_or(d.accepted) AS accepted, max(d.revision) AS last,
            count(*) = 1 OR max(d.revision) = max(d.revision) FILTER (WHERE d.created_at < f.key_until
              AND (d.accepted OR f.capabilities @> '{"key_checked_first":true}')) AS one_job

@@ -1,5 +1,14 @@
 package doctor
 
+// recordedWindowEnd is when the attempt with the journal entry e could no longer act, if its sender recorded that.
+// The sender of a long call does.
+const recordedWindowEnd = `(
+  SELECT max(w.created_at + (w.evidence #>> '{window,left_ms}')::bigint * interval '1 millisecond') FROM leasehold.operation_journal w
+  WHERE w.operation_id = e.operation_id AND w.claim_revision = e.revision AND w.owner = e.owner AND w.kind IN ('result','query') AND w.trusted)`
+
+// provesAbsence is true if the journal entry q is a proof of absence.
+const provesAbsence = `q.kind = 'query' AND q.evidence @> '{"absence_proven":true}'`
+
 // The journal does not record when each grant ends, so this uses the time of each send and the end
 // of each expired claim. A clock change cannot explain a finding, because grant_resend compared the
 // same timestamps. A resend need not wait for a read-only tool, or for an attempt that its sender
@@ -7,25 +16,25 @@ package doctor
 //
 // -- name: DoctorResendTooEarly
 const resendTooEarlySQL = `
-  SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until '
-      || s.busy + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond'
+  SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until ' || s.busy
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
           CASE WHEN e.kind IN ('claim','resend') AND EXISTS (
                  SELECT FROM leasehold.operation_journal p
                  WHERE p.operation_id = e.operation_id AND p.claim_revision = e.revision AND p.owner = e.owner
                    AND p.kind IN ('result','query') AND p.trusted AND p.basis IN ('not_sent','not_executed')) THEN NULL
-               WHEN e.kind IN ('claim','resend','ask_cancel') THEN e.created_at
-               WHEN e.evidence ->> 'dispatch_until' ~ '^\d{4}-\d\d-\d\d' THEN (e.evidence ->> 'dispatch_until')::timestamptz END)
+               WHEN e.kind IN ('claim','resend','ask_cancel') THEN least(e.created_at + c.max_request, ` + recordedWindowEnd + `)
+               WHEN e.evidence ->> 'dispatch_until' ~ '^\d{4}-\d\d-\d\d' THEN (e.evidence ->> 'dispatch_until')::timestamptz + c.max_request END)
           OVER (PARTITION BY e.operation_id ORDER BY e.revision ROWS BETWEEN UNBOUNDED PRECEDING AND 1 PRECEDING) AS busy
-        FROM checked_operation_journal e WHERE e.kind IN ('claim','resend','ask_cancel','expire')) s
-  JOIN leasehold.tool_operations o USING (operation_id)
-  WHERE s.kind IN ('resend','ask_cancel') AND NOT o.capabilities @> '{"read_only":true}'
-    AND s.created_at < s.busy + coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond'`
+        FROM checked_operation_journal e JOIN leasehold.tool_operations o USING (operation_id),
+          LATERAL (SELECT coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond') c(max_request)
+        WHERE e.kind IN ('claim','resend','ask_cancel','expire') AND NOT o.capabilities @> '{"read_only":true}') s
+  WHERE s.kind IN ('resend','ask_cancel') AND s.created_at < s.busy`
 
 // This repeats the rule of grant_resend. A resend needs one of these grounds:
 //
 //   - The tool is read-only, has a deterministic id, or has a key within 90% of its retention.
 //   - The sender of every earlier attempt recorded that it had no effect.
+//   - The tool has attempts, and a query has just proven absence.
 //   - An operator accepted a duplicate.
 //
 // -- name: DoctorResendNotAllowed
@@ -40,6 +49,9 @@ const resendNotAllowedSQL = `
           WHEN 'idempotency_key' THEN s.created_at >= o.first_send_at
             + coalesce((o.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond' * 0.9
           ELSE true END
+    AND NOT (o.capabilities ?& '{attempts,absence_is_proof}' AND EXISTS (
+      SELECT FROM leasehold.operation_journal q
+      WHERE q.operation_id = s.operation_id AND q.revision = s.revision - 1 AND q.owner = s.owner AND ` + provesAbsence + `))
     AND NOT EXISTS (
       SELECT FROM leasehold.operation_journal w
       WHERE w.operation_id = s.operation_id AND w.kind = 'authorize' AND w.revision = s.revision - 1

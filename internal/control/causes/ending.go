@@ -1,0 +1,44 @@
+package causes
+
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+)
+
+// The values of tools.Ending.
+const (
+	endedByTimeout     = "timeout"
+	endedWithBadResult = "bad_result"
+	endedWithError     = "error"
+)
+
+// endingOf returns the words that tell in a summary how the last attempt of an unknown call ended, or "".
+func endingOf(o dbquery.OperationFacts) string {
+	switch o.Ended {
+	case endedByTimeout:
+		return " (it reached the tool's timeout)"
+	case endedWithBadResult:
+		return " (its function returned a value that cannot be stored)"
+	case endedWithError:
+		if o.ReadOnly || o.MaxAttempts > 0 {
+			return " (the tool reported an error)"
+		}
+	}
+	return ""
+}
+
+// endingAdvice returns a sentence to append to the advice, or "".
+func endingAdvice(o dbquery.OperationFacts) string {
+	switch {
+	case o.Ended == endedByTimeout:
+		return " If its calls need longer, raise the tool's timeout setting."
+	case o.Ended == endedWithBadResult:
+		return " Change the function to return a value that JSON can hold. The last response names what does not fit."
+	case o.Ended == endedWithError && o.MaxAttempts > 0:
+		return fmt.Sprintf(" The tool's capabilities.attempts is %d.", o.MaxAttempts)
+	case o.Ended == endedWithError && o.ReadOnly:
+		return " To pass a read's lasting error on to the workflow, set the tool's capabilities.attempts."
+	}
+	return ""
+}

@@ -1,0 +1,71 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// -- name: ReadAttempts
+const readAttemptsSQL = `SELECT delivered, errors, read_only, in_outage FROM leasehold.read_attempts($1)`
+
+// Attempts is what a sender needs to apply capabilities.attempts to an operation.
+type Attempts struct {
+	// Delivered counts the attempts that are not proven unexecuted, and Errors those that the tool answered with an error.
+	Delivered, Errors int
+	// ReadOnly is set if the operation was registered and sent as a read.
+	ReadOnly bool
+	// InOutage is set if the tool's other calls fail too.
+	InOutage bool
+}
+
+// ReadAttempts counts the journaled attempts of an operation.
+func ReadAttempts(ctx context.Context, db Database, id protocol.OperationID) (Attempts, error) {
+	rows, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("count attempts", readAttemptsSQL, string(id)), pgx.RowToStructByPos[Attempts])
+	if err != nil {
+		return Attempts{}, err
+	}
+	if len(rows) == 0 {
+		return Attempts{}, protocol.ErrNotFound
+	}
+	return rows[0], nil
+}
+
+// -- name: RecordAbsence
+const recordAbsenceSQL = `SELECT leasehold.record_absence($1, $2, $3, $4, $5::text::jsonb)`
+
+// RecordAbsence journals that a query, which began after the database time asked, has found no effect. It reports
+// whether that is proof. If so, the holder of the reservation c can be granted a resend.
+func RecordAbsence(ctx context.Context, db Database, c protocol.Claim, asked time.Time, evidence json.RawMessage) (proven bool, err error) {
+	rows, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("record a proof of absence", recordAbsenceSQL,
+		string(c.OperationID), c.Owner.String(), int64(c.Revision), asked, string(evidence)), pgx.RowTo[bool])
+	return err == nil && rows[0], err
+}
+
+// -- name: ReadRunningAttempt
+const readRunningAttemptSQL = `SELECT now() - j.created_at, coalesce(o.dispatch_until, o.reconcile_until) - j.created_at
+  FROM leasehold.tool_operations o
+  JOIN leasehold.operation_journal j ON j.operation_id = $1 AND j.revision = o.revision AND j.entry = 0
+  WHERE o.operation_id = $1 AND j.kind IN ('claim','resend') AND j.owner IN (o.dispatch_owner, o.reconcile_owner)
+    AND coalesce(o.dispatch_until, o.reconcile_until) > now()`
+
+// RunningAttempt is a first send or a resend whose sender still waits for the response.
+type RunningAttempt struct {
+	// Limit is the length of its claim or grant.
+	Elapsed, Limit time.Duration
+}
+
+// ReadRunningAttempt returns the running attempt of an operation, or nil.
+func ReadRunningAttempt(ctx context.Context, db Database, id protocol.OperationID) (*RunningAttempt, error) {
+	rows, err := dbcall.Query(ctx, db.Pool(), byKey(dbcall.Retried("read a running attempt", readRunningAttemptSQL, string(id))),
+		pgx.RowToAddrOfStructByPos[RunningAttempt])
+	if len(rows) == 0 {
+		return nil, err
+	}
+	return rows[0], err
+}

@@ -1,0 +1,62 @@
+package sending
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// attemptFacts are the members of an attempt's evidence that say how it ended. SQL reads them.
+type attemptFacts struct {
+	Ended  tools.Ending `json:"ended,omitempty"`
+	Window *window      `json:"window,omitempty"`
+}
+
+// window says how long an attempt under a long claim can still take effect. Without it, a call with a timeout of
+// ten minutes that fails at once would wait twenty for its resend. The SQL function send_window_end reads it.
+type window struct {
+	// LeftMS counts from when the result is stored.
+	LeftMS int64 `json:"left_ms"`
+	// MaxRequestMS is the sender's setting. If another process has a longer one, the window is ignored.
+	MaxRequestMS int64 `json:"max_request_ms"`
+}
+
+// checkEnding corrects the adapter's account of how a call ended. Code that returns an error because
+// it was cancelled has not ended by itself.
+func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took time.Duration) {
+	timeout := toolcall.Timeout(tool)
+	switch {
+	case ctx.Err() != nil, o.Kind != tools.Unknown && o.Kind != tools.NotExecuted:
+		o.Ended = ""
+		o.MaxRequest = 0
+	case o.Ended == tools.EndedByTimeout, timeout > 0 && took >= timeout:
+		const words = "; the call reached the tool's timeout setting"
+		o.Ended = tools.EndedByTimeout
+		o.MaxRequest = 0
+		o.Detail += words
+		if o.OwnDetail != "" {
+			o.OwnDetail += words
+		}
+	}
+}
+
+// windowOf returns the window of an attempt that has ended after took, or nil if the claim alone decides it.
+func windowOf(o tools.Outcome, tool tools.Tool, d Deadline, took time.Duration) *window {
+	if !d.isLong() || o.Kind == tools.Succeeded {
+		return nil
+	}
+	declared := tool.Capabilities.MaxRequest()
+	// If the connection broke at once, the tool may go on for its whole timeout.
+	acts := max(declared, toolcall.Timeout(tool))
+	switch {
+	case o.Kind == tools.NotSent, o.Kind == tools.NotExecuted:
+		acts = min(declared, d.usualTTL)
+	case o.MaxRequest > 0:
+		acts = max(o.MaxRequest, min(declared, d.usualTTL))
+	}
+	// A long claim never gives a shorter window than a usual one, which counts from the claim's end.
+	left := max(0, d.usualTTL-took) + acts
+	return &window{LeftMS: left.Milliseconds() + 1, MaxRequestMS: tool.Capabilities.MaxRequestMS}
+}

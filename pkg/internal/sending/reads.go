@@ -1,0 +1,53 @@
+package sending
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// RejectExhaustedRead turns the error of a read into its rejection, if the tool has answered as many attempts with
+// an error as its capabilities allow, and is not in an outage. Otherwise it returns v, and the read is resent.
+//
+// Call it after [Pauser.Observe], because this error may be the one that starts an outage. db may be nil.
+func RejectExhaustedRead(ctx context.Context, db dbquery.Database, timeout time.Duration, tool tools.Tool, id protocol.OperationID, v Verdict) Verdict {
+	if v.lastError == nil || db == nil {
+		return v
+	}
+	ctx, stop := context.WithTimeout(ctx, timeout)
+	defer stop()
+	past, err := dbquery.ReadAttempts(ctx, db, id)
+	if err != nil || !past.ReadOnly || past.InOutage || past.Errors+1 < tool.Capabilities.Attempts {
+		return v
+	}
+	v.Kind = tools.Rejected
+	v.Status = protocol.OperationFailedFinal
+	v.Result = v.lastError
+	return v
+}
+
+// lastError returns the tool's error as the result of a rejection, if this may be the last attempt of a read.
+// The data policy has been applied to o.
+func lastError(tool tools.Tool, req tools.Request, ended tools.Ending, o tools.Outcome) json.RawMessage {
+	c := tool.Capabilities
+	answered := ended == tools.EndedWithError || ended == tools.EndedWithBadResult
+	if !answered || !c.ReadOnly || c.Attempts == 0 || req.Attempt < c.Attempts {
+		return nil
+	}
+	var response struct{ Body, Stderr, Error string }
+	if tool.Guard == nil { // the rules for the evidence would not protect a copy in the result
+		_ = json.Unmarshal(o.Answer, &response) // not every adapter has these members
+	}
+	text := strings.TrimSpace(cmp.Or(o.ErrorText, response.Body, response.Stderr, response.Error, o.Detail))
+	if strings.HasPrefix(text, "{") && json.Valid([]byte(text)) {
+		return document(json.RawMessage(text))
+	}
+	result, _ := json.Marshal(map[string]string{"error": text}) // strings always encode
+	return document(result)
+}

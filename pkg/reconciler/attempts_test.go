@@ -1,0 +1,128 @@
+package reconciler_test
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/pkg/dispatcher"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/functool"
+)
+
+type order struct{ Amount int }
+
+type function = functool.Func[order, string]
+
+func findsNothing(context.Context, order) (string, error) { return "", functool.ErrAbsent }
+
+func goTool(t *testing.T, name string, o functool.Options, call, query function) tools.Tool {
+	t.Helper()
+	adapter, c, err := functool.NewWithQuery(name, o, call, query).New(name, nil, tools.Deps{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return tools.Tool{Name: name, Adapter: adapter, Capabilities: c, Slots: 8}
+}
+
+// scripted returns a function that gives these errors in turn, and then succeeds.
+func scripted(calls *atomic.Int32, errs ...error) function {
+	return func(context.Context, order) (string, error) {
+		if n := int(calls.Add(1)); n <= len(errs) {
+			return "", errs[n-1]
+		}
+		return "done", nil
+	}
+}
+
+// startSenders runs a dispatcher and a reconciler whose usual claims last two seconds, and whose drains end at once.
+func (b bundle) startSenders(t *testing.T, list ...tools.Tool) (stopDispatcher, stopReconciler func() error) {
+	t.Helper()
+	rc := fast()
+	rc.ClaimTTL = 2 * time.Second
+	rc.Margin = time.Second
+	rc.DrainTimeout = time.Millisecond
+	rc.DrainGrace = 200 * time.Millisecond
+	dc := dispatcher.DefaultConfig()
+	dc.ClaimTTL = rc.ClaimTTL
+	dc.Margin = rc.Margin
+	dc.DrainTimeout = rc.DrainTimeout
+	dc.DrainGrace = rc.DrainGrace
+	dc.Poll = rc.Poll
+	dc.PauseBase = rc.PauseBase
+	d, err := dispatcher.New(dc, b.Dispatcher, ledgertest.Registry(t, list...), logger(t), dispatcher.Hooks{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return ledgertest.Run(t, d), ledgertest.Run(t, b.reconciler(t, rc, nil, list...))
+}
+
+func TestAttemptsEndACallWithoutAnOperator(t *testing.T) {
+	t.Parallel()
+	raised := errors.New("no such customer")
+	write := functool.Options{Timeout: time.Second, MaxRequest: time.Second, AbsenceIsProof: true, Attempts: 2}
+	read := functool.Options{ReadOnly: true, Attempts: 2}
+	for name, c := range map[string]struct {
+		options functool.Options
+		errs    []error
+		calls   int32
+		result  string
+	}{
+		"a write that recovers":      {write, []error{raised}, 2, "done"},
+		"a write that keeps failing": {write, []error{raised, raised}, 2, "all its attempts"},
+		"a write that is rejected":   {write, []error{raised, functool.Reject("declined")}, 2, "declined"},
+		"a read that recovers":       {read, []error{raised}, 2, "done"},
+		"a read that keeps failing":  {read, []error{raised, raised}, 2, `{"error": "no such customer"}`},
+		"a read that was refused":    {read, []error{functool.NotExecuted("busy", 0), raised}, 3, "done"},
+		"a read with one attempt":    {functool.Options{ReadOnly: true, Attempts: 1}, []error{raised}, 1, "no such customer"},
+		"a read without the setting": {functool.Options{ReadOnly: true}, []error{raised, raised, raised}, 4, "done"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			var calls atomic.Int32
+			tool := goTool(t, "pay", c.options, scripted(&calls, c.errs...), findsNothing)
+			id := b.Plan("pay", tool.Capabilities, `{}`)[0]
+			b.startSenders(t, tool)
+			b.finalOrFlagged(id)
+			if result := b.Column(id, "result"); calls.Load() != c.calls || !strings.Contains(result, c.result) {
+				t.Errorf("%s after %d calls, with the result %s", b.Status(id), calls.Load(), result)
+			}
+			b.expectNoFinding(t, "resend-too-early", "resend-not-allowed", "failure-without-fact", "failure-with-unexplained-attempt")
+		})
+	}
+}
+
+func TestReadsAreNotRejectedInAnOutage(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	var up atomic.Bool
+	paused := make(chan struct{})
+	tool := goTool(t, "find", functool.Options{ReadOnly: true, Attempts: 2}, func(ctx context.Context, _ order) (string, error) {
+		if functool.Request(ctx).Attempt > 1 {
+			select {
+			case <-paused:
+			case <-ctx.Done():
+			}
+		}
+		if up.Load() {
+			return "found", nil
+		}
+		return "", errors.New("the database is down")
+	}, nil)
+	ids := b.Plan("find", tool.Capabilities, slices.Repeat([]string{`{}`}, 6)...)
+	b.startSenders(t, tool)
+	b.Until("the pause", func() bool { return b.Text(`SELECT count(*)::text FROM leasehold.tenant_pauses`) != "0" })
+	close(paused)
+	b.Until("a third attempt", func() bool { return atLeast(b.Column(ids[0], "attempts"), "3") })
+	up.Store(true)
+	for _, id := range ids {
+		b.awaitStatus(id, protocol.OperationSucceeded)
+	}
+}

@@ -1,0 +1,47 @@
+package httptool
+
+import (
+	"net/http"
+
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
+)
+
+// endedHeader says how the function of a Python app ended without a result.
+const endedHeader = "Leasehold-Ended"
+
+// addEnding adds to an unknown outcome how its call ended.
+func (s *spec) addEnding(o *tools.Outcome, x response) {
+	switch {
+	case x.Err != nil:
+		if x.Took >= s.timeout {
+			o.Ended = tools.EndedByTimeout
+		}
+	case s.python:
+		s.addPythonEnding(o, x.Header.Get(endedHeader))
+	case isServiceError(x.Status) && !x.Proxied:
+		o.Ended = tools.EndedWithError
+	}
+}
+
+// addPythonEnding relies only on the header. Behind a proxy's 500, the function may still be running.
+func (s *spec) addPythonEnding(o *tools.Outcome, ended string) {
+	switch ended {
+	case "raised":
+		o.Ended = tools.EndedWithError
+		o.MaxRequest = s.afterReturn
+		verdict.Append(o, "; the function raised an error", nil)
+	case "returned":
+		o.Ended = tools.EndedWithBadResult
+		o.MaxRequest = s.afterReturn
+		verdict.Append(o, "; the function returned a value that cannot be stored", nil)
+	case "limit":
+		o.Ended = tools.EndedByTimeout
+	}
+}
+
+// isServiceError reports whether a status is an error of the service itself. The statuses from 502 on
+// also come from gateways that cannot reach it.
+func isServiceError(status int) bool {
+	return status >= http.StatusBadRequest && status < http.StatusBadGateway && status != http.StatusRequestTimeout
+}

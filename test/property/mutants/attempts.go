@@ -1,0 +1,67 @@
+package main
+
+// attempts lists the guards of long calls and of capabilities.attempts.
+func attempts() []mutant {
+	const (
+		limitSQL = "migrations/functions/operation/attempt_limit.sql"
+		endingGo = "pkg/internal/sending/ending.go"
+		readsGo  = "pkg/internal/sending/reads.go"
+	)
+	sql := func(file, in, old, replacement string) []edit {
+		return []edit{{file: file, in: function(in), old: old, new: replacement}}
+	}
+	code := func(file, old, replacement string) []edit { return []edit{{file: file, old: old, new: replacement}} }
+	without := func(condition string) []edit { return sql(limitSQL, "may_resend_absent", condition, "true") }
+	fence := store("TestAbsentCallIsResentOnlyWithAFreshProof")
+	window := test{"./pkg/internal/sending", "TestLongCallRecordsHowLongItCanStillAct"}
+	text := test{"./pkg/internal/sending", "TestLastErrorOfAReadHasItsTextUnlessAPolicyApplies"}
+	long := test{"./pkg/reconciler", "TestLongCallOutlastsTheUsualClaimAndADrain"}
+	outage := test{"./pkg/reconciler", "TestReadsAreNotRejectedInAnOutage"}
+	return []mutant{
+		{"attempts: proof", "a write is resent without a query", without("has_absence_proof(p)"), fence},
+		{"attempts: rejection", "a rejected write is resent", without("last_basis(p.operation_id) <> 'rejected'"), fence},
+		{"attempts: late success", "a confirmed effect is resent", without("absence_is_proven(p, p_at)"), store("TestLateSuccessVoidsAProofOfAbsence")},
+		{"attempts: limit", "a write is resent for ever", sql(limitSQL, "may_resend_absent", "delivered_attempts(p.operation_id)", "0"), fence},
+		{"attempts: early query", "a query proves absence while the call runs", sql(limitSQL, "record_absence", "(v_op, p_asked)", "(v_op, v_at)"), fence},
+		{"attempts: old proof", "a proof outlives its round", sql(limitSQL, "has_absence_proof", "j.owner = p.reconcile_owner", "true"), fence},
+		{
+			"attempts: new approval", "a resend skips a new approval",
+			sql(sendFenceSQL, "missed_guard", "has_absence_proof(p)", "false"), fence,
+		},
+		{
+			"attempts: withdrawn", "a reconciler uses attempts that its entry no longer has",
+			sql("migrations/functions/operation/sender.sql", "reliable_capabilities", "NOT last_promises(p) ? 'attempts'", "false"), fence,
+		},
+		{
+			"attempts: later attempt", "a proof of absence covers the resend after it",
+			sql(attemptSQL, "rejection_covers_all", "j.revision >= d.revision", "true"), store("TestProofOfAbsenceCoversNoLaterAttempt"),
+		},
+		{"attempts: outage", "an outage fails reads", code(readsGo, " || past.InOutage", ""), outage},
+		{"attempts: pause", "failing reads pause nothing", code("pkg/internal/sending/outage.go", "return attempt <= 1", "return false"), outage},
+		{
+			"attempts: errors", "a refused attempt counts as a read's error",
+			code(readsGo, " || past.Errors+1 < tool.Capabilities.Attempts", ""), test{"./pkg/reconciler", "TestAttemptsEndACallWithoutAnOperator"},
+		},
+		{"attempts: timeout", "a timeout fails a read", code(readsGo, "ended == tools.EndedWithBadResult", `ended != ""`), text},
+		{"attempts: data policy", "protected evidence is copied to a result", code(readsGo, "tool.Guard == nil", "true"), text},
+		{"long call: timeout", "a function that timed out counts as ended", code(endingGo, "took >= timeout", "false"), window},
+		{"long call: cancellation", "a cancelled function counts as ended", code(endingGo, "ctx.Err() != nil, ", ""), window},
+		{"long call: usual window", "a long claim shortens the usual window", code(endingGo, "max(0, d.usualTTL-took) + ", ""), window},
+		{
+			"long call: proxy", "a proxy's error counts as the function's end",
+			code("pkg/tools/httptool/ending.go", `case "raised":`, `case "raised", "":`),
+			test{"./pkg/tools/httptool", "TestOnlyTheToolItselfEndsACallWithAnError"},
+		},
+		{
+			"long call: max_request", "a sender overrides another process's longer max_request",
+			sql(attemptSQL, "send_window_end", ">= v_max_request", "IS NOT NULL"), store("TestSenderOfALongCallEndsItsWindow"),
+		},
+		{"long call: claim", "a call outlasts its claim", code("pkg/dispatcher/claim.go", "TTL: length", "TTL: d.cfg.ClaimTTL"), long},
+		{"long call: grant", "a resend outlasts its grant", code("pkg/reconciler/resend.go", "ClaimLength(rd.tool,", "ClaimLength(tools.Tool{},"), long},
+		{"long call: drain", "a restart cuts a long call off", code("pkg/internal/sending/callgroup.go", "g.longCallsLeft()+", ""), long},
+		{
+			"long call: query", "a slow tool is never queried",
+			code("pkg/internal/sending/call.go", "kind != forQuery && ", ""), test{"./pkg/reconciler", "TestQueryOfALongToolStartsWithinTheUsualClaim"},
+		},
+	}
+}
