@@ -16,6 +16,8 @@ import (
 const (
 	// stopGrace is the time that internal/app allows after the drain, to release leases and store results.
 	stopGrace = 15 * time.Second
+	// longestCall is the limit of a tool's timeout.
+	longestCall = time.Hour
 	// consoleDrain is the time that the console allows for requests in flight.
 	consoleDrain = 5 * time.Second
 )
@@ -25,8 +27,8 @@ func TestGracePeriodCoversShutdown(t *testing.T) {
 	eachDeployment(t, func(t *testing.T, _ *manifest, w workload, cfg *config.Config) {
 		drain := map[config.Role]time.Duration{
 			config.RoleWorker:     cfg.Worker.DrainTimeout,
-			config.RoleDispatcher: cfg.Dispatcher.DrainTimeout,
-			config.RoleReconciler: cfg.Reconciler.DrainTimeout,
+			config.RoleDispatcher: cfg.Dispatcher.DrainTimeout + longestCall,
+			config.RoleReconciler: cfg.Reconciler.DrainTimeout + longestCall,
 			config.RoleOperator:   consoleDrain,
 		}[w.role()]
 		var preStop time.Duration

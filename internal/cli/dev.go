@@ -123,7 +123,7 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	}
 	defer func() { err = errors.Join(err, os.Remove(file)) }()
 
-	children, err := startDevProcesses(ctx, dir, file, e.set, addresses)
+	children, err := e.startDevProcesses(ctx, dir, file, addresses)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 	if o.app != "" {
 		defer e.checkInBackground(ctx, o.app, app.Description, file, cluster.DSN("operator"))()
 	}
-	err = superviseDev(ctx, children, cluster.Done())
+	err = e.superviseDev(ctx, children, cluster.Done())
 	e.say("stopped")
 	return err
 }

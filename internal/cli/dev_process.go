@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +17,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/text/document"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/devdb"
 )
 
@@ -32,14 +34,14 @@ type devProcess struct {
 }
 
 // startDevProcesses starts this program once for each role. Each child has its own process group,
-// so Ctrl-C reaches only the parent, which drains them in order. set holds the user's --set flags.
-func startDevProcesses(ctx context.Context, dir, file string, set []string, addresses map[config.Role]string) ([]*devProcess, error) {
+// so Ctrl-C reaches only the parent, which drains them in order.
+func (e *env) startDevProcesses(ctx context.Context, dir, file string, addresses map[config.Role]string) ([]*devProcess, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, fmt.Errorf("find this program: %w", err)
 	}
 	flags := []string{"--config", file}
-	for _, pair := range set {
+	for _, pair := range e.set {
 		if !strings.HasPrefix(pair, "database.") { // dev uses only its own database
 			flags = append(flags, "--set", pair)
 		}
@@ -49,7 +51,7 @@ func startDevProcesses(ctx context.Context, dir, file string, set []string, addr
 	for _, role := range []config.Role{devConsole, config.RoleReconciler, config.RoleDispatcher, config.RoleWorker} {
 		c := &devProcess{role: role, listen: addresses[role], log: filepath.Join(dir, string(role)+".log"), done: make(chan error, 1)}
 		if err := c.start(self, flags, addresses[devConsole]); err != nil {
-			return nil, errors.Join(fmt.Errorf("start %s: %w", role, err), stopDev(ctx, children))
+			return nil, errors.Join(fmt.Errorf("start %s: %w", role, err), e.stopDev(ctx, children))
 		}
 		children = append(children, c)
 	}
@@ -82,7 +84,7 @@ func (c *devProcess) start(self string, flags []string, console string) error {
 }
 
 // superviseDev waits until ctx ends, or a child or the database exits.
-func superviseDev(ctx context.Context, children []*devProcess, database <-chan struct{}) error {
+func (e *env) superviseDev(ctx context.Context, children []*devProcess, database <-chan struct{}) error {
 	died := make(chan error, len(children))
 	for _, c := range children {
 		go func() {
@@ -97,21 +99,35 @@ func superviseDev(ctx context.Context, children []*devProcess, database <-chan s
 		cause = errors.New("PostgreSQL exited unexpectedly")
 	case cause = <-died:
 	}
-	return errors.Join(cause, stopDev(ctx, children))
+	return errors.Join(cause, e.stopDev(ctx, children))
 }
 
-// stopDev drains the children. The worker stops first, so that it releases its runs while the
-// others still work.
-func stopDev(ctx context.Context, children []*devProcess) error {
-	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), 90*time.Second)
+// stopDev drains the children. The roles drain together, so that none starts a long call while it waits for
+// its turn. Each limits its own drain. A second Ctrl-C kills them.
+func (e *env) stopDev(ctx context.Context, children []*devProcess) error {
+	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), toolcall.LongestClaim+2*time.Minute)
 	defer stop()
+	for _, c := range children {
+		if c.role != devConsole {
+			_ = c.cmd.Process.Signal(syscall.SIGTERM)
+		}
+	}
+	// Signals count only after the notice: a wrapper such as `uv run` can pass one Ctrl-C on a second time.
+	brief, endBrief := context.WithTimeout(ctx, 3*time.Second)
+	defer endBrief()
+	if slices.ContainsFunc(children, func(c *devProcess) bool { return c.role != devConsole && !c.wait(brief) }) {
+		ctx, stop = signal.NotifyContext(ctx, os.Interrupt)
+		defer stop()
+		e.say("waiting for running steps and calls. Ctrl-C again stops now, and leaves the outcome of those calls unknown")
+	}
 	var errs []error
-	for i := len(children) - 1; i >= 0; i-- {
-		c := children[i]
-		_ = c.cmd.Process.Signal(syscall.SIGTERM)
+	for _, c := range slices.Backward(children) {
+		if c.role == devConsole {
+			_ = c.cmd.Process.Signal(syscall.SIGTERM)
+		}
 		if !c.wait(ctx) {
 			_ = c.cmd.Process.Kill()
-			errs = append(errs, fmt.Errorf("%s did not drain in time and was killed", c.role))
+			errs = append(errs, fmt.Errorf("%s was killed before it had drained", c.role))
 		}
 	}
 	return errors.Join(errs...)

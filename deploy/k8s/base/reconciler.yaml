@@ -34,8 +34,9 @@ spec:
       # settings.
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # This covers reconciler.drain_timeout and the storing of results.
-      terminationGracePeriodSeconds: 75
+      # This covers the longest possible call, which takes an hour. The process exits as soon as its calls
+      # have ended. After an earlier kill, each call in flight becomes unknown.
+      terminationGracePeriodSeconds: 3700
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
