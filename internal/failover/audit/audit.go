@@ -84,6 +84,8 @@ type Auditor struct {
 	applyAs  *store.Actor
 	progress dbquery.Progress
 	since    time.Time
+	// began precedes the reading of the lists.
+	began time.Time
 
 	found []*Difference
 	// byCall has the first finding of each call.
@@ -106,7 +108,7 @@ func New(ctx context.Context, o Options) (*Auditor, error) {
 	cfg := o.Config
 	reg := o.Registry
 	a := &Auditor{
-		st: o.Control, cfg: cfg, applyAs: o.ApplyAs,
+		st: o.Control, cfg: cfg, applyAs: o.ApplyAs, began: time.Now(),
 		byCall: map[auditedCall]*Difference{}, listed: map[string]bool{}, unanswered: map[string]int{},
 	}
 	guards, lacksKeys := cfg.Guards(ctx, o.KMS...)

@@ -91,6 +91,7 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error
 	if e.Undo == nil || l.openUndo(e) != nil || !l.tool.Capabilities.Query {
 		return nil
 	}
+	settled := time.Since(e.Undo.AcknowledgedAt) >= l.tool.Capabilities.MaxRequest()+l.tool.Capabilities.Settle()
 	outcome := l.ask(ctx)
 	if outcome.Kind == tools.Succeeded {
 		d.Verdict = auditOrphan
@@ -98,7 +99,7 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error
 		// Its result is looked up when the compensation registers it.
 		return a.judge(ctx, d, store.ListedEffect{OperationID: e.Undo.ID, Tool: e.Subject, Capabilities: l.tool.Capabilities.Snapshot()})
 	}
-	d.accounted = outcome.Kind == tools.Absent && time.Since(e.Undo.AcknowledgedAt).Milliseconds() >= l.tool.Capabilities.SettleMS
+	d.accounted = outcome.Kind == tools.Absent && settled
 	return nil
 }
 

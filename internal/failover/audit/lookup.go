@@ -108,6 +108,9 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 		if err := l.takeListed(ctx, unopened == nil); err != nil || d.isRecorded() || !canQuery || !call.Fixed {
 			return err
 		}
+	case a.listed[entry.Tool] && l.mayOutlastList():
+		l.unsure("it may be running until "+textfmt.Timestamp(time.Now().Add(call.SettleLeft))+": audit again then", true)
+		return nil
 	case a.listed[entry.Tool] && !a.since.After(call.FirstSentAt):
 		l.absent(auditNotListed, "planned at "+textfmt.Timestamp(entry.CreatedAt))
 		return nil
@@ -124,6 +127,14 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 		return nil
 	}
 	return l.query(ctx)
+}
+
+// mayOutlastList reports whether a long call of the lost history may have been running when its tool's list was read.
+// Operators wait for the calls of other tools before they acknowledge a loss.
+func (l *lookup) mayOutlastList() bool {
+	ttl := l.cfg.Dispatcher.ClaimTTL
+	long := toolcall.ClaimLength(l.tool, ttl, l.cfg.Dispatcher.SendMargin) > ttl
+	return long && l.call.SettleLeft+time.Since(l.began) > 0
 }
 
 // open prepares the request, unless this configuration could expose its protected fields.

@@ -17,7 +17,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
   SELECT t.task_id, o.status, o.run_id, o.step_id, o.request_digest, o.request_body, o.capabilities, coalesce(o.remote_id, ''),
          coalesce(o.registered_incarnation, 0), coalesce(o.registered_epoch, 0),
          least(o.first_send_at, greatest(l.since, 'epoch', CASE WHEN (t.created_at < l.acknowledged_at) IS NOT FALSE THEN t.created_at END)),
-         coalesce(milliseconds(l.acknowledged_at + capability_ms(o.capabilities, 'settle_ms') - now()), 0),
+         -- A call of the lost history may still have been running at the acknowledgement.
+         coalesce(milliseconds(l.acknowledged_at + capability_ms(o.capabilities, 'settle_ms') - now()
+           + greatest(capability_ms(o.capabilities, 'max_request_ms'), capability_ms(p_sender -> 'capabilities', 'max_request_ms'))), 0),
          (o.registered_incarnation < l.incarnation OR has_fixed_request(o)) IS TRUE, o.settled_at IS NOT NULL,
          looks_elsewhere(o.tool_name, p_sender),
          EXISTS (SELECT FROM rules_of(o.tool_name) r WHERE lacks_data_rule(p_sender, r.rules))
