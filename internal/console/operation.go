@@ -45,6 +45,8 @@ type cardPage struct {
 	AskedBy string
 	// NeedsResult makes the result of "Mark succeeded" a required field.
 	NeedsResult bool
+	// Running says how long the present attempt has run, or is empty.
+	Running string
 }
 
 // Repeatable reports whether the page offers to allow a repeat. An archived holder has no
@@ -115,6 +117,9 @@ func (c *Console) operation(q *request) error {
 		}
 		p.Desk, p.Promises = review.Facts, review.Capabilities
 		p.NeedsResult = review.NeedsResult
+		if r := review.Running; r != nil {
+			p.Running = "running for " + span(r.Elapsed) + ", of at most " + span(r.Limit)
+		}
 		for _, ch := range review.Choices {
 			p.Choices = append(p.Choices, verdictOf(ch, o))
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -129,6 +130,8 @@ type Review struct {
 	Capabilities tools.Capabilities
 	// NeedsResult is set if the operation cannot be marked succeeded without a result.
 	NeedsResult bool
+	// Running is nil unless a sender waits for a response.
+	Running *dbquery.RunningAttempt
 }
 
 // Review returns which decisions are allowed now, and why the others are not.
@@ -155,6 +158,11 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 		NeedsApproval: d.NeedsApproval, Contradicted: d.Contradictions > 0,
 	})
 	r := Review{Facts: d, Capabilities: caps, Choices: afterLostHistory(d, choices)}
+	if d.Status == protocol.OperationDispatching || d.InHand > 0 {
+		if r.Running, err = dbquery.ReadRunningAttempt(ctx, s.store, id); err != nil {
+			return Review{}, err
+		}
+	}
 	if len(r.Choices) == 0 || r.Choices[0].Decision != tools.DecideHappened {
 		return r, nil
 	}
