@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -37,7 +38,7 @@ func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 			fewest = moving + recorded
 		}
 		if a.applyAs == nil || moving+recorded == 0 || time.Since(progressed) >= wait {
-			return a.conclude(ctx)
+			return a.conclude(ctx, progressed.Add(wait))
 		}
 		select {
 		case <-ctx.Done():
@@ -48,7 +49,7 @@ func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 }
 
 // conclude adds what a release would cover unseen or leave out, and brings the findings up to date.
-func (a *Auditor) conclude(ctx context.Context) error {
+func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
 	// A wait that begins after this is not covered, so the events are read afterwards.
 	if a.applyAs != nil {
 		if err := a.recordShown(ctx); err != nil {
@@ -70,7 +71,7 @@ func (a *Auditor) conclude(ctx context.Context) error {
 		case e.Kind == "success":
 			a.found = append(a.found, &Difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has failed since the loss, after a timeout or a race"})
 		case !a.listed[e.Subject]:
-			if err := a.lookUpUndo(ctx, e); err != nil {
+			if err := a.lookUpUndo(ctx, e, waitUntil); err != nil {
 				return err
 			}
 		}
@@ -83,7 +84,7 @@ func (a *Auditor) conclude(ctx context.Context) error {
 }
 
 // lookUpUndo queries the undo of a standing effect. One that is found holds its task, like one in a list.
-func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error {
+func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitUntil time.Time) error {
 	d := &Difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
 	a.found = append(a.found, d)
 	settings, _ := a.cfg.Tool(e.Subject)
@@ -91,7 +92,12 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error
 	if e.Undo == nil || l.openUndo(e) != nil || !l.tool.Capabilities.Query {
 		return nil
 	}
-	settled := time.Since(e.Undo.AcknowledgedAt) >= l.tool.Capabilities.MaxRequest()+l.tool.Capabilities.Settle()
+	// An undo of the lost history may still have been running at the acknowledgement.
+	visible := e.Undo.AcknowledgedAt.Add(l.tool.Capabilities.MaxRequest() + l.tool.Capabilities.Settle())
+	if a.applyAs != nil && visible.Before(waitUntil) {
+		loops.Sleep(ctx, time.Until(visible))
+	}
+	settled := !time.Now().Before(visible)
 	outcome := l.ask(ctx)
 	if outcome.Kind == tools.Succeeded {
 		d.Verdict = auditOrphan
@@ -100,6 +106,9 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent) error
 		return a.judge(ctx, d, store.ListedEffect{OperationID: e.Undo.ID, Tool: e.Subject, Capabilities: l.tool.Capabilities.Snapshot()})
 	}
 	d.accounted = outcome.Kind == tools.Absent && settled
+	if !settled {
+		d.Detail = auditAgainAt(visible)
+	}
 	return nil
 }
 

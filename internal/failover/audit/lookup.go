@@ -109,7 +109,7 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 			return err
 		}
 	case a.listed[entry.Tool] && l.mayOutlastList():
-		l.unsure("it may be running until "+textfmt.Timestamp(time.Now().Add(call.SettleLeft))+": audit again then", true)
+		l.unsure(auditAgainAt(time.Now().Add(call.SettleLeft)), true)
 		return nil
 	case a.listed[entry.Tool] && !a.since.After(call.FirstSentAt):
 		l.absent(auditNotListed, "planned at "+textfmt.Timestamp(entry.CreatedAt))
@@ -230,7 +230,7 @@ func (l *lookup) query(ctx context.Context) error {
 		l.unsure("its id is not found, but the workflow or model may have used another", false)
 	case l.call.SettleLeft > 0:
 		l.finding.again = time.Now().Add(l.call.SettleLeft)
-		l.unsure("its query may not show it before "+textfmt.Timestamp(l.finding.again)+": audit again then", true)
+		l.unsure(auditAgainAt(l.finding.again), true)
 	default:
 		l.absent(auditNotFound, "")
 	}
@@ -269,6 +269,10 @@ func (l *lookup) absent(verdict, detail string) {
 	if l.call.OtherSender {
 		l.unsure("it is not found, but may have been sent with other settings", false)
 	}
+}
+
+func auditAgainAt(visible time.Time) string {
+	return "the service may not show it before " + textfmt.Timestamp(visible) + ": audit again then"
 }
 
 // unsure leaves the call to the operator. If another audit can tell more, no release covers it until then.

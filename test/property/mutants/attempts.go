@@ -17,6 +17,7 @@ func attempts() []mutant {
 	text := test{"./pkg/internal/sending", "TestLastErrorOfAReadHasItsTextUnlessAPolicyApplies"}
 	long := test{"./pkg/reconciler", "TestLongCallOutlastsTheUsualClaimAndADrain"}
 	outage := test{"./pkg/reconciler", "TestReadsAreNotRejectedInAnOutage"}
+	audit := failover("TestAuditAcceptsNoAbsenceWhileALongCallMayRun")
 	return []mutant{
 		{"attempts: proof", "a write is resent without a query", without("has_absence_proof(p)"), fence},
 		{"attempts: rejection", "a rejected write is resent", without("last_basis(p.operation_id) <> 'rejected'"), fence},
@@ -56,6 +57,11 @@ func attempts() []mutant {
 			"long call: max_request", "a sender overrides another process's longer max_request",
 			sql(attemptSQL, "send_window_end", ">= v_max_request", "IS NOT NULL"), store("TestSenderOfALongCallEndsItsWindow"),
 		},
+		{
+			"long call: lost query", "an audit finds nothing while a lost call runs",
+			sql("migrations/functions/cluster/lost_lookup.sql", "read_held_call", "+ greatest(", "+ least("), audit,
+		},
+		{"long call: lost list", "an audit lists nothing while a lost call runs", code("internal/failover/audit/lookup.go", "&& l.mayOutlastList()", "&& false"), audit},
 		{"long call: claim", "a call outlasts its claim", code("pkg/dispatcher/claim.go", "TTL: length", "TTL: d.cfg.ClaimTTL"), long},
 		{"long call: grant", "a resend outlasts its grant", code("pkg/reconciler/resend.go", "ClaimLength(rd.tool,", "ClaimLength(tools.Tool{},"), long},
 		{"long call: drain", "a restart cuts a long call off", code("pkg/internal/sending/callgroup.go", "g.longCallsLeft()+", ""), long},
