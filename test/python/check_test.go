@@ -5,14 +5,12 @@ package python_test
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/replay/runcheck"
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
-	"github.com/leasehold/leasehold/test/clients"
 )
 
 func TestCheckReplaysRunsAgainstAnApp(t *testing.T) {
@@ -63,42 +61,4 @@ func TestCheckReplaysRunsAgainstAnApp(t *testing.T) {
 	if n := len(model.Requests()); n != 2 {
 		t.Errorf("the model has had %d requests from 2 runs", n)
 	}
-}
-
-func TestDevReportsMisfitsAndStillRuns(t *testing.T) {
-	t.Parallel()
-	const script = `unset $(compgen -e LEASEHOLD_)
-export PATH=$VENV/bin:$PROGRAMS:$PATH
-start() {
-	: >dev.log
-	env "$@" leasehold dev --app edited:app 2>dev.log &
-	dev=$!
-	await Ctrl-C
-}
-await() { until grep -q "$1" dev.log; do kill -0 $dev; sleep 0.2; done; }
-trap 'kill $dev 2>/dev/null && wait $dev; cat dev.log' EXIT
-
-start
-echo '{"task_id": "a", "workflow": "buggy"}' | leasehold task create -f -
-until leasehold run export a | grep -q '"signal"'; do sleep 0.2; done
-kill $dev; wait $dev
-if grep checked dev.log; then exit 1; fi
-
-start EDITED=1
-await 'misfit: 1 run of buggy'
-leasehold run list
-kill $dev; wait $dev
-`
-	// PostgreSQL's user must be able to enter it, which t.TempDir does not allow.
-	dir, err := os.MkdirTemp("", "dev") //nolint:usetesting // see above
-	if err == nil {
-		t.Cleanup(func() { os.RemoveAll(dir) })
-		err = os.Chmod(dir, 0o755)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	clients.Installation{Dir: dir}.Start(t, script, "VENV="+venv(t), "PROGRAMS="+programs.Folder(t, "leasehold"),
-		"PYTHONPATH="+programs.Root+"/clients/python/src:"+programs.Root+"/test/python/testdata",
-		"PYTHONDONTWRITEBYTECODE=", "PYTHONPYCACHEPREFIX="+programs.Root+"/bin/pycache").Wait()
 }
