@@ -31,6 +31,8 @@ type Tool struct {
 	// ResultFields has the paths that the result's type declares, such as "items.*.price".
 	ResultFields []string `json:"result_fields"`
 	Undo         Undo     `json:"undo"`
+	// Blocking says that the function is a plain def, which the app cannot cancel.
+	Blocking bool `json:"blocking"`
 }
 
 // Undo is the function that undoes another. It is zero if there is none.
@@ -142,8 +144,25 @@ func (t Tool) complete(entry *yaml.Node, server Server) error {
 	if class := ensure(section(config, "capabilities"), "class", text("none")); t.Lookup && class.Value != "none" {
 		section(config, "query")
 	}
+	if err := t.checkAttempts(get(config, "capabilities")); err != nil {
+		return err
+	}
 	t.nameProtectedResult(entry)
 	return t.checkDataRules(entry)
+}
+
+// checkAttempts refuses resends of a write that may still be running on another replica.
+func (t Tool) checkAttempts(capabilities *yaml.Node) error {
+	var caps struct {
+		Attempts int  `yaml:"attempts"`
+		ReadOnly bool `yaml:"read_only"`
+	}
+	_ = capabilities.Decode(&caps) // the configuration's own checks report a wrong type
+	if t.Blocking && caps.Attempts > 0 && !caps.ReadOnly {
+		return fmt.Errorf("line %d: config.capabilities.attempts: the function is a plain def that writes, and nothing can stop it before a resend: "+
+			"make it an async def, or remove attempts", get(capabilities, "attempts").Line)
+	}
+	return nil
 }
 
 // Warnings lists what may be a mistake in a file that AddTools has completed.
@@ -171,6 +190,16 @@ func keepLoopbackModels(list *yaml.Node) {
 	})
 }
 
+// keepLedgerRules leaves the capabilities that are valid for class none.
+func keepLedgerRules(capabilities *yaml.Node) {
+	keys := []string{"approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request"}
+	var readOnly bool
+	if get(capabilities, "read_only").Decode(&readOnly) == nil && readOnly {
+		keys = append(keys, "attempts") // those of a write need its lookup
+	}
+	keep(capabilities, keys...)
+}
+
 // Stub makes every tool of the file one of the app's, and drops whatever else could reach the outside world.
 // A tool keeps its schema and the rules that the ledger applies.
 func (d *Description) Stub(file *yaml.Node) {
@@ -183,7 +212,7 @@ func (d *Description) Stub(file *yaml.Node) {
 		known := slices.Contains(d.toolNames(), name)
 		config := get(entry, "config")
 		if get(entry, "kind").Value != "" && (!known || get(config, "preset").Value != preset) {
-			keep(get(config, "capabilities"), "approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request")
+			keepLedgerRules(get(config, "capabilities"))
 			if !known {
 				d.Tools = append(d.Tools, Tool{Name: name})
 			}

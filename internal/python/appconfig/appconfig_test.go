@@ -58,6 +58,30 @@ func TestEntryThatMissesItsFunctionIsRefused(t *testing.T) {
 	}
 }
 
+func TestAttemptsAreRefusedOnlyForAPlainDefThatWrites(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		entry, capability string
+		refused           bool
+	}{
+		"plain write":  {"name: pay", "absence_is_proof", true},
+		"plain read":   {"name: pay", "read_only", false},
+		"async write":  {"name: mail", "absence_is_proof", false},
+		"stubbed read": {"name: crm, kind: http", "read_only", false},
+	} {
+		app, file := setup(t, `tools: [{`+c.entry+`, config: {timeout: 10m, capabilities: {attempts: 3, `+c.capability+`: true}}}]`)
+		app.Tools[0].Blocking = true
+		app.Stub(file)
+		if _, err := app.AddTools(file, Server{}); c.refused != (err != nil) || c.refused && !strings.Contains(err.Error(), "capabilities.attempts") {
+			t.Errorf("%s: %v", name, err)
+		}
+		config := get(get(file, "tools").Content[0], "config")
+		if get(config, "timeout").Value != "10m" || get(config, "capabilities", "attempts").Value != "3" {
+			t.Errorf("%s: the entry has lost its timeout or its attempts", name)
+		}
+	}
+}
+
 func TestStubbedFileReachesNothingOutside(t *testing.T) {
 	t.Parallel()
 	app, file := setup(t, `

@@ -108,6 +108,7 @@ def test_workflow_port_says_why_it_refuses(
         ("from served import app\n@app.tool\ndef bad(a: 'Missing'): ...", "", "the annotations of bad"),
         ("from served import app", "tools: [{name: acts, config: {capabilities: {approval: true}}}]", 'mean "act"'),
         ("from served import app", "tool: [{name: act, config: {capabilities: {approval: true}}}]", "unknown key"),
+        ("from served import app", "tools: [{name: notify, config: {capabilities: {attempts: 2}}}]", "a plain def"),
     ],
 )
 @pytest.mark.parametrize("verb", ["dev --ephemeral", "tool entries"])

@@ -113,6 +113,7 @@ def describe(app: App) -> dict[str, Any]:
             "result_fields": tool.result.type["fields"],
             "undo": tool.undo and {"tool": tool.undo.name, "parameters": list(tool.undo.signature.parameters)},
             "lookup": tool.lookup is not None,
+            "blocking": tool.blocking,
         }
         for tool in app._tools.values()
     ]
