@@ -105,10 +105,10 @@ func TestPythonRolloutLetsWorkFinish(t *testing.T) {
 	if c := sidecar.container(); c.RestartPolicy == nil || *c.RestartPolicy != corev1.ContainerRestartPolicyAlways || c.StartupProbe != nil {
 		t.Error("the workflows must be a sidecar without a startup probe")
 	}
-	// In seconds: the default of the preset python, and the server's wait for its connections to close.
-	const maxRequest, closing = 60, 2
+	// In seconds: the longest timeout of a tool, and the server's waits for its connections and threads.
+	const timeout, closing = 3600, 8
 	preStop := tools.container().Lifecycle.PreStop.Sleep.Seconds
-	if grace := *tools.pod.Spec.TerminationGracePeriodSeconds; preStop == 0 || grace <= preStop+closing+maxRequest {
+	if grace := *tools.pod.Spec.TerminationGracePeriodSeconds; preStop == 0 || grace <= preStop+closing+timeout {
 		t.Errorf("the tools have a preStop of %d s and are killed after %d s", preStop, grace)
 	}
 	if tools.deployment.Spec.Strategy.RollingUpdate.MaxUnavailable.IntValue() != 0 {

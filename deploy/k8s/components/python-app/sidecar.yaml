@@ -32,10 +32,19 @@
         valueFrom:
           configMapKeyRef: {name: leasehold-app, key: module}
     # This stops the rollout of a broken app. A startup probe would also keep the worker from starting, and
-    # a tcpSocket probe cannot reach loopback.
+    # a tcpSocket probe cannot reach loopback. While code blocks the event loop, the app's refusal has `stalled`.
     readinessProbe:
       exec:
-        command: [python3, -I, -S, -c, "import socket; socket.create_connection(('127.0.0.1', 9121), 3)"]
+        command:
+          - python3
+          - -I
+          - -S
+          - -c
+          - |
+            import json, socket, sys
+            app = socket.create_connection(('127.0.0.1', 9121), 3)
+            app.sendall(b'\n')
+            sys.exit(json.loads(app.makefile().readline()).get('stalled'))
       periodSeconds: 10
       timeoutSeconds: 5
       failureThreshold: 2

@@ -31,9 +31,9 @@ spec:
       serviceAccountName: app-tools
       automountServiceAccountToken: false
       enableServiceLinks: false
-      # This covers preStop and the longest max_request of a tool. After an earlier kill, running calls
-      # become unknown.
-      terminationGracePeriodSeconds: 75
+      # This is a ceiling that covers preStop and the longest possible timeout of a tool. The process exits as
+      # soon as each running call has ended or reached its own limit.
+      terminationGracePeriodSeconds: 3700
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -83,8 +83,8 @@ spec:
               port: tools
             periodSeconds: 2
             failureThreshold: 60
-          # This fails only while code blocks the event loop. It outlasts max_request, so that a slow call
-          # can finish.
+          # This fails only while code blocks the event loop. The restart begins with SIGTERM, so a slow call
+          # can still finish.
           livenessProbe:
             httpGet:
               path: /readyz
