@@ -104,6 +104,11 @@ func (b *batch) start(ctx context.Context) error {
 	if len(missing) > 0 && ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
+	for _, c := range missing {
+		if err := b.checkTimedOutRepeat(ctx, c); err != nil {
+			return err
+		}
+	}
 	for len(missing) > 0 {
 		n, size := 0, 0
 		for n < len(missing) && n < maxIntents && (n == 0 || size+missing[n].sealed.size() <= maxIntentBytes) {

@@ -36,6 +36,7 @@ type execution struct {
 	sequence sequence
 	futures  map[protocol.StepID]future
 	timeouts map[protocol.StepID]timeout
+	timedOut timedOutSteps
 	// errors has the error that each request has returned.
 	errors map[int]error
 	// conversations has the model URLs by name.
@@ -51,7 +52,7 @@ func execute(
 		run: run, engine: engine, worker: worker, conn: conn,
 		requests: newInbox[message](), results: newInbox[*resultMessage](), sequence: newSequence(engine, worker),
 		futures: map[protocol.StepID]future{}, timeouts: map[protocol.StepID]timeout{}, errors: map[int]error{},
-		conversations: map[string]relay.Conversation{},
+		conversations: map[string]relay.Conversation{}, timedOut: timedOutSteps{},
 	}
 	var reader sync.WaitGroup
 	reader.Go(e.read)

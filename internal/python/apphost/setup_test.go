@@ -120,6 +120,12 @@ func (w workerWithAgent) Run(ctx context.Context) error {
 // complete waits for a call of the tool, ends it with that status and result, and returns its request as compact JSON.
 func (s *scene) complete(tool string, status protocol.OperationStatus, result string) string {
 	s.t.Helper()
+	return s.end(s.claim(tool), status, result)
+}
+
+// claim waits for a call of the tool, which then counts as sent.
+func (s *scene) claim(tool string) store.ClaimedOperation {
+	s.t.Helper()
 	var claims []store.ClaimedOperation
 	s.Until("a call of "+tool, func() bool {
 		var err error
@@ -129,15 +135,21 @@ func (s *scene) complete(tool string, status protocol.OperationStatus, result st
 		must(s.t, err)
 		return len(claims) > 0
 	})
+	return claims[0]
+}
+
+// end is complete for a call that is claimed.
+func (s *scene) end(call store.ClaimedOperation, status protocol.OperationStatus, result string) string {
+	s.t.Helper()
 	basis := map[protocol.OperationStatus]tools.Kind{protocol.OperationSucceeded: tools.Succeeded, protocol.OperationFailedFinal: tools.Rejected}
 	outcomes, err := s.Dispatcher.CompleteOperations(s.t.Context(), []store.OperationResult{{
-		Claim: claims[0].Claim, Call: protocol.NewCallID(), Digest: claims[0].Digest,
+		Claim: call.Claim, Call: protocol.NewCallID(), Digest: call.Digest,
 		Status: status, Result: []byte(result), Basis: string(basis[status]), Evidence: []byte(`{}`),
 	}})
 	must(s.t, err)
 	must(s.t, outcomes[0].Err)
 	var request bytes.Buffer
-	must(s.t, json.Compact(&request, claims[0].Body))
+	must(s.t, json.Compact(&request, call.Body))
 	return request.String()
 }
 

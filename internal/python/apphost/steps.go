@@ -20,11 +20,14 @@ type timeout struct {
 type future struct {
 	workflow.Waitable
 
-	get    func(context.Context) (raw, error)
-	cancel func(context.Context) error
+	get     func(context.Context) (raw, error)
+	cancel  func(context.Context) error
+	isTimer bool
 }
 
-func futureOf(f workflow.Future[raw]) future { return future{f, f.Get, f.Cancel} }
+func futureOf(f workflow.Future[raw]) future {
+	return future{Waitable: f, get: f.Get, cancel: f.Cancel}
+}
 
 // serve makes the call of package workflow that a request stands for.
 func (e *execution) serve(root context.Context, r request) (raw, error) {
@@ -67,7 +70,7 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 	case *publishRequest:
 		return nil, workflow.Publish(ctx, e.run, r.ID, r.Name, r.Value)
 	case *compensateRequest:
-		return nil, e.run.Compensate(ctx, r.ID)
+		return nil, e.compensate(ctx, r.ID)
 	case *checkRequest:
 		return nil, e.engine.Check(r.ID, r.Value, misfitOrNil(r.Misfit))
 	case *firstRequest:
@@ -75,7 +78,9 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		if err != nil {
 			return nil, err
 		}
-		return encoded(workflow.First(ctx, e.run, r.ID, futures...))
+		winner, err := workflow.First(ctx, e.run, r.ID, futures...)
+		e.timedOut.noteRace(r.Futures, e.futures[winner], err)
+		return encoded(winner, err)
 	case *joinRequest:
 		futures, err := e.findFutures(r.Futures)
 		if err != nil {
@@ -84,7 +89,9 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		return nil, workflow.Join(ctx, e.run, futures...)
 	case *getRequest:
 		if f, started := e.futures[r.ID]; started {
-			return f.get(ctx)
+			value, err := f.get(ctx)
+			e.timedOut.noteOutcome(r.ID, err)
+			return value, err
 		}
 	case *cancelRequest:
 		if f, started := e.futures[r.ID]; started {
@@ -127,11 +134,24 @@ func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	if r.Result.Required && len(r.Result.Fields) == 0 {
 		declared.Result.Fields = []string{""} // an operator who marks the call succeeded must give the whole result
 	}
+	if r.derived && !r.ForModel { // a model is told that its call may take effect, and decides for itself
+		declared.TimedOut = e.timedOut
+	}
 	e.engine.Declare(r.ID, declared)
 	if r.Start {
 		return e.keepOrAwait(ctx, r, futureOf(tool.Start(ctx, e.run, r.ID, r.Value)))
 	}
-	return tool.Call(ctx, e.run, r.ID, r.Value)
+	value, err := tool.Call(ctx, e.run, r.ID, r.Value)
+	e.timedOut.noteOutcome(r.ID, err)
+	return value, err
+}
+
+func (e *execution) compensate(ctx context.Context, id protocol.StepID) error {
+	err := e.run.Compensate(ctx, id)
+	if err == nil {
+		delete(e.timedOut, id)
+	}
+	return err
 }
 
 func (e *execution) sleep(ctx context.Context, r *sleepRequest) (raw, error) {
@@ -143,7 +163,7 @@ func (e *execution) sleep(ctx context.Context, r *sleepRequest) (raw, error) {
 		_, err := timer.Get(ctx)
 		return nil, err
 	}
-	return e.keepOrAwait(ctx, r, future{timer, get, timer.Cancel})
+	return e.keepOrAwait(ctx, r, future{Waitable: timer, get: get, cancel: timer.Cancel, isTimer: true})
 }
 
 func (e *execution) runFunction(ctx context.Context, r *doRequest) (raw, error) {

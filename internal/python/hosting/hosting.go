@@ -44,6 +44,9 @@ type Step struct {
 	Input Type
 	// History is set for a call or child.
 	History []FieldHistory
+	// TimedOut is set for a call without an id of its own. It has the steps that the code has stopped waiting for,
+	// whose effects the call must not repeat.
+	TimedOut map[protocol.StepID]struct{}
 	// Example and Validate are set for a signal.
 	Example  json.RawMessage
 	Validate func(data json.RawMessage) error

@@ -186,6 +186,29 @@ def test_raising_after_an_abandoned_call_does_not_wait_for_its_approval(env: Env
     assert sent(env) == ["pay first", "refund first"]
 
 
+@app.workflow
+async def retries_by_hand(run: Run) -> None:
+    for i in range(50):  # on a busy machine, a round can cancel its call before that is sent
+        with contextlib.suppress(TimeoutError):
+            async with run.timeout(f"round-{i}", 0.5):
+                await pay("ann")
+
+
+def test_retry_loop_does_not_repeat_a_call_that_timed_out(env: Env) -> None:
+    finish = threading.Event()
+    env.stub(pay, lambda to: str(finish.wait(60)))
+    task = env.start(retries_by_hand)
+    try:
+        until(lambda: len(env.calls) > 1 or (env.calls and run_of(task).get("blocked")))
+        assert sent(env) == ["pay ann"]
+    finally:
+        finish.set()
+    run = run_of(task)
+    with pytest.raises(leasehold.ApiError, match="only corrected code"):
+        task._request(f"/runs/{run['run_id']}/continue", {"blocked": run["blocked"], "reason": "a test"})
+    assert "may_take_effect" in run["blocked"]["reason"]
+
+
 def test_tool_does_not_run_outside_a_workflow() -> None:
     for tool in (pay, mail):
         with pytest.raises(leasehold.LeaseholdError, match="only a workflow can call it"):

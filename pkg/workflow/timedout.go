@@ -1,0 +1,41 @@
+package workflow
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+const reasonRepeatsTimedOut = "a call repeats one that timed out, but has taken effect or still may. " +
+	"Retry only if the error's may_take_effect is false. For a second effect, give the call its own id with run.call"
+
+// checkTimedOutRepeat blocks, under edition 2, a new write that equals a call which the code has stopped waiting for.
+// Python code can call a tool without a step id, so each round of a retry loop would otherwise be another effect.
+func (b *batch) checkTimedOutRepeat(ctx context.Context, c *pendingCall) error {
+	step := b.hosted[c.intent.Step]
+	if b.state.Edition < 2 || len(step.TimedOut) == 0 || stepctx.IsReadOnly(b.ctx, c.intent.Tool) {
+		return nil
+	}
+	for _, id := range slices.Sorted(maps.Keys(step.TimedOut)) {
+		op, called := b.journal.latest(id)
+		if !called || op.Tool != c.intent.Tool || !b.requested(id, c.intent, step.History) {
+			continue
+		}
+		earlier := pendingCall{op: op}
+		// The tool may have rejected the call since the timeout. A timer that is due makes the wait a single read.
+		if open := b.open(earlier); len(open) > 0 && !b.state.DryRun {
+			if err := b.await(ctx, waitSet{Awaited{Operations: open}, []time.Time{{}}}); err != nil {
+				return err
+			}
+		}
+		if end := b.journal.last(op); len(b.open(earlier)) > 0 || end.Status == protocol.OperationSucceeded && !end.Settled {
+			// Without Recorded it is a misuse, which `run continue` refuses.
+			return b.abort(&MismatchError{protocol.Mismatch{Reason: reasonRepeatsTimedOut, Requested: c.sealed.describe()}})
+		}
+	}
+	return nil
+}
