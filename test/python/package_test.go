@@ -34,7 +34,7 @@ leasehold task create -f a.json --wait | grep parcel-a
 [[ $(cut -d' ' -f1 effects.log | xargs) == "charge ship" ]]
 `
 	runTests = `cp -R "$REPO/clients/python/tests/app" tests
-pytest -q --tb=short tests
+pytest -q --tb=short tests --ignore tests/test_unruly_tools.py # TestStalledToolsRunNoAbandonedCall runs it
 `
 )
 

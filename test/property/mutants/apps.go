@@ -1,0 +1,26 @@
+package main
+
+// apps lists the guards that keep a Python app from repeating an effect after a timeout or a stall.
+func apps() []mutant {
+	const server = "clients/python/src/leasehold/_app/"
+	stalls := test{"./test/python", "TestStalledToolsRunNoAbandonedCall"}
+	return []mutant{
+		{
+			"app: retry loop", "a loop repeats a call that timed out",
+			[]edit{{file: "pkg/workflow/batch.go", old: "b.checkTimedOutRepeat(ctx, c)", new: "b.checkNewCall(c)"}},
+			test{"./internal/python/apphost", "TestRepeatOfATimedOutCallBlocksTheRun"},
+		},
+		{
+			"app: hang-up", "a function starts after its caller has hung up",
+			[]edit{{file: server + "attempt.py", old: "if self._has_hung_up():", new: "if False:"}}, stalls,
+		},
+		{
+			"app: frozen process", "a limit starts only when the process wakes",
+			[]edit{{file: server + "tool_server.py", old: " - self._loops.stalls.read_delay()"}}, stalls,
+		},
+		{
+			"app: overdue step", "a function takes a step after a stall past its limit",
+			[]edit{{file: server + "attempt.py", old: "while is_overdue() and", new: "while False and"}}, stalls,
+		},
+	}
+}
