@@ -12,15 +12,18 @@ func apps() []mutant {
 		},
 		{
 			"app: hang-up", "a function starts after its caller has hung up",
-			[]edit{{file: server + "attempt.py", old: "if self._has_hung_up():", new: "if False:"}}, stalls,
+			[]edit{{file: server + "attempt.py", old: "if self._has_hung_up():", new: "if False:"}},
+			stalls,
 		},
 		{
 			"app: frozen process", "a limit starts only when the process wakes",
-			[]edit{{file: server + "tool_server.py", old: " - self._loops.stalls.read_delay()"}}, stalls,
+			[]edit{{file: server + "tool_server.py", old: " - self._loops.stalls.read_delay()"}},
+			stalls,
 		},
 		{
 			"app: overdue step", "a function takes a step after a stall past its limit",
-			[]edit{{file: server + "attempt.py", old: "while is_overdue() and", new: "while False and"}}, stalls,
+			[]edit{{file: server + "attempt.py", old: "while is_overdue() and", new: "while False and"}},
+			stalls,
 		},
 	}
 }
