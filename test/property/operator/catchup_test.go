@@ -108,7 +108,7 @@ func (j *activeJob) confirmLost(o operation) bool {
 		return false
 	}
 	inTheWay := j.appliesAudit && (len(j.lost) > 0 || len(j.unrecorded()) > 1)
-	return (o.heldForLoss() || o.needsReview() || inTheWay) && (j.cancelBeforeLastCall(effect) || j.confirm(o, effect))
+	return (o.heldForLoss() || o.needsReview() || inTheWay) && (j.cancelBeforeLastStep(effect) || j.confirm(o, effect))
 }
 
 // reapply repeats a lost action, and reports whether it changed anything.
@@ -121,7 +121,7 @@ func (j *activeJob) reapply(e event) bool {
 		// The operator does not wait for the client to repeat a signal that cancels a child.
 		cancels := slices.ContainsFunc(j.Steps, func(s script.Step) bool { return s.Kind == script.Abandon })
 		late := j.Slow && !cancels && len(j.lost) == 0 && len(j.unauditable()) == 0
-		return !late && j.signal()
+		return j.cancelBeforeLastStep(e) || !late && j.signal()
 	case e.is("cancel", "cancel-by-filter", "withdraw"):
 		return j.actOnTask("cancel", e.task)
 	case e.is("retry-by-filter"):
@@ -164,16 +164,16 @@ func (j *activeJob) denyAgain(o operation) bool {
 	return true
 }
 
-// cancelBeforeLastCall ends a task that a lost rejection had failed, before its last effect is recorded. The rejected call
-// is now held, so one with a timeout would let the run go on before it can be denied.
-func (j *activeJob) cancelBeforeLastCall(effect event) bool {
-	if len(j.lost) == 0 || j.lost[0].kind != rejected {
+// cancelBeforeLastStep ends a task that a lost rejection had failed, before its last effect is recorded or its last signal
+// is repeated. The rejected call is now held, so one with a timeout would let the run go on before it can be denied.
+func (j *activeJob) cancelBeforeLastStep(next event) bool {
+	rejection, found := find(j.lost, func(e event) bool { return !e.is("signal") })
+	if !found || rejection.kind != rejected || next.index > rejection.index || next.ofCompensation() {
 		return false
 	}
-	rejection := j.lost[0]
 	step := j.call(rejection.request.Step)
-	earlier := filter(j.unrecorded(), func(e event) bool { return e.index < rejection.index })
-	return step.Timeout && !step.Optional && len(earlier) == 1 && earlier[0].effect == effect.effect &&
+	more := slices.ContainsFunc(j.unrecorded(), func(e event) bool { return e.index < rejection.index && e.index != next.index && !e.ofCompensation() })
+	return step.Timeout && !step.Optional && !more &&
 		j.wasCompensated() && j.root().live() && j.actOnTask("cancel", j.root().Task)
 }
 
