@@ -44,6 +44,8 @@ type startOptions struct {
 	only []string
 	args []string
 	env  []string
+	// ownTools is a YAML list of further tool entries.
+	ownTools string
 	// before holds the arguments that precede the flags.
 	before []string
 	// clock selects the build with an adjustable clock.
@@ -62,6 +64,9 @@ func Through(dsn string) Option { return func(o *startOptions) { o.dsn = dsn } }
 func OnlyTools(tools ...string) Option {
 	return func(o *startOptions) { o.only = append([]string{}, tools...) }
 }
+
+// OwnTools adds a YAML list of tool entries to the configuration of this process alone.
+func OwnTools(entries string) Option { return func(o *startOptions) { o.ownTools = entries } }
 
 // As selects the role of a program that contains all three, such as leasehold.
 func (w *World) As(role string) Option {
@@ -120,7 +125,7 @@ func (w *World) Start(prog string, options ...Option) *Process {
 	for _, option := range slices.Concat(w.common, options) {
 		option(&o)
 	}
-	args := slices.Concat(o.before, []string{"--config", w.ConfigFile(o.only...)}, o.args)
+	args := slices.Concat(o.before, []string{"--config", w.configFile(o.only, o.ownTools)}, o.args)
 	environ := append([]string{"LEASEHOLD_DATABASE_DSN=" + o.dsn, clientVariable + "=" + o.name}, o.env...)
 	return w.launch(o.name, w.program(prog, o.clock), args, environ)
 }

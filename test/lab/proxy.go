@@ -16,17 +16,18 @@ type Proxy struct {
 	listener net.Listener
 	work     sync.WaitGroup
 
-	mu       sync.Mutex // guards all below
-	upstream string
-	links    map[*link]struct{}
-	open     chan struct{} // closed while traffic passes
-	mute     bool          // only the server's data is held
-	held     int           // bytes from clients that are being held
-	pause    time.Duration
-	cuts     int // replies still to cut
-	cutAbove int // minimum request size for a cut
-	cut      int // replies cut so far
-	closed   bool
+	mu        sync.Mutex // guards all below
+	upstreams []string
+	routed    int // connections that have been given an upstream
+	links     map[*link]struct{}
+	open      chan struct{} // closed while traffic passes
+	mute      bool          // only the server's data is held
+	held      int           // bytes from clients that are being held
+	pause     time.Duration
+	cuts      int // replies still to cut
+	cutAbove  int // minimum request size for a cut
+	cut       int // replies cut so far
+	closed    bool
 }
 
 // link is one connection through the Proxy.
@@ -52,11 +53,14 @@ func NewProxy(t T, target string) *Proxy {
 	}
 	passing := make(chan struct{})
 	close(passing)
-	p := &Proxy{listener: l, upstream: target, links: map[*link]struct{}{}, open: passing}
+	p := &Proxy{listener: l, upstreams: []string{target}, links: map[*link]struct{}{}, open: passing}
 	p.work.Go(p.accept)
 	t.Cleanup(p.close)
 	return p
 }
+
+// Address returns the address on which the proxy listens.
+func (p *Proxy) Address() string { return p.listener.Addr().String() }
 
 // Through rewrites a URL or connection string to use the proxy.
 func (p *Proxy) Through(target string) string {
@@ -64,7 +68,7 @@ func (p *Proxy) Through(target string) string {
 	if err != nil {
 		panic(err)
 	}
-	u.Host = p.listener.Addr().String()
+	u.Host = p.Address()
 	return u.String()
 }
 
@@ -114,9 +118,22 @@ func (p *Proxy) Redirect(target string) {
 	if u, err := url.Parse(target); err == nil && u.Host != "" {
 		target = u.Host
 	}
+	p.Balance(target)
+}
+
+// Balance sends new connections to the addresses in turn. Existing connections keep their server,
+// as they do when the endpoints of a Kubernetes Service change.
+func (p *Proxy) Balance(addresses ...string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.upstream = target
+	p.upstreams = slices.Clone(addresses)
+}
+
+// Routed returns the number of connections that have been assigned to a server.
+func (p *Proxy) Routed() int {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.routed
 }
 
 // Held returns the number of bytes that clients have sent into the black hole.
@@ -209,7 +226,8 @@ func (p *Proxy) accept() {
 func (p *Proxy) serve(client *net.TCPConn) {
 	p.pass(true)
 	p.mu.Lock()
-	upstream := p.upstream
+	upstream := p.upstreams[p.routed%len(p.upstreams)]
+	p.routed++
 	p.mu.Unlock()
 	server, err := net.DialTimeout("tcp", upstream, 5*time.Second) //nolint:noctx // loopback, and bounded
 	if err != nil {

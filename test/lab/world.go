@@ -153,6 +153,15 @@ func (w *World) Override(values map[string]string) {
 // ConfigFile writes the configuration with the named tools (all if none).
 func (w *World) ConfigFile(only ...string) string {
 	w.T.Helper()
+	return w.configFile(only, "")
+}
+
+func (w *World) configFile(only []string, ownTools string) string {
+	w.T.Helper()
+	var own []toolEntry
+	if err := yaml.Unmarshal([]byte(ownTools), &own); err != nil {
+		w.T.Fatalf("read the tools of a process: %v", err)
+	}
 	list := w.tools
 	if only != nil {
 		list = slices.DeleteFunc(slices.Clone(list), func(e toolEntry) bool { return !slices.Contains(only, e.Name) })
@@ -160,7 +169,7 @@ func (w *World) ConfigFile(only ...string) string {
 	section, err := yaml.Marshal(struct {
 		Tools  []toolEntry
 		Models []map[string]string `yaml:",omitempty"` // released programs reject the key
-	}{list, w.models})
+	}{slices.Concat(list, own), w.models})
 	if err != nil {
 		w.T.Fatal(err)
 	}
