@@ -63,9 +63,9 @@ func main() {
 }
 
 // settleLimit bounds the time for all work to finish after the last fault. It covers the longest
-// possible sequence: a lease or claim that a backward clock jump extended by 20 s, the maximum
-// request time, and reviewDelay.
-const settleLimit = 90 * time.Second
+// possible sequence: a backward clock jump of 20 s, a pause of 30 s, and three attempts of longTool
+// with a send window of 31 s each.
+const settleLimit = 150 * time.Second
 
 func run(ctx context.Context, o options) error {
 	folder := filepath.Join(o.folder, fmt.Sprintf("seed-%d", o.seed))
@@ -120,7 +120,7 @@ func execute(s *lab.Standalone, o options, folder string) figures {
 	model := modeltest.Start(followPlan)
 	s.Cleanup(model.Close)
 	w.AddModel("main", model.BaseURL)
-	c := newFleet(w, db, f.Processes)
+	c := newFleet(w, db, f.Processes, paths[remote.Queryable].Through(svc.URL))
 	s.Logf("%d processes work on PostgreSQL %s", len(c.replicas), f.PostgreSQL)
 
 	probe, err := pgxpool.New(s.Context(), db.DSN("superuser"))
@@ -252,6 +252,9 @@ func count(s *lab.Standalone, f *figures, t *injector, kept *retention, seed uin
 		s.Fatal(err)
 	}
 	f.Agents, violations = agents, append(violations, repeated...)
+	mixed, excess := checkMixed(a, records)
+	f.Mixed = mixed
+	violations = append(violations, excess...)
 	f.Injected, f.Remote = t.counts(), t.svc.Struck()
 	violations = append(violations, load.tickViolations(a)...)
 	f.add(a, records, steps, violations)

@@ -21,6 +21,10 @@ type replica struct {
 	name    string
 	proxy   *lab.Proxy
 	clock   *lab.WallClock
+	// serviceURL is the address of the mixed tools' service.
+	serviceURL string
+	// index is the replica's position within its role.
+	index int
 
 	mu           sync.Mutex // guards all below
 	process      *lab.Process
@@ -41,13 +45,13 @@ type fleet struct {
 }
 
 // newFleet starts the workers, dispatchers and reconcilers.
-func newFleet(w *lab.World, db *database, counts map[string]int) *fleet {
+func newFleet(w *lab.World, db *database, counts map[string]int, serviceURL string) *fleet {
 	c := &fleet{byRole: map[string][]*replica{}}
 	for _, program := range []string{"worker", "dispatcher", "reconciler"} {
 		for i := range counts[program] {
 			r := &replica{
 				world: w, program: program, name: fmt.Sprintf("%s-%d", program, i+1),
-				proxy: lab.NewProxy(w.T, db.DSN("superuser")), clock: lab.NewWallClock(w),
+				proxy: lab.NewProxy(w.T, db.DSN("superuser")), clock: lab.NewWallClock(w), serviceURL: serviceURL, index: i,
 			}
 			r.release.Store(int64(i))
 			r.start(db)
@@ -93,13 +97,21 @@ func (r *replica) stopped() bool {
 	return r.frozen == r.process
 }
 
+// nextVersion returns the entries for the replica's next process. Each restart changes them.
+func (r *replica) nextVersion() mixedVersion {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return mixedVersions[(r.index+len(r.all))%len(mixedVersions)]
+}
+
 func (r *replica) start(db *database) {
 	program := r.program
 	if program == "worker" {
 		program = "errands"
 	}
-	p := r.world.Start(program, lab.Named(r.name), lab.Through(r.proxy.Through(db.DSN(r.program))), lab.WithClock(r.clock),
+	options := append(r.nextVersion().options(r.serviceURL), lab.Named(r.name), lab.Through(r.proxy.Through(db.DSN(r.program))), lab.WithClock(r.clock),
 		lab.Set("log.level", "info"), lab.Set("database.connect_timeout", "2s"), lab.Env(fmt.Sprint("CHAOS_RELEASE=", r.release.Load()%2)))
+	p := r.world.Start(program, options...)
 	// The process may exit while the database is down. It is then restarted, as in a cluster.
 	p.MayEnd()
 	r.mu.Lock()

@@ -56,6 +56,8 @@ type figures struct {
 	Resubmitted     int `json:"purged_tasks_resubmitted"`
 	StoppedByPurged int `json:"repeats_of_purged_stopped"`
 
+	Mixed mixedFigures `json:"mixed_tools"`
+
 	Duplicates    int `json:"duplicates"`
 	Lost          int `json:"lost"`
 	FalseFailures int `json:"false_failures"`
@@ -149,6 +151,10 @@ func (f *figures) floors() {
 		{"takeovers", f.Takeovers, per(10)},
 		{"unknown operations found to have succeeded", f.Found, per(20)},
 		{"operations sent again", f.Resent, per(5)},
+		{"calls longer than claim_ttl", f.Mixed.Long, per(4)},
+		{"effects later than the stored max_request allows", f.Mixed.Underestimated, per(1)},
+		{"calls resent after a proven absence", f.Mixed.Resent, per(2)},
+		{"calls that used all their attempts", f.Mixed.Exhausted, per(1) / 2},
 		{"late responses", f.LateResponses, per(1) / 2},
 		{"operator decisions", f.ByOperator, per(5)},
 		{"stale writes refused", f.StaleWrites, per(2)},
@@ -200,6 +206,8 @@ func (f *figures) print(w io.Writer) {
 	row("purged work asked for again", "%d tasks resubmitted, %d repeats stopped", f.Resubmitted, f.StoppedByPurged)
 	row("remote", "%d requests, %d effects", f.Arrivals, f.Effects)
 	row("unknown operations", "%d (%d converged, %d of them done; %d decided by an operator)", f.Unknown, f.Converged, f.Found, f.ByOperator)
+	row("calls longer than claim_ttl", "%d (%d later than the stored max_request allows)", f.Mixed.Long, f.Mixed.Underestimated)
+	row("resent after a proven absence", "%d succeeded, %d used all their attempts", f.Mixed.Resent, f.Mixed.Exhausted)
 	row("takeovers", "%d, p50 %s, p99 %s after the lease ended", f.Takeovers, short(f.Takeover[0]), short(f.Takeover[1]))
 	row("time to converge", "p50 %s, p99 %s", short(f.Converge[0]), short(f.Converge[1]))
 	row("settled after the last fault", "%s", short(f.SettleTime))

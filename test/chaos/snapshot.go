@@ -21,6 +21,9 @@ type operation struct {
 	ResolvedBy         *string
 	Task, Step         string
 	Invoice            string
+	// MaxAttempts and MaxRequest are the stored capabilities attempts and max_request.
+	MaxAttempts int
+	MaxRequest  time.Duration
 }
 
 // takeover is a lease that was acquired after the previous one expired.
@@ -64,7 +67,8 @@ func readSnapshot(ctx context.Context, db *pgxpool.Pool) (snapshot, error) {
 		  (SELECT min(j.created_at) FROM leasehold.operation_journal j
 		   WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.from_status = 'unknown'
 		     AND j.to_status IN ('succeeded','failed_final')),
-		  o.resolved_by, r.task_id, o.step_id, coalesce(o.request_body ->> 'invoice', '')
+		  o.resolved_by, r.task_id, o.step_id, coalesce(o.request_body ->> 'invoice', ''),
+		  coalesce((o.capabilities ->> 'attempts')::int, 0), (o.capabilities ->> 'max_request_ms')::bigint * interval '1 ms'
 		FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)`)
 	if err != nil {
 		return a, fmt.Errorf("read operations: %w", err)

@@ -53,6 +53,7 @@ func (l *workload) activities() []activity {
 		{900 * time.Millisecond, l.retry},
 		{500 * time.Millisecond, func(ctx context.Context, _ *rand.Rand) error { return l.decide(ctx) }},
 		{500 * time.Millisecond, func(ctx context.Context, _ *rand.Rand) error { return l.signal(ctx) }},
+		l.submitMixed(),
 	}
 }
 
@@ -75,7 +76,8 @@ func (l *workload) start(part uint64, activities []activity) (stop func()) {
 // submit creates tasks until the target number of runs is live.
 func (l *workload) submit(ctx context.Context, rng *rand.Rand) error {
 	var live int
-	err := l.probe.QueryRow(ctx, `SELECT count(*) FROM leasehold.agent_runs WHERE status IN ('pending','running')`).Scan(&live)
+	err := l.probe.QueryRow(ctx, `SELECT count(*) FROM leasehold.agent_runs WHERE status IN ('pending','running') AND task_id NOT LIKE $1`,
+		mixedTasks).Scan(&live)
 	if err != nil {
 		return err
 	}
@@ -154,13 +156,14 @@ func plan(rng *rand.Rand, invoice string) (workflow string, input json.RawMessag
 	return workflow, input
 }
 
-// pickRun picks a task whose newest run has one of the given states.
+// pickRun picks a task whose newest run has one of the given states. Only a tenth of the mixed
+// tools' tasks are eligible, so that the rest live until their resends.
 func (l *workload) pickRun(
 	ctx context.Context, rng *rand.Rand, states ...protocol.RunStatus,
 ) (protocol.RunID, protocol.TaskID, error) {
 	rows, err := l.probe.Query(ctx, `SELECT r.run_id::text, r.task_id FROM leasehold.agent_runs r
 		JOIN leasehold.agent_tasks t ON t.active_run_id = r.run_id
-		WHERE r.status = ANY ($1) ORDER BY r.updated_at DESC LIMIT 100`, states)
+		WHERE r.status = ANY ($1) AND (r.task_id NOT LIKE $2 OR r.task_id LIKE '%0') ORDER BY r.updated_at DESC LIMIT 100`, states, mixedTasks)
 	if err != nil {
 		return protocol.RunID{}, "", err
 	}
@@ -214,12 +217,12 @@ func (l *workload) decide(ctx context.Context) error {
 		Revision int64
 	}
 	// The reconciler keeps working on an operation of a live run whose tool deduplicates, unless a
-	// rejected resend has left an earlier attempt unexplained.
+	// rejected resend has left an earlier attempt unexplained. Calls of the mixed tools must end without an operator.
 	rows, err := l.probe.Query(ctx, `
 		SELECT o.operation_id, o.revision FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)
-		WHERE o.status = 'unknown' AND o.attention IS NOT NULL
+		WHERE o.status = 'unknown' AND o.attention IS NOT NULL AND r.task_id NOT LIKE $2
 		  AND (o.tool_name = $1 OR r.status NOT IN ('pending','running') OR EXISTS (
-		    SELECT FROM leasehold.operation_journal j WHERE j.operation_id = o.operation_id AND j.basis = 'rejected'))`, string(remote.Plain))
+		    SELECT FROM leasehold.operation_journal j WHERE j.operation_id = o.operation_id AND j.basis = 'rejected'))`, string(remote.Plain), mixedTasks)
 	if err != nil {
 		return err
 	}

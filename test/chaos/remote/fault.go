@@ -43,6 +43,8 @@ func Faults(e Endpoint) []Fault {
 		return append(all, Busy, HiddenEffect)
 	case Named, Queryable:
 		return append(all, HiddenEffect)
+	case Scripted:
+		return nil
 	case Plain:
 	}
 	return all

@@ -30,6 +30,8 @@ type Record struct {
 	Altered bool
 	// Refused reports that the service has rejected the operation permanently.
 	Refused bool
+	// Delay is the time between a request to [Scripted] and its effect.
+	Delay time.Duration
 
 	digest     string
 	since      time.Time // when the effect becomes visible to queries

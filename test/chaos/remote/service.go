@@ -34,7 +34,7 @@ const (
 // Deprecated: Use [Queryable].
 const Asked = Queryable
 
-// Endpoints lists all endpoints.
+// Endpoints lists the endpoints whose faults can be armed.
 func Endpoints() []Endpoint { return []Endpoint{Keyed, Named, Queryable, Plain} }
 
 // Service is a running service. It is safe for concurrent use.
@@ -65,6 +65,8 @@ func Start(ledgerFile string) (*Service, error) {
 			mux.HandleFunc("GET /"+string(e), func(w http.ResponseWriter, r *http.Request) { s.find(w, r, e) })
 		}
 	}
+	mux.HandleFunc("POST /"+string(Scripted), s.followScript)
+	mux.HandleFunc("GET /"+string(Scripted), func(w http.ResponseWriter, r *http.Request) { s.find(w, r, Scripted) })
 	s.server = httptest.NewServer(mux)
 	s.URL = s.server.URL
 	return s, nil
