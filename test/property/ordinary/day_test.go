@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// recoveryLimit is the time for the remaining work after the last event. It usually takes 90 seconds,
+// recoveryLimit is the time for the remaining work after the last event. It usually takes at most 90 seconds,
 // but a busy machine prolongs an outage, and with it the reconciler's backoff.
 const recoveryLimit = 5 * time.Minute
 
@@ -18,7 +18,7 @@ const recoveryLimit = 5 * time.Minute
 func runDay(t *testing.T, seed uint64) []verdict {
 	s := newSite(t)
 	lanes := generate(s, seed)
-	s.start(lanes)
+	s.start(lanes, startApps(t, s, lanes))
 	began := time.Now()
 
 	var playing sync.WaitGroup
@@ -47,6 +47,12 @@ func runDay(t *testing.T, seed uint64) []verdict {
 		s.restart(role)
 	}
 
+	for _, l := range lanes {
+		if l.event.finish != nil {
+			playing.Go(func() { l.event.finish(l) })
+		}
+	}
+	playing.Wait()
 	t.Logf("the events ended after %s", time.Since(began).Round(time.Second))
 
 	verdicts := make([]verdict, len(lanes))
@@ -69,6 +75,9 @@ func generate(s *site, seed uint64) []*lane {
 	var lanes []*lane
 	for _, e := range events {
 		for i, p := range e.profiles {
+			if p.function != "" && programs.Prebuilt {
+				continue // another build may not know the settings, or fit this tree's Python package
+			}
 			l := newLane(s, e, p, rand.New(rand.NewPCG(seed, uint64(len(lanes)))))
 			l.variant = seed + uint64(i)
 			l.large = seed%2 == 0 && seed/2%uint64(len(e.profiles)) == uint64(i)

@@ -12,6 +12,12 @@ type event struct {
 	play     func(*lane)
 	// beforeRestart, if set, runs before the worker is replaced, and before the dispatcher is.
 	beforeRestart func(*lane)
+	// finish, if set, runs after the restarts. It has the waits that would delay them for minutes.
+	finish func(*lane)
+	// ownApp gives each Python tool its own replicas, because the event stops or stalls them.
+	ownApp bool
+	// timeout is the setting of that name for the event's Python tools. Zero leaves it unset.
+	timeout time.Duration
 }
 
 var events = []event{
@@ -25,6 +31,19 @@ var events = []event{
 	{name: "mcp", profiles: mcpProfiles, play: restartedMCPServer},
 	{name: "model", profiles: httpProfiles, play: cappedModel},
 	{name: "restart", profiles: httpProfiles, play: slowService, beforeRestart: callsInFlight},
+
+	{name: "py-slow", profiles: []profile{pyDef, pyAsync}, play: slowFunction},
+	{name: "py-block", profiles: []profile{pyBlocking}, play: blockedLoop, ownApp: true},
+	{name: "py-raise", profiles: []profile{pyDef, pyProof, pyAttempts, pyRead}, play: raisingFunction, finish: awaitReadErrors},
+	{name: "py-fork", profiles: []profile{pyForking}, play: forkingFunction},
+	{name: "py-hang", profiles: []profile{pyDef, pyAsync, pyAttempts, pyRead}, play: hangingFunction},
+	{name: "py-odd", profiles: []profile{pyDef, pyAttempts}, play: oddResults},
+	{name: "py-outage", profiles: []profile{pyDef, pyAttempts, pyRead}, play: outage},
+	{name: "py-frozen", profiles: []profile{pyLookup, pyProof, pyAttempts}, play: freezeReplica, finish: thawReplica, ownApp: true},
+	{
+		name: "py-restart", profiles: []profile{pyDef, pyAsync}, ownApp: true, timeout: 5 * time.Minute,
+		play: longCalls, beforeRestart: replaceReplica, finish: awaitDrained,
+	},
 }
 
 func rejections(l *lane) {

@@ -134,9 +134,9 @@ func bestEnding(c content, p profile, h history) ending {
 		return failure
 	case !h.ambiguous:
 		return success
-	case c == good && (p.readOnly || p.deduplicates), p.queryClass != "" && h.effects > 0:
+	case c == good && (p.readOnly || p.deduplicates || p.attempts > 0), p.queryClass != "" && h.effects > 0:
 		return success
-	case p.provesAbsence:
+	case p.provesAbsence, p.readOnly && p.attempts > 0:
 		return failure
 	}
 	return decision
@@ -152,6 +152,8 @@ func classify(c content, p profile, h history, s state) measure {
 		s.operation == "failed_final" && (h.effects > 0 || best == decision):
 		return falseVerdict
 	case s.run == "succeeded" && served:
+		return ""
+	case s.run == "succeeded" && c == bad && s.operation == "failed_final": // an agent goes on after an error
 		return ""
 	case s.run == "succeeded", failed && best != failure: // an agent can succeed without its work
 		return needlessFailure

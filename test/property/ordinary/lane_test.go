@@ -27,6 +27,8 @@ const (
 	invalid content = "invalid"
 	// bad gets an error that does not say whether it had an effect.
 	bad content = "bad"
+	// odd has its effect, and then the Python function returns a value that cannot be stored.
+	odd content = "odd"
 	// forbidden is refused by the model.
 	forbidden content = "forbidden"
 )
@@ -45,6 +47,8 @@ type lane struct {
 	profile profile
 	service *service
 	model   *model
+	// app serves the tool if that is a Python function.
+	app *app
 
 	random *rand.Rand
 	// variant is consecutive among the lanes of an event, so that each day has every variant of a fault.
@@ -55,6 +59,8 @@ type lane struct {
 	refs []string
 	// queuedAt is when the good calls were all queued behind bad records. It is zero in other events.
 	queuedAt time.Time
+	// frozenAt is when a replica of the app was frozen. It is zero in other events.
+	frozenAt time.Time
 	// abandoned names the wait that cut the event short, if any.
 	abandoned string
 }
@@ -115,17 +121,21 @@ func (l *lane) submit(n int, c content, define func(ref string) store.NewTask, a
 }
 
 // await waits for a condition. After a timeout, the lane submits and awaits nothing more.
-func (l *lane) await(what string, condition func() bool) {
-	if l.abandoned == "" && !l.site.await(stepLimit, condition) {
-		l.abandoned = what
+func (l *lane) await(what string, condition func() bool) { l.awaitWithin(stepLimit, what, condition) }
+
+func (l *lane) awaitWithin(limit time.Duration, what string, condition func() bool) {
+	if l.abandoned == "" && !l.site.await(limit, condition) {
+		l.abandoned = fmt.Sprintf("after %s waiting until %s", limit, what)
 	}
 }
 
 func (l *lane) awaitAll(what string, refs []string, condition func(state) bool) {
-	l.await(what, func() bool {
-		states := l.site.states()
-		return !slices.ContainsFunc(refs, func(ref string) bool { return !condition(states[ref]) })
-	})
+	l.await(what, func() bool { return l.all(refs, condition) })
+}
+
+func (l *lane) all(refs []string, condition func(state) bool) bool {
+	states := l.site.states()
+	return !slices.ContainsFunc(refs, func(ref string) bool { return !condition(states[ref]) })
 }
 
 func (l *lane) awaitQueued(refs []string) {

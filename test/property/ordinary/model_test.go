@@ -30,6 +30,8 @@ type model struct {
 	// refusal, if set, is the response to every request.
 	refusal           atomic.Pointer[modeltest.Reply]
 	answered, refused atomic.Int64
+	// heardError is set once a request has the text of an exception in testdata/records.py.
+	heardError atomic.Bool
 }
 
 func newModel(t lab.T) *model {
@@ -47,6 +49,9 @@ func (m *model) reply(r modeltest.Request) modeltest.Reply {
 	}
 	if bytes.Contains(r.Body, []byte(forbidden+"-")) {
 		return modelError(http.StatusBadRequest, "invalid_request_error", "This prompt is not accepted.")
+	}
+	if bytes.Contains(r.Body, []byte("the records service answered 500")) {
+		m.heardError.Store(true)
 	}
 	m.answered.Add(1)
 	last := r.Messages[len(r.Messages)-1]

@@ -25,7 +25,7 @@ func report(t *testing.T, verdicts []verdict) {
 			t.Errorf("%s: good calls waited for more than one pause", v.lane.name)
 		}
 		if v.lane.abandoned != "" {
-			t.Errorf("%s: timed out after %s waiting until %s", v.lane.name, stepLimit, v.lane.abandoned)
+			t.Errorf("%s: timed out %s", v.lane.name, v.lane.abandoned)
 		}
 		for _, m := range violations {
 			if v.counts[m] > 0 {

@@ -16,8 +16,12 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// noResponse is the status of a request whose connection is cut.
-const noResponse = -1
+const (
+	// noResponse is the status of a request whose connection is cut.
+	noResponse = -1
+	// hung is the status of a request whose connection stays open without a response.
+	hung = -2
+)
 
 // faults is the condition of a service. The zero value is healthy.
 type faults struct {
@@ -28,7 +32,9 @@ type faults struct {
 	throttled    bool
 	// loseNext executes the next call and drops its response.
 	loseNext bool
-	latency  time.Duration
+	// hangs is the number of further calls that never get a response. Every other one is executed.
+	hangs   int
+	latency time.Duration
 }
 
 // request is a call in a service's log.
@@ -114,6 +120,22 @@ func (s *service) requests() []request {
 
 func (s *service) wasCalled() bool { return len(s.requests()) > 0 }
 
+// logStalled records calls that are stuck in a frozen replica. Their sender cannot tell whether they reached the service.
+func (s *service) logStalled(refs []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, ref := range refs {
+		s.log = append(s.log, request{ref: ref, at: time.Now(), status: hung, ambiguous: true})
+	}
+}
+
+// newToken returns a token for a client that does not use the token endpoint.
+func (s *service) newToken() string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.issue()
+}
+
 // issue returns a new token or session ID. The caller holds mu.
 func (s *service) issue() string {
 	s.issued++
@@ -146,6 +168,10 @@ func (s *service) serveCall(w http.ResponseWriter, r *http.Request) {
 	s.log = append(s.log, entry)
 	latency := s.faults.latency
 	s.mu.Unlock()
+	if entry.status == hung {
+		<-r.Context().Done()
+		return
+	}
 	select {
 	case <-time.After(latency):
 		respond(w, entry.status, `{"id": 1}`)
@@ -174,6 +200,14 @@ func (s *service) handle(r *http.Request, ref string) request {
 	case contentOf(ref) == invalid, contentOf(ref) == bad:
 		entry.status = s.faults.recordStatus
 		entry.ambiguous = contentOf(ref) == bad
+	case contentOf(ref) == odd:
+		entry.ambiguous = true
+		entry.effect = s.execute(r)
+	case s.faults.hangs > 0:
+		s.faults.hangs--
+		entry.status = hung
+		entry.ambiguous = true
+		entry.effect = s.faults.hangs%2 == 0 && s.execute(r)
 	case s.faults.loseNext:
 		s.faults.loseNext = false
 		entry.status = noResponse

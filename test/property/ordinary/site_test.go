@@ -38,11 +38,16 @@ func newSite(t *testing.T) *site {
 	return s
 }
 
-func (s *site) start(lanes []*lane) {
+func (s *site) start(lanes []*lane, apps []*app) {
 	var tools, models strings.Builder
 	for _, l := range lanes {
-		tools.WriteString(l.toolEntry())
+		if l.app == nil {
+			tools.WriteString(l.toolEntry())
+		}
 		models.WriteString(l.modelEntry())
+	}
+	for _, a := range apps {
+		tools.WriteString(a.toolEntries())
 	}
 	s.config = s.File("http: {listen: '127.0.0.1:0'}\ntools:\n" + tools.String() + "models:\n" + models.String())
 	for _, role := range []string{"worker", "dispatcher", "reconciler"} {

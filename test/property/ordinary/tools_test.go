@@ -24,6 +24,10 @@ type profile struct {
 	provesAbsence bool
 	// mcpEntry is the last part of the name of an MCP entry. It is empty for an HTTP tool.
 	mcpEntry string
+	// function is the name of a Python tool's function in testdata/records.py.
+	function string
+	// attempts is the capability of that name. Zero leaves it unset.
+	attempts int
 }
 
 var (
@@ -37,6 +41,15 @@ var (
 		{name: "proof", queryClass: "operation_query", provesAbsence: true},
 	}
 	mcpProfiles = []profile{{name: "single", mcpEntry: "create"}, {name: "server", mcpEntry: "*"}}
+
+	pyDef      = profile{name: "def", function: "plain"}
+	pyAsync    = profile{name: "async", function: "awaiting"}
+	pyBlocking = profile{name: "async", function: "blocking"}
+	pyForking  = profile{name: "def", function: "forking"}
+	pyLookup   = profile{name: "lookup", function: "plain", queryClass: "operation_query"}
+	pyProof    = profile{name: "proof", function: "awaiting", queryClass: "operation_query", provesAbsence: true}
+	pyAttempts = profile{name: "attempts", function: "awaiting", queryClass: "operation_query", provesAbsence: true, attempts: 3}
+	pyRead     = profile{name: "read", function: "awaiting", readOnly: true, attempts: 3}
 )
 
 func (p profile) operation() string {
@@ -48,7 +61,7 @@ func (p profile) operation() string {
 
 func (p profile) request(ref string) string {
 	switch {
-	case p.mcpEntry != "":
+	case p.mcpEntry != "", p.function != "":
 		return fmt.Sprintf(`{"ref": %q}`, ref)
 	case p.readOnly:
 		return fmt.Sprintf(`{"query": {"ref": %q}}`, ref)
