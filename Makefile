@@ -70,7 +70,7 @@ test-all: test test-slow ## Run test and test-slow
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run every check except test-model
-	@$(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys test-k8s mutants bench SHORT=1 BENCH=-complete
+	@$(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: upgraded
 upgraded: ## Build an example with the newest versions of the direct dependencies
@@ -124,13 +124,18 @@ operators: ## Run generated operator actions and restores (DURATION: go on with 
 
 .PHONY: ordinary
 ordinary: ## Count the decisions, failures and delays of a day of routine faults (DURATION: go on with fresh seeds; SEED: the first seed)
-	@.ci/setup.sh demo
+	@.ci/setup.sh clients
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedDays$$' ./test/property/ordinary
 
 .PHONY: deploys
 deploys: ## Deploy generated edits under waiting runs (DURATION: go on with fresh seeds; SEED: the first seed)
 	@.ci/setup.sh clients
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags full,deploys -count=1 -vet=off -timeout 0 -v -run '^TestDeploys$$' ./test/python
+
+.PHONY: slow-tools
+slow-tools: ## Test a Python call of three minutes and an outage of two, with default settings
+	@.ci/setup.sh clients
+	go test -tags full,slowtools -count=1 -parallel 2 -vet=off -timeout 30m -v -run '^TestSlowTools' ./test/python
 
 .PHONY: chaos
 chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED repeats a schedule

@@ -15,7 +15,7 @@ echo "== shell scripts"
 find . \( -name .git -o -name node_modules -o -path ./bin \) -prune -o \( -name '*.sh' -o -path ./.ci/run \) -exec shellcheck --external-sources {} + || failed=1
 for module in $(.ci/modules.sh); do
 	echo "== $module"
-	go vet -C "$module" -tags full,compat,k8s,trained,frameworks,deploys ./... || failed=1
+	go vet -C "$module" -tags full,compat,k8s,trained,frameworks,deploys,slowtools ./... || failed=1
 	(cd "$module" && "$linter" run --config "$root/.golangci.yml" ./...) || failed=1
 done
 exit "$failed"
