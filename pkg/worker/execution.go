@@ -119,6 +119,12 @@ func (e *execution) HasTool(name string) bool {
 	return ok
 }
 
+// StopsRepeats tells the engine whether a tool has once_within.
+func (e *execution) StopsRepeats(name string) bool {
+	tool, ok := protocol.LookupTool(e.session.Load().worker.tools, name)
+	return ok && tool.OnceWithinMS > 0
+}
+
 func (e *execution) isReadOnly(tool string) bool {
 	s := e.session.Load()
 	t := s.worker.tool(s.ctx, tool)

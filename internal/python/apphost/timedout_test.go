@@ -127,3 +127,10 @@ func TestRecordedRepeatOfATimedOutCallReplays(t *testing.T) {
 	s.succeed("pay", `"second"`)
 	app.play(`< {"op":"reply","ref":9}`).replay().play(startPay).play(getTimesOut).play(payAgain).play(`< {"op":"reply","value":"second"}`)
 }
+
+func TestRepeatOfATimedOutCallIsLeftToOnceWithin(t *testing.T) {
+	s := setup(t, func(s *settings) { s.worker.Tools["pay"] = s.worker.Tools["once"] })
+	app, claim := s.giveUpOnSentCall(getTimesOut)
+	s.end(claim, protocol.OperationSucceeded, `{}`)
+	app.play(payAgain).play(`< {"op":"reply","ref":9,"error":{"kind":"repeat"}}`)
+}

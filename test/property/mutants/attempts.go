@@ -41,7 +41,8 @@ func attempts() []mutant {
 		{"attempts: pause", "failing reads pause nothing", code("pkg/internal/sending/outage.go", "return attempt <= 1", "return false"), outage},
 		{
 			"attempts: errors", "a refused attempt counts as a read's error",
-			code(readsGo, " || past.Errors+1 < tool.Capabilities.Attempts", ""), test{"./pkg/reconciler", "TestAttemptsEndACallWithoutAnOperator"},
+			code(readsGo, " || past.Errors+1 < tool.Capabilities.Attempts", ""),
+			test{"./pkg/reconciler", "TestAttemptsEndACallWithoutAnOperator"},
 		},
 		{"attempts: timeout", "a timeout fails a read", code(readsGo, "ended == tools.EndedWithBadResult", `ended != ""`), text},
 		{"attempts: data policy", "protected evidence is copied to a result", code(readsGo, "tool.Guard == nil", "true"), text},
@@ -67,7 +68,8 @@ func attempts() []mutant {
 		{"long call: drain", "a restart cuts a long call off", code("pkg/internal/sending/callgroup.go", "g.longCallsLeft()+", ""), long},
 		{
 			"long call: query", "a slow tool is never queried",
-			code("pkg/internal/sending/call.go", "kind != forQuery && ", ""), test{"./pkg/reconciler", "TestQueryOfALongToolStartsWithinTheUsualClaim"},
+			code("pkg/internal/sending/call.go", "kind != forQuery && ", ""),
+			test{"./pkg/reconciler", "TestQueryOfALongToolStartsWithinTheUsualClaim"},
 		},
 	}
 }
