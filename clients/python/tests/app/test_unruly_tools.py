@@ -2,7 +2,6 @@ import contextlib
 import os
 import signal
 import time
-import urllib.parse
 from collections.abc import Iterator
 from http.client import HTTPConnection
 from pathlib import Path
@@ -133,7 +132,7 @@ def test_plain_def_is_refused_if_the_caller_needs_cancellation(tools: Unruly) ->
 def test_unstorable_result_names_its_field_but_not_its_value(tools: Unruly, how: str, field: str, cure: str) -> None:
     response = tools.call("report", how)
     assert (response.headers["Leasehold-Outcome"], response.headers["Leasehold-Ended"]) == ("unknown", "returned")
-    assert urllib.parse.unquote(response.headers.get("Leasehold-Field", "")) == field
+    assert field in tools.log
     for text in (response.text, tools.log):
         assert all(part in text for part in ("report returned", field.strip("*."), cure))
         assert "hunter2" not in text

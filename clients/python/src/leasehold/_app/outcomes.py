@@ -7,7 +7,6 @@ Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the
 import logging
 import math
 import traceback
-import urllib.parse
 from dataclasses import dataclass
 from typing import Literal
 
@@ -95,10 +94,7 @@ class Outcomes:
         # The key of a dict may be data, so only the evidence gets it.
         field = result.describe(own)["field"]
         masked = UnstorableError(field, own.problem)
-        response = self._unknown("returned", f"{event}: {masked}", f"{self._subject} {event}: {own}")
-        if field:
-            response.headers["Leasehold-Field"] = urllib.parse.quote(field, safe="*")
-        return response
+        return self._unknown("returned", f"{event}: {masked}", f"{self._subject} {event}: {own}")
 
     def _unknown(
         self, ended: Literal["raised", "returned", "limit"], event: str, evidence: str = "", stack: str = ""
