@@ -232,6 +232,8 @@ var withoutLease = map[string]string{
 	"fleet_sessions":            "reads who is connected",
 	"take_doubts":               "reserves only due unknown operations; changes no status",
 	"read_doubts":               "reconcile owner",
+	"read_attempts":             "reads counts",
+	"record_absence":            "as grant_resend",
 	"grant_resend":              "reconcile owner, revision, and the tool's capability snapshot",
 	"grant_cancel":              "reconcile owner, revision, and the tool's capability snapshot",
 	"resolve_operations":        "reconcile owner, revision, digest, and the tool's capability snapshot",
