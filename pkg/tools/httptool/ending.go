@@ -7,8 +7,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// endedHeader says how the function of a Python app ended without a result.
-const endedHeader = "Leasehold-Ended"
+const (
+	// endedHeader says how the function of a Python app ended without a result.
+	endedHeader = "Leasehold-Ended"
+	// leftoversHeader says that a task or thread which the function has started still runs.
+	leftoversHeader = "Leasehold-Leftovers"
+)
 
 // addEnding adds to an unknown outcome how its call ended.
 func (s *spec) addEnding(o *tools.Outcome, x response) {
@@ -19,6 +23,9 @@ func (s *spec) addEnding(o *tools.Outcome, x response) {
 		}
 	case s.python:
 		s.addPythonEnding(o, x.Header.Get(endedHeader))
+		if x.Header.Get(leftoversHeader) != "" {
+			o.MaxRequest = 0 // that work has the whole timeout
+		}
 	case isServiceError(x.Status) && !x.Proxied:
 		o.Ended = tools.EndedWithError
 	}

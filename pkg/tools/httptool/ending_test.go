@@ -31,3 +31,12 @@ func TestOnlyTheToolItselfEndsACallWithAnError(t *testing.T) {
 		}
 	}
 }
+
+func TestFunctionThatLeavesWorkRunningKeepsItsMaxRequest(t *testing.T) {
+	t.Parallel()
+	r := serve(t, says(500, `{}`, "Leasehold-Ended", "raised", "Leasehold-Leftovers", "1"))
+	got := call(t, tool(t, yamlf("{url: %q, timeout: 10m, preset: python}", r.URL)), request(`{}`))
+	if got.Ended != tools.EndedWithError || got.MaxRequest != 0 {
+		t.Errorf("ended %q, acts for %s", got.Ended, got.MaxRequest)
+	}
+}

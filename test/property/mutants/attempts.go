@@ -63,6 +63,11 @@ func attempts() []mutant {
 			sql("migrations/functions/cluster/lost_lookup.sql", "read_held_call", "+ greatest(", "+ least("), audit,
 		},
 		{"long call: lost list", "an audit lists nothing while a lost call runs", code("internal/failover/audit/lookup.go", "&& l.mayOutlastList()", "&& false"), audit},
+		{
+			"long call: leftovers", "a call is resent while a task of its function runs",
+			code("pkg/tools/httptool/ending.go", `x.Header.Get(leftoversHeader) != ""`, "false"),
+			test{"./pkg/tools/httptool", "TestFunctionThatLeavesWorkRunningKeepsItsMaxRequest"},
+		},
 		{"long call: claim", "a call outlasts its claim", code("pkg/dispatcher/claim.go", "TTL: length", "TTL: d.cfg.ClaimTTL"), long},
 		{"long call: grant", "a resend outlasts its grant", code("pkg/reconciler/resend.go", "ClaimLength(rd.tool,", "ClaimLength(tools.Tool{},"), long},
 		{"long call: drain", "a restart cuts a long call off", code("pkg/internal/sending/callgroup.go", "g.longCallsLeft()+", ""), long},

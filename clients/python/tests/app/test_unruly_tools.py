@@ -111,6 +111,17 @@ def test_plain_def_stays_in_progress_past_its_limit(tools: Unruly) -> None:
     until(lambda: outcome(tools.send("hang/lookup", "overdue")) == "absent")
 
 
+@pytest.mark.parametrize(("work", "lookup"), [("nothing", "absent"), ("task", "absent"), ("thread", "in_progress")])
+def test_work_that_outlives_an_error_is_reported(tools: Unruly, work: str, lookup: str) -> None:
+    with contextlib.closing(tools.send("leave", work)) as call:
+        response = call.getresponse()
+        assert ("Leasehold-Leftovers" in response.headers) == (work != "nothing")
+        assert b"ValueError: no such customer" in response.read()
+    assert outcome(tools.send("leave/lookup", work)) == lookup
+    tools.release(work)
+    until(lambda: outcome(tools.send("leave/lookup", work)) == "absent")
+
+
 def test_plain_def_is_refused_if_the_caller_needs_cancellation(tools: Unruly) -> None:
     for tool, expected in [("pay_plain", "not_executed"), ("hang/lookup", "absent"), ("pay", "succeeded")]:
         assert not tools.has("resent")

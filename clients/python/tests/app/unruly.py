@@ -90,6 +90,19 @@ async def end(how: str) -> None:
         raise
 
 
+@app.tool
+async def leave(how: str) -> None:
+    async def fail() -> None:
+        await asyncio.sleep(0)
+        raise ExceptionGroup("unhandled errors", [ValueError("no such customer")])
+
+    work = asyncio.to_thread(hold, how) if how == "thread" else asyncio.sleep(60 if how == "task" else 0)
+    await asyncio.gather(work, fail())
+
+
+leave.lookup(find)
+
+
 class Report(pydantic.BaseModel):
     größe: Any
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 
 from starlette.responses import Response
 
+from .leftovers import Leftovers
 from .outcomes import Outcomes
 from .values import Codec
 
@@ -45,6 +46,12 @@ class Attempt:
         # The first thread to take it decides whether the function starts. It is never released.
         self._decision = threading.Lock()
         self._started = False
+        self._failed = False
+        self._leftovers = Leftovers()
+
+    def when_stopped(self, callback: Callable[[], None]) -> None:
+        """Call back once the function has ended. If it has failed, also wait for the threads that it was awaiting."""
+        self.ended.add_done_callback(lambda _: self._leftovers.after_threads(callback) if self._failed else callback())
 
     async def response(self) -> Response:
         """Return the response before the caller gives up, whatever the function does."""
@@ -68,6 +75,7 @@ class Attempt:
             else:
                 pending = await asyncio.to_thread(self._call, invocation)
             if pending is not None:
+                self._leftovers.collect()
                 async with limit:
                     limit.reschedule(asyncio.get_running_loop().time() + self._deadline - time.monotonic())
                     value = await _resume_unless(
@@ -108,6 +116,7 @@ class Attempt:
         # The error may precede the function, as when the system has no thread left.
         self._refuse(lambda: self._outcomes.not_started(f"its preparation raised {type(error).__name__}"))
         if self._started:
+            self._failed = True
             self._end(lambda: self._outcomes.raised(error, cancelled))
 
     def _refuse(self, respond: Callable[[], Response]) -> None:
@@ -120,7 +129,10 @@ class Attempt:
         # At the exit of the process, a cancellation can race with the function's thread.
         with contextlib.suppress(concurrent.futures.InvalidStateError):
             try:
-                self.ended.set_result(respond())
+                response = respond()
+                if self._leftovers.exist():
+                    response.headers["Leasehold-Leftovers"] = "1"
+                self.ended.set_result(response)
             except BaseException as error:  # the operation would otherwise stay in progress for ever
                 self.ended.set_exception(error)
 

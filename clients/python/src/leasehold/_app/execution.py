@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from .._errors import LeaseholdError
-from . import errors, wire
+from . import errors, leftovers, wire
 from .values import Codec, MisfitError
 
 # An exception takes about three turns of the loop to leave a gather or a TaskGroup.
@@ -318,6 +318,7 @@ def caller_of(tool: str) -> Execution:
 def track_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> asyncio.Task[Any]:
     """The loop's task factory. It tells each execution which tasks could still send a request."""
     task: asyncio.Task[Any] = asyncio.Task(coroutine, loop=loop, **options)
+    leftovers.track(task)
     if (execution := current.get()) and not _inside.get():
         execution.tasks.add(task)
         task.add_done_callback(execution.tasks.discard)

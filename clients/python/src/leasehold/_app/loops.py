@@ -9,6 +9,7 @@ import logging
 import threading
 from collections.abc import Awaitable, Callable
 
+from .execution import track_task
 from .stalls import StallWatcher
 from .threads import allow_threads
 
@@ -45,6 +46,7 @@ class Loops:
 
     def __init__(self) -> None:
         allow_threads()
+        asyncio.get_running_loop().set_task_factory(track_task)
         self.code = Mailbox(asyncio.get_running_loop())
         self.network = Mailbox(asyncio.new_event_loop())
         self.stalls = StallWatcher()

@@ -2,6 +2,7 @@
 
 Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
 `returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
+Leasehold-Leftovers says that a task or thread which the function has started still runs.
 """
 
 import logging
@@ -79,7 +80,7 @@ class Outcomes:
         if self.lookup and isinstance(error, errors.AbsentError):
             return fail(404, "absent", "the lookup found no effect")
         kind = type(error).__name__
-        return self._unknown("raised", f"raised {kind}", f"{kind}: {errors.text_of(error)}", _stack(error))
+        return self._unknown("raised", f"raised {kind}", _describe(error), _stack(error))
 
     def still_running(self) -> Response:
         return self._over_limit("cannot be stopped, and is still running after")
@@ -105,6 +106,12 @@ class Outcomes:
         response = fail(500, "unknown", evidence or event)
         response.headers["Leasehold-Ended"] = ended
         return response
+
+
+def _describe(error: BaseException) -> str:
+    if isinstance(error, BaseExceptionGroup):  # its own text only counts its errors
+        return "; ".join(map(_describe, error.exceptions))
+    return f"{type(error).__name__}: {errors.text_of(error)}"
 
 
 def _is_empty(value: object) -> bool:

@@ -7,6 +7,7 @@ import threading
 from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar
 
+from . import leftovers
 from .execution import Execution, Request
 from .thread_pool import ThreadPool
 
@@ -55,6 +56,7 @@ class _Executor(concurrent.futures.ThreadPoolExecutor):
     def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
         job: _Job[T] = _Job()
         self._pool.start(functools.partial(job.run, lambda: function(*args, **kwargs)))
+        leftovers.track(job)
         return job
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:

@@ -101,7 +101,7 @@ class ToolServer:
         attempt = Attempt(outcomes, arrived + outcomes.limit, functools.partial(asgi.has_hung_up, request))
         if not lookup:
             self._running.add(operation)
-            attempt.ended.add_done_callback(lambda _: self._running.discard(operation))
+            attempt.when_stopped(lambda: self._running.discard(operation))
         prepare = functools.partial(self._prepare, name, lookup, request.headers, body)
         self._loops.code.put(functools.partial(self._start, attempt, prepare))
         return await attempt.response()

@@ -10,7 +10,7 @@ from typing import cast
 
 from . import wire
 from .app import App, Workflow
-from .execution import Execution, track_task
+from .execution import Execution
 from .loops import Loops
 from .relay import Relay
 from .run import Run, call_workflow
@@ -40,7 +40,6 @@ class WorkflowServer:
         self._blockers: weakref.WeakSet[Execution] = weakref.WeakSet()
         """The executions that have stalled the loop."""
         self._tasks: set[asyncio.Task[None]] = set()
-        loops.code.loop.set_task_factory(track_task)
         loops.stalls.listeners.append(self._handle_stall)
 
     async def serve(self, listener: socket.socket) -> None:
