@@ -100,14 +100,13 @@ func (b *batch) start(ctx context.Context) error {
 		if err := b.checkInput(ctx, c); err != nil {
 			return err
 		}
-	}
-	if len(missing) > 0 && ctx.Err() != nil {
-		return context.Cause(ctx)
-	}
-	for _, c := range missing {
+		// The repeat's own timeout must not end the block. The code would hear that nothing was sent.
 		if err := b.checkTimedOutRepeat(ctx, c); err != nil {
 			return err
 		}
+	}
+	if len(missing) > 0 && ctx.Err() != nil {
+		return context.Cause(ctx)
 	}
 	for len(missing) > 0 {
 		n, size := 0, 0

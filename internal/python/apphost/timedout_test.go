@@ -53,6 +53,11 @@ func TestRepeatOfATimedOutCallBlocksTheRun(t *testing.T) {
 			app.wantRepeatBlocked()
 		})
 	}
+	t.Run("past its own timeout", func(t *testing.T) {
+		app, _ := setup(t).giveUpOnSentCall(getTimesOut)
+		app.play(`> {"op":"call","ref":9,"name":"pay","value":{"a":1},"timeout":"limit","alone":true}`).play(`< closed`)
+		app.scene.awaitBlocked("may_take_effect")
+	})
 	t.Run("succeeded before a replay", func(t *testing.T) {
 		const goOn = `> {"op":"now","ref":4,"id":"now","alone":true}
 			< {"op":"reply","ref":4}`
