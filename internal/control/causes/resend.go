@@ -44,6 +44,9 @@ func resendAdvice(o dbquery.OperationFacts) string {
 	if isOfOtherRelease(o) {
 		return "The call is sent once the tools' process has the caller's signature. Otherwise amend the request (leasehold operation amend), or cancel the run."
 	}
+	if o.HasSignature && o.Basis == "in_progress" {
+		return "An earlier attempt is still running in the Python app. If its calls need longer, raise the tool's timeout setting."
+	}
 	rule := "a rule for it to the tool's answers (errors for an MCP tool)"
 	if o.ResponseStatus != 0 && !o.ResponseHidden {
 		rule = fmt.Sprintf("a rule to the answers of an HTTP tool: {status: [%d], contains: [TEXT OF THE BODY], means: rejected}", o.ResponseStatus)
