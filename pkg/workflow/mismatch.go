@@ -103,6 +103,9 @@ func (r *Run) checkRequest(in Intent, op operation) error {
 	undo := r.journal.compensations[op.ID]
 	switch {
 	case op.Tool != in.Tool || op.Digest != in.Digest:
+		if r.hosted[in.Step].DerivedID {
+			r.reassigned = append(r.reassigned, milestone{operation: op})
+		}
 		m := protocol.Mismatch{Reason: "the request changed", Recorded: op.describe(), Requested: in.describe()}
 		return r.blockWith(m, func() protocol.MismatchDetail { return r.changedRequest(op.ID, in.Tool, in.Body) })
 	case !undo.same(in.Compensate):

@@ -53,6 +53,7 @@ func (r *Run) standing(milestones []milestone) []milestone {
 func (r *Run) skipDetail(skipped []milestone, requested string, starts bool) (d protocol.MismatchDetail) {
 	if starts {
 		d.Sends = requested
+		skipped = slices.Concat(r.reassigned, skipped)
 	}
 	effects := r.standing(skipped)
 	for _, m := range effects[:min(len(effects), maxSkippedEffects)] {

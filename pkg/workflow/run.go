@@ -65,6 +65,9 @@ type Run struct {
 	mailbox     mailbox
 	// hosted has the types of the steps of a hostedWorkflow.
 	hosted map[protocol.StepID]hosting.Step
+	// reassigned has the recorded calls that were paired with a changed request only by their tool and order. That
+	// request may be an inserted call, and the recorded one may then come again as a new call.
+	reassigned []milestone
 	// retyped has the steps of a dry run whose result type may have renamed a field, with the old and the new name.
 	retyped map[protocol.StepID][2]string
 	// oversized is the error of the last result that exceeded max_answer.

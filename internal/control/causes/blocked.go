@@ -53,7 +53,8 @@ func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
 	case len(skips) > 0:
 		return "`run continue` would end the run as the current code does, although " + standing + "."
 	case len(d.Fields) > 0:
-		return "`run continue` would keep " + m.Recorded + " as it is, and never send the change of " + strings.Join(d.Fields, ", ") + "."
+		return "`run continue` would keep " + m.Recorded + " as it is, and never send the change of " + strings.Join(d.Fields, ", ") +
+			". If you have inserted or moved a call, do not continue: that call would get the recorded one's result."
 	}
 	return "`run continue` would go on with the current code, past " + m.Recorded + ". A changed call keeps its recorded outcome, and a new call is sent."
 }

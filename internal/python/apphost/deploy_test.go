@@ -115,3 +115,19 @@ func TestDroppedModelRequestBlocksIfARecordedCallWasDeclined(t *testing.T) {
 		< closed`)
 	s.awaitBlocked("lacks a model request")
 }
+
+// The inserted fee takes the place of the recorded deposit, so the changed deposit looks like a new call.
+func TestBlockShowsAnEffectThatAnInsertedCallHasTaken(t *testing.T) {
+	const payFee = `> {"op":"call","ref":1,"name":"pay","value":{"fee":5},"alone":true}`
+	s := setup(t)
+	app := s.paidDeposit().play(`> {"op":"call","ref":2,"name":"refund","value":{},"alone":true}`)
+	s.succeed("refund", `{}`)
+	app.play(`< {"op":"reply","ref":2}`).replay().play(payFee).play(`< closed`)
+	s.continued("the request changed").play(payFee).play(`< {"op":"reply","ref":1}`).play(payBalance).play(`< closed`)
+	s.awaitBlocked("a recorded call was skipped")
+	shown := s.Text(`SELECT jsonb_path_query_array(payload, '$.blocked_detail.skips[*].tool')::text FROM leasehold.run_journal
+		WHERE payload ? 'blocked' ORDER BY revision DESC LIMIT 1`)
+	if shown != `["pay", "refund"]` {
+		t.Errorf("the block shows the effects of %s", shown)
+	}
+}

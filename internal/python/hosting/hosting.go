@@ -44,6 +44,8 @@ type Step struct {
 	Input Type
 	// History is set for a call or child.
 	History []FieldHistory
+	// DerivedID is set for a call without an id of its own.
+	DerivedID bool
 	// TimedOut is set for a call without an id of its own. It has the steps that the code has stopped waiting for,
 	// whose effects the call must not repeat.
 	TimedOut map[protocol.StepID]struct{}
