@@ -91,8 +91,11 @@ func (o *order) mayPass(signal string) bool {
 
 func (tr *deployTrial) rests(r liveRun, all []liveRun) bool {
 	switch {
-	case r.Blocked, r.Hindered, r.Refused:
+	case r.Blocked:
 		return true
+	case r.Hindered, r.Refused:
+		// Before any edit, only a busy machine causes these, and the run has yet to reach its wait.
+		return tr.figures["deploys"] > 1
 	case r.Unsent != "":
 		// The dispatcher may have no entry for it.
 		w := tr.stage.entries.workflows[tr.orders[r.Order].Old.Number]
