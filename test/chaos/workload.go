@@ -133,7 +133,7 @@ func plan(rng *rand.Rand, invoice string) (workflow string, input json.RawMessag
 			ID: fmt.Sprintf("s%d", i+1), Tool: string(endpoints[rng.IntN(len(endpoints))]),
 			Request: map[string]any{"amount": rng.IntN(1000)},
 		}
-		if shape != 3 && rng.IntN(8) == 0 { // checkout builds its own requests
+		if shape != 3 && rng.IntN(4) == 0 { // checkout builds its own requests
 			steps[i].Tool, steps[i].Request = onceTool, map[string]string{"invoice": invoice}
 		}
 		switch shape {
