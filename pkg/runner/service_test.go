@@ -187,7 +187,7 @@ func TestServiceValidatesBeforeItConnects(t *testing.T) {
 		"the name must be":       {tools: tool("a b", functool.Options{})},
 		"needs a query":          {tools: tool("t", functool.Options{Class: tools.ClassDeterministicID}), roles: []runner.Role{"worker"}},
 		"on_cancel":              {tools: tool("t", functool.Options{OnCancel: tools.OnCancelCancel})},
-		"dispatcher.claim_ttl":   {tools: tool("t", functool.Options{Timeout: time.Hour})},
+		"must be less than 1h":   {tools: tool("t", functool.Options{Timeout: time.Hour})},
 		"and max_request (1s)":   {tools: tool("t", functool.Options{MaxRequest: time.Second})},
 		"function is nil":        {tools: []tools.Factory{functool.New[int, int]("t", functool.Options{}, nil)}},
 		`role "console" is not`:  {roles: []runner.Role{"console"}},
