@@ -109,9 +109,8 @@ class Outcomes:
 
 
 def _describe(error: BaseException) -> str:
-    if isinstance(error, BaseExceptionGroup):  # its own text only counts its errors
-        return "; ".join(map(_describe, error.exceptions))
-    return f"{type(error).__name__}: {errors.text_of(error)}"
+    parts = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # a group's own text only counts them
+    return "; ".join([f"{type(error).__name__}: {errors.text_of(error)}", *map(_describe, parts)])
 
 
 def _is_empty(value: object) -> bool:
