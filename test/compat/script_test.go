@@ -64,7 +64,7 @@ var script = []command{
 	{code: 0, args: "run blocked"},
 	{code: 0, args: "run watch finished"},
 	{code: 6, args: "run watch failed"},
-	{code: 4, args: "run watch signals --timeout 1s", varies: all},
+	{code: 4, args: "run watch signals --timeout 5s", varies: all},
 	{code: 0, args: "operation list"},
 	{code: 0, args: "operation list --needs-approval"},
 	{code: 0, args: "operation list --needs-person"},
