@@ -3,7 +3,7 @@
 
 worker:
   # Each Deployment's terminationGracePeriodSeconds must exceed its drain_timeout plus 15s for releasing
-  # leases and storing results.
+  # leases and storing results. Dispatchers and reconcilers also need the longest timeout of a tool.
   drain_timeout: 30s
 
 dispatcher:
