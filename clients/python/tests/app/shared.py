@@ -1,9 +1,10 @@
 """All tests add their workflows to one app, so that they share an engine."""
 
+import contextlib
 import re
 import threading
 import time
-from collections.abc import Callable
+from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -13,7 +14,18 @@ from leasehold.testing import Env, Task
 T = TypeVar("T")
 CONFIG = Path(__file__).with_name("leasehold.yaml")
 
-app = leasehold.App()
+roles: list[str] = []
+"""Those whose lifespan is open."""
+
+
+@contextlib.asynccontextmanager
+async def lifespan(role: str) -> AsyncIterator[None]:
+    roles.append(role)
+    yield
+    roles.remove(role)
+
+
+app = leasehold.App(lifespan=lifespan)
 
 
 @app.tool

@@ -1,9 +1,10 @@
+import contextlib
 import functools
 import inspect
 import re
 import typing
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, Literal, ParamSpec, Protocol, TypeVar, overload
 
 from .definition import Definition
 from .tool import AsyncTool, SyncTool
@@ -12,6 +13,7 @@ from .values import Codec, codec, result_of
 P = ParamSpec("P")
 T = TypeVar("T")
 W = TypeVar("W", bound=Callable[..., Awaitable[object]])
+Role = Literal["tools", "workflows"]
 
 
 class Workflow:
@@ -40,9 +42,28 @@ class _ToolDecorator(Protocol):
 
 
 class App:
-    """The workflows and tools of a program. Run it with `leasehold dev --app MODULE:app`."""
+    """The workflows and tools of a program. Run it with `leasehold dev --app MODULE:app --reload`.
 
-    def __init__(self) -> None:
+    Args:
+        lifespan: An async context manager that opens and closes the app's resources. Each process enters it before
+            it takes work, with the argument "tools" or "workflows", and leaves it after its drain. It has five
+            seconds to close.
+
+    Example:
+        @contextlib.asynccontextmanager
+        async def lifespan(role: str) -> AsyncIterator[None]:
+            global http
+            async with httpx.AsyncClient() as http:
+                yield
+
+        app = leasehold.App(lifespan=lifespan)
+    """
+
+    def __init__(
+        self, *, lifespan: Callable[[Role], contextlib.AbstractAsyncContextManager[object]] | None = None
+    ) -> None:
+        self._lifespan = contextlib.nullcontext if lifespan is None else lifespan
+        _check_lifespan(self._lifespan)
         self._workflows: dict[str, Workflow] = {}
         self._tools: dict[str, Definition] = {}
 
@@ -51,7 +72,17 @@ class App:
     @overload
     def workflow(self, /, *, name: str) -> Callable[[W], W]: ...
     def workflow(self, function: Any = None, /, *, name: str = "") -> Any:
-        """Decorate a workflow. Its code runs again at each replay, and must take the same steps."""
+        """Decorate a workflow. Its code runs again at each replay, and must take the same steps.
+
+        Args:
+            function: An `async def` that takes the Run, and at most one input.
+            name: The name under which tasks are submitted. It defaults to that of the function.
+
+        Example:
+            @app.workflow
+            async def checkout(run: leasehold.Run, order: Order) -> str:
+                return await charge(order)
+        """
         if function is None:
             return functools.partial(self.workflow, name=name)
         name = _check_name("workflow", name, function, [*self._workflows, "plan", "agent", "compensation"])
@@ -68,6 +99,15 @@ class App:
         """Decorate a function with an effect. Its signature gives the schema, and its docstring the description.
 
         Any exception other than RejectedError and NotExecutedError leaves the call's outcome unknown.
+
+        Args:
+            function: An `async def`, or a plain `def`, which gets a thread.
+            name: The tool's name in the configuration. It defaults to that of the function.
+
+        Example:
+            @app.tool
+            async def charge(order: Order) -> str:
+                return await payments.charge(order.cents, key=leasehold.idempotency_key())
         """
         if function is None:
             return functools.partial(self.tool, name=name)
@@ -76,6 +116,15 @@ class App:
             raise TypeError(f"tool {name} must return its result, not yield it")
         definition = self._tools[name] = Definition(name, function)
         return (SyncTool if definition.blocking else AsyncTool)(definition)
+
+
+def _check_lifespan(lifespan: Callable[[Role], object]) -> None:
+    if inspect.isasyncgenfunction(lifespan) or inspect.iscoroutinefunction(lifespan):
+        raise TypeError("lifespan must yield once, and needs the decorator @contextlib.asynccontextmanager")
+    try:
+        inspect.signature(lifespan).bind("tools")
+    except TypeError:
+        raise TypeError('lifespan must be a function of one argument, which is "tools" or "workflows"') from None
 
 
 def _check_name(kind: str, name: str, function: object, taken: list[str]) -> str:

@@ -82,9 +82,15 @@ class Engine:
 
         async def serve() -> None:
             loops = Loops()
-            server = WorkflowServer(app, Tokens(token_file), loops)
-            started.set_result(server)
-            await loops.run(server.serve(workflows), ToolServer(self._bind, Tokens(token_file), loops).serve(tools))
+            async with contextlib.AsyncExitStack() as resources:
+                try:
+                    await resources.enter_async_context(app._lifespan("workflows"))  # the tools are stubs
+                except Exception as error:
+                    started.set_exception(error)
+                    return
+                server = WorkflowServer(app, Tokens(token_file), loops)
+                started.set_result(server)
+                await loops.run(server.serve(workflows), ToolServer(self._bind, Tokens(token_file), loops).serve(tools))
 
         thread = threading.Thread(target=asyncio.run, args=[serve()], name="leasehold app", daemon=True)
         thread.start()

@@ -6,10 +6,11 @@ import logging
 import os
 import socket
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 from . import errors, exact
-from .app import App, describe
+from .app import App, Role, describe
 from .forks import detach_children
 from .loops import Loops
 from .shutdown import limit_cleanup, stop_on_signals
@@ -53,12 +54,15 @@ def main() -> int:
         tokens = Tokens(args.token_file)
     except (OSError, ValueError) as error:
         parser.error(f"--token-file: {error}")
-    try:
-        listener = listen(args.listen)
-    except (OSError, ValueError, OverflowError) as error:
-        parser.error(f"--listen: {error}")
+
+    def open_port() -> socket.socket:
+        try:
+            return listen(args.listen)
+        except (OSError, ValueError, OverflowError) as error:
+            parser.error(f"--listen: {error}")
+
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s: %(message)s")
-    asyncio.run(_serve(args.command, app, tokens, listener))
+    asyncio.run(_live(args.command, app, tokens, open_port))
     return 0
 
 
@@ -83,11 +87,17 @@ def listen(address: str) -> socket.socket:
     return listener
 
 
-async def _serve(command: str, app: App, tokens: Tokens, listener: socket.socket) -> None:
+async def _live(role: Role, app: App, tokens: Tokens, open_port: Callable[[], socket.socket]) -> None:
     loops = Loops()
+    async with app._lifespan(role):
+        # The port opens only now. A call that waited on it while the lifespan failed would have an unknown outcome.
+        await _serve(role, app, tokens, open_port(), loops)
+
+
+async def _serve(role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops) -> None:
     ports = [listener.getsockname()[1]]
     server: WorkflowServer | ToolServer
-    if command == "workflows":
+    if role == "workflows":
         server = WorkflowServer(app, tokens, loops)
         ports.append(server.relay.port)
     else:
