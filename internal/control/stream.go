@@ -196,6 +196,7 @@ func (st *Stream) read(ctx context.Context) error {
 		return err
 	}
 	var run runRecord
+	restarted := false
 	for i, r := range records {
 		if r.Kind != "run" {
 			st.addEntry(r)
@@ -207,6 +208,11 @@ func (st *Stream) read(ctx context.Context) error {
 		// The draft's turn may be among the entries that are still to be read.
 		st.at.Revision = r.Revision
 		if !run.More {
+			// A write ends the text. A step that ran beside the written one starts its text again, under the same id.
+			restarted = r.Revision != at.Revision && at.Draft != draft{} && i+1 < len(records)
+			if restarted {
+				st.discard()
+			}
 			if err := st.addText(records[i+1:]); err != nil {
 				return err
 			}
@@ -216,7 +222,7 @@ func (st *Stream) read(ctx context.Context) error {
 	if err := st.addSteps(ctx, run); err != nil {
 		return err
 	}
-	st.more = run.More || run.Next != nil
+	st.more = run.More || run.Next != nil || restarted
 	switch {
 	case run.More:
 	case run.Next != nil:

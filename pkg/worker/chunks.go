@@ -35,28 +35,66 @@ type chunkWriter struct {
 	streams []*textStream
 }
 
-// textStream is the text of one model call.
+// textStream is the text of one model call, or the progress of local steps.
 type textStream struct {
 	// next is the chunk to store. A failed write repeats it unchanged, because it may have been stored.
 	next store.Chunk
 	// pending follows next, and may end inside a character.
 	pending []byte
 	// outdated reports that the step's result is stored or its session has ended.
-	outdated func() bool
-	listed   bool
-	stopped  bool
+	outdated   func() bool
+	listed     bool
+	stopped    bool
+	isProgress bool
 }
 
-// openText implements textstream.Opener.
+// openText implements stepctx.TextStreamOpener.
 func (e *execution) openText(step protocol.StepID) (write func(string), stop func()) {
-	s := e.session.Load()
-	w := s.worker.chunks
-	// An invalid id could fail the write for all runs.
-	if w.store == nil || protocol.ValidateStepID(step) != nil {
+	w := e.session.Load().worker.chunks
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !e.startStream(step) {
 		return nil, func() {}
 	}
+	t := e.stream
+	return func(piece string) { w.add(t, piece) }, func() { e.EndProgress(step) }
+}
+
+// ShowProgress passes on the text of workflow.Progress. Steps that run together share the stream of the first.
+func (e *execution) ShowProgress(step protocol.StepID, text string) {
+	w := e.session.Load().worker.chunks
+	w.mu.Lock()
+	if e.startStream(step) {
+		e.stream.isProgress = true
+	}
+	t := e.stream
+	w.mu.Unlock()
+	if t != nil && t.isProgress {
+		w.add(t, text)
+	}
+}
+
+// EndProgress stops the stream of a step whose function has returned.
+func (e *execution) EndProgress(step protocol.StepID) {
+	w := e.session.Load().worker.chunks
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if e.stream != nil && e.stream.next.StepID == step {
+		e.stream.stop()
+		e.stream = nil
+	}
+}
+
+// startStream gives a step the execution's stream, unless that is in use: a run's chunks hold only one text.
+// The caller holds chunkWriter.mu.
+func (e *execution) startStream(step protocol.StepID) bool {
+	s := e.session.Load()
+	// An invalid id could fail the write for all runs.
+	if s.worker.chunks.store == nil || protocol.ValidateStepID(step) != nil || e.stream != nil && !e.stream.outdated() {
+		return false
+	}
 	revision := s.journal.revision()
-	t := &textStream{next: store.Chunk{Lease: s.lease.Lease, Revision: revision, StepID: step}, outdated: func() bool {
+	e.stream = &textStream{next: store.Chunk{Lease: s.lease.Lease, Revision: revision, StepID: step}, outdated: func() bool {
 		select {
 		case <-s.done:
 			return true
@@ -64,11 +102,7 @@ func (e *execution) openText(step protocol.StepID) (write func(string), stop fun
 			return s.journal.revision() != revision
 		}
 	}}
-	return func(piece string) { w.add(t, piece) }, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		t.stop()
-	}
+	return true
 }
 
 func (w *chunkWriter) add(t *textStream, piece string) {

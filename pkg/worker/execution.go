@@ -43,6 +43,8 @@ type execution struct {
 	buffer writeBuffer
 	// hosted is set before the first step if the code runs in an app.
 	hosted bool
+	// stream is the latest live text, until its step returns. chunkWriter.mu guards it.
+	stream *textStream
 
 	finished chan struct{} // closed when outcome is set
 	outcome  workflow.Outcome

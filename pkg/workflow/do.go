@@ -81,7 +81,9 @@ func (r *Run) do(
 	}
 	began := time.Now()
 	r.setRunningStep(id)
-	value, err := fn(stepctx.WithEdition(ctx, r.state.Edition))
+	inside := r.withProgress(stepctx.WithEdition(ctx, r.state.Edition), id)
+	value, err := fn(inside)
+	inside.end()
 	r.setRunningStep("")
 	if err != nil {
 		return nil, r.fail(id, r.awaitWorker(ctx, err))

@@ -101,6 +101,10 @@ func attemptID(id protocol.StepID, attempt int) protocol.StepID {
 	return protocol.StepID(fmt.Sprintf("%s/%d", id, attempt))
 }
 
+func backoffBefore(id protocol.StepID, attempt int) protocol.StepID {
+	return attemptID(id, attempt) + "/backoff"
+}
+
 // runLocal runs the steps in rounds, and sleeps between them. An error concerns all steps.
 func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps []*localStep) error {
 	if min(p.Attempts, p.Concurrency) < 0 || min(p.Backoff, p.MaxBackoff, p.Timeout) < 0 {
@@ -113,7 +117,7 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 		if err := r.runRound(ctx, id, p, attempt, steps); err != nil {
 			return err
 		}
-		backoffID := attemptID(id, attempt+1) + "/backoff"
+		backoffID := backoffBefore(id, attempt+1)
 		// The journal decides for a recorded round, so that the policy can change under live runs.
 		_, recorded := r.journal.steps[backoffID]
 		steps = slices.DeleteFunc(steps, func(s *localStep) bool {
@@ -157,6 +161,9 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 	var todo []*localStep
 	for _, s := range steps {
 		s.attempt = attemptID(s.id, attempt)
+		if declared, ok := r.hosted[s.id]; ok {
+			r.hosted[s.attempt] = declared
+		}
 		if err := r.take(s.attempt, "Do"); err != nil {
 			return err
 		}
@@ -171,13 +178,17 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 			return err
 		}
 	}
+	if len(todo) == 1 {
+		r.setRunningStep(todo[0].attempt)
+		defer r.setRunningStep("")
+	}
 	finished := make(chan *localStep)
 	for next, running := 0, 0; ; running-- {
 		for ; next < len(todo) && running < cmp.Or(p.Concurrency, 16) && r.endedError() == nil; next, running = next+1, running+1 {
 			if r.mayExecute() != nil || r.recordStop(r.backend.Ready(context.WithoutCancel(ctx))) != nil {
 				break
 			}
-			go todo[next].execute(ctx, p.Timeout, finished)
+			go todo[next].execute(r.withProgress(ctx, todo[next].id), p.Timeout, finished)
 		}
 		if running == 0 {
 			break
@@ -197,13 +208,15 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 }
 
 // execute runs one attempt, and reports it even if fn panics or exits its goroutine.
-func (s *localStep) execute(ctx context.Context, timeout time.Duration, finished chan<- *localStep) {
+func (s *localStep) execute(inside *progressContext, timeout time.Duration, finished chan<- *localStep) {
+	var ctx context.Context = inside
 	began := time.Now()
 	defer func() {
 		if p := recover(); p != nil {
 			s.err = panicError(p)
 		}
 		s.took = time.Since(began)
+		inside.end()
 		finished <- s
 	}()
 	if timeout > 0 {

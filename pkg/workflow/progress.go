@@ -1,0 +1,65 @@
+package workflow
+
+import (
+	"context"
+	"sync"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Progress shows a line of text on the run's page and in the task's event stream, until the run next writes to its
+// journal. ctx is the one that a function of [Do], [Step] or [Map] has got. With any other, Progress does nothing.
+//
+// It does not wait for the database, and any goroutine may call it. The text is not journaled, and may be dropped.
+func Progress(ctx context.Context, text string) {
+	step, ok := ctx.Value(progressKey{}).(*progressContext)
+	if !ok {
+		return
+	}
+	step.mu.Lock()
+	defer step.mu.Unlock()
+	if step.backend != nil {
+		step.reported = true
+		step.backend.ShowProgress(step.id, text+"\n")
+	}
+}
+
+type progressBackend interface {
+	ShowProgress(step protocol.StepID, text string)
+	EndProgress(step protocol.StepID)
+}
+
+type progressKey struct{}
+
+// progressContext is the context of a local step's function.
+type progressContext struct {
+	context.Context
+
+	id protocol.StepID
+
+	mu sync.Mutex // guards the fields below
+	// backend is nil once the function has returned, so that a goroutine which outlives it reports nothing.
+	backend  progressBackend
+	reported bool
+}
+
+func (r *Run) withProgress(ctx context.Context, id protocol.StepID) *progressContext {
+	backend, _ := r.backend.(progressBackend)
+	return &progressContext{Context: ctx, id: id, backend: backend}
+}
+
+func (c *progressContext) Value(key any) any {
+	if key == (progressKey{}) {
+		return c
+	}
+	return c.Context.Value(key)
+}
+
+func (c *progressContext) end() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.reported {
+		c.backend.EndProgress(c.id)
+	}
+	c.backend = nil
+}
