@@ -86,7 +86,8 @@ func (r *Run) LastCheckpoint(v any) (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("decode checkpoint: %w", err)
 	}
-	if err := r.checkFit(storedValue{"checkpoint", "the checkpoint", checkpointShape, raw}, valueType{fmt.Sprintf("%T", v), r.shapes.of(reflect.TypeOf(v))}, nil); err != nil {
+	stored := storedValue{noun: "checkpoint", source: "the checkpoint", shape: checkpointShape, data: raw}
+	if err := r.checkFit(stored, valueType{fmt.Sprintf("%T", v), r.shapes.of(reflect.TypeOf(v))}, nil); err != nil {
 		return false, err
 	}
 	if r.checkpoints.written == 0 && !r.checkpoints.unsaved && r.checkpoints.earlier == nil {

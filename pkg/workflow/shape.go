@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/sha256"
 	"encoding"
@@ -196,6 +197,8 @@ type storedValue struct {
 	// shape is the hash or name of its journaled shape.
 	shape string
 	data  json.RawMessage
+	// tool is set for the result of a call.
+	tool string
 }
 
 func (v storedValue) mismatch() protocol.Mismatch {
@@ -215,7 +218,7 @@ func (r *Run) checkFit(v storedValue, t valueType, err error) error {
 		if e, ok := errors.AsType[*hosting.MisfitError](err); ok && e.Field != "" {
 			m.Requested += ", with field " + e.Field
 		}
-		return cmp.Or(r.blockWith(m, unreadable), err)
+		return cmp.Or(r.blockWith(m, v.unreadable), err)
 	}
 	return r.checkRenamed(v, r.shapes.journaled[v.shape], t)
 }
@@ -231,10 +234,25 @@ func (r *Run) checkRenamed(v storedValue, before []string, t valueType) error {
 		return nil
 	}
 	m.Recorded, m.Requested = fmt.Sprintf("%s with field %s", v.source, from), fmt.Sprintf("%s as %s, with field %s", v.source, t.name, to)
-	return r.blockWith(m, unreadable)
+	return r.blockWith(m, v.unreadable)
 }
 
-func unreadable() protocol.MismatchDetail { return protocol.MismatchDetail{Unreadable: true} }
+// unreadable gives only the kind of the value, because no data rule applies to it there.
+func (v storedValue) unreadable() protocol.MismatchDetail {
+	d := protocol.MismatchDetail{Unreadable: true}
+	if v.tool != "" {
+		d.Returned = "tool " + v.tool + " returned " + kindOf(v.data)
+	}
+	return d
+}
+
+func kindOf(data json.RawMessage) string {
+	if null(data) {
+		return "null"
+	}
+	kinds := map[byte]string{'{': "an object", '[': "an array", '"': "a string", 't': "a boolean", 'f': "a boolean"}
+	return cmp.Or(kinds[bytes.TrimSpace(data)[0]], "a number")
+}
 
 // decodeResult decodes a step's result. If it does not fit T, the run is blocked until the code is corrected.
 func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMessage) (T, error) {
@@ -257,7 +275,8 @@ func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMe
 
 // checkResultType judges a result that was read into t with the error err. keepsAll reports whether t has all fields of a value.
 func (r *Run) checkResultType(kind string, id protocol.StepID, raw json.RawMessage, t valueType, keepsAll func(json.RawMessage) bool, err error) error {
-	v := storedValue{"result", fmt.Sprintf("%s %q", kind, id), r.shapes.steps[id], raw}
+	call, _ := r.journal.latest(id)
+	v := storedValue{noun: "result", source: fmt.Sprintf("%s %q", kind, id), shape: r.shapes.steps[id], data: raw, tool: call.Tool}
 	err = r.checkFit(v, t, err)
 	if child, ok := r.journal.children[id]; ok && err == nil && r.state.Edition >= 2 {
 		return r.checkWriter(v, child.TaskID, t, keepsAll, nil)
@@ -277,7 +296,7 @@ func decodeInput[T any](r *Run) (input T, err error) {
 // checkInputType is checkResultType for the run's input. Input that never fitted t fails the run. Input that an earlier
 // execution has read, or that another release has written, blocks it.
 func (r *Run) checkInputType(t valueType, keepsAll func(json.RawMessage) bool, err error) error {
-	v := storedValue{"input", "the input", inputShape, r.RawInput()}
+	v := storedValue{noun: "input", source: "the input", shape: inputShape, data: r.RawInput()}
 	if r.journal.length+len(r.state.Checkpoints) > 0 {
 		err = r.checkFit(v, t, err)
 	} else {

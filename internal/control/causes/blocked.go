@@ -28,6 +28,10 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 	if d.Unreadable {
 		cure = "Deploy a workflow whose type reads the stored value: roll back if that type has changed, or finish the rollout if a newer tool or worker wrote the value."
 	}
+	if d.Returned != "" {
+		summary = d.Returned + ", which the workflow cannot read: " + m.Requested
+		cure += " If the tool is wrong, as when it lacks a `return`, correct it, and let the type accept this value too: the call is not sent again."
+	}
 	return newCause(store.CauseBlocked, f.Since, summary, cure+" The run then goes on by itself. "+IfContinued(m, d))
 }
 
