@@ -8,9 +8,11 @@ import (
 
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -23,22 +25,35 @@ func (e *execution) Host() hosting.Worker {
 // Interrupt implements hosting.Worker.
 func (e *execution) Interrupt(cause error) { e.cancel(cause) }
 
-// ProtectedFields implements hosting.Worker. If the rules cannot be read, the whole request counts.
-func (e *execution) ProtectedFields(tool string) (pointers []string) {
+// ProtectedFields implements hosting.Worker.
+func (e *execution) ProtectedFields(tool string) []string {
+	return append(e.ruledFields(tool, func(f rules.Field) bool { return f.Part == "request" }), e.hidden(tool).Request...)
+}
+
+// ProtectedResult implements hosting.Worker.
+func (e *execution) ProtectedResult(tool string) []string {
+	stored := func(f rules.Field) bool { return f.Part == "result" && f.Action != "mask" }
+	return append(e.ruledFields(tool, stored), e.hidden(tool).Result...)
+}
+
+// ruledFields returns the pointers of a tool's data rules that match. If the rules cannot be read, the whole value counts.
+func (e *execution) ruledFields(tool string, match func(rules.Field) bool) (pointers []string) {
 	w := e.session.Load().worker
 	inForce, known := w.store.rules.InForce(w.alive)
 	if !known {
 		return []string{""}
 	}
 	for _, f := range slices.Concat(inForce.For(tool).Protected, w.store.rules.Own(tool).Protected) {
-		if f.Part == "request" {
+		if match(f) {
 			pointers = append(pointers, f.Field)
 		}
 	}
-	if own, _ := protocol.LookupTool(w.cfg.Tools, tool); own.Hidden != nil {
-		pointers = append(pointers, own.Hidden.Request...)
-	}
 	return pointers
+}
+
+func (e *execution) hidden(tool string) *tools.Hidden {
+	own, _ := protocol.LookupTool(e.session.Load().worker.cfg.Tools, tool)
+	return cmp.Or(own.Hidden, &tools.Hidden{})
 }
 
 // firstTrial is the earliest attempt in which run/suspect.sql tries a run apart.

@@ -58,6 +58,10 @@ func (h *hostedRun) Reached(id protocol.StepID) bool {
 	return used
 }
 
+func (h *hostedRun) Retried(id protocol.StepID) bool {
+	return h.run.journal.positions[backoffBefore(id, 2)] > 0
+}
+
 func (h *hostedRun) Registered(id protocol.StepID) bool { return len(h.run.journal.calls[id]) > 0 }
 
 func (h *hostedRun) Requested(id protocol.StepID, tool string, request json.RawMessage, history []hosting.FieldHistory) bool {
@@ -98,7 +102,11 @@ func (h *hostedRun) Check(id protocol.StepID, value json.RawMessage, misfit erro
 	if id == "" {
 		return r.checkInputType(h.input, keepsAll, misfit)
 	}
-	return r.checkResultType("step", id, value, hostedType(r.hosted[id].Result), keepsAll, misfit)
+	attempt := 1
+	for h.Reached(attemptID(id, attempt+1)) {
+		attempt++
+	}
+	return r.checkResultType("step", attemptID(id, attempt), value, hostedType(r.hosted[id].Result), keepsAll, misfit)
 }
 
 // validateHosted has the other process check a signal. A signal is not invalid because that process has gone.

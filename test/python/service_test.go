@@ -69,6 +69,9 @@ func (s *service) apply(a arrival) (status int, body string) {
 		return http.StatusForbidden, ""
 	case a.path == "/read":
 		s.reads[a]++
+		if fate == program.Down || fate == program.Flaky && s.reads[a] <= 2 {
+			return http.StatusServiceUnavailable, ""
+		}
 		return http.StatusOK, fmt.Sprintf("%s#%d", a.name, s.reads[a])
 	case a.path != "/post" && slices.ContainsFunc(s.log, func(e arrival) bool { return e.key == a.key }):
 		return http.StatusOK, receipt

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/internal/python/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tracing"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -24,8 +25,8 @@ type execution struct {
 	conn   *connection
 
 	// The reader's goroutine shares these five fields.
-	requests *inbox[message]
-	results  *inbox[*resultMessage]
+	requests *inbox
+	orders   openOrders
 	// caughtUp is set once no recorded step is left behind the current request.
 	caughtUp atomic.Bool
 	// over is set before the worker closes the connection, which is then no sign of a crash.
@@ -50,7 +51,7 @@ func execute(
 ) (json.RawMessage, error) {
 	e := &execution{
 		run: run, engine: engine, worker: worker, conn: conn,
-		requests: newInbox[message](), results: newInbox[*resultMessage](), sequence: newSequence(engine, worker),
+		requests: newInbox(), sequence: newSequence(engine, worker),
 		futures: map[protocol.StepID]future{}, timeouts: map[protocol.StepID]timeout{}, errors: map[int]error{},
 		conversations: map[string]relay.Conversation{}, timedOut: timedOutSteps{},
 	}
@@ -61,7 +62,7 @@ func execute(
 	defer context.AfterFunc(ctx, conn.close)() // a write to a frozen app must not outlast the lease
 
 	engine.Begin(app.Input, app.Result)
-	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput()})
+	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: tracing.TraceParent(ctx)})
 	for {
 		m, err := e.sequence.next(ctx, e.requests)
 		if err != nil {
@@ -136,7 +137,7 @@ func (e *execution) reply(ctx context.Context, r request, replay bool) error {
 		return nil
 	}
 	// An overlapping request must not start just before the workflow raises this error.
-	_, err = e.ask(ctx, 0, reactOrder{})
+	_, err = e.ask(ctx, orderKey{}, reactOrder{})
 	return err
 }
 
@@ -168,7 +169,9 @@ func (e *execution) read() {
 		}
 		switch m := m.(type) {
 		case *resultMessage:
-			e.results.put(m)
+			e.orders.deliver(m)
+		case *progressMessage:
+			e.orders.report(m)
 		case *shutdownMessage:
 			e.worker.Interrupt(m.cause())
 		case *misuseMessage:
@@ -217,40 +220,17 @@ func (e *execution) block(misuse protocol.Mismatch) {
 	e.worker.Interrupt(&hosting.DecidedError{Err: &workflow.MismatchError{Mismatch: misuse}})
 }
 
-// ask sends an order and waits for the result with that ref. A result that has arrived wins over the end of ctx.
-func (e *execution) ask(ctx context.Context, ref int, o order) (*resultMessage, error) {
-	if ctx.Err() != nil {
-		return nil, context.Cause(ctx)
-	}
-	e.send(o)
-	for {
-		select {
-		case <-e.results.filled:
-		case <-ctx.Done():
-		}
-		cause := context.Cause(ctx)
-		results := e.results.take() // the others are those of functions that have timed out
-		if i := slices.IndexFunc(results, func(r *resultMessage) bool { return r.Ref == ref }); i >= 0 {
-			return results[i], nil
-		}
-		if cause != nil {
-			e.send(stopOrder{Ref: ref})
-			return nil, cause
-		}
-	}
-}
-
 // inbox is an unbounded queue, so that the reader always sees a misuse or the end of the connection.
-type inbox[M message] struct {
+type inbox struct {
 	filled chan struct{}
 
 	mu       sync.Mutex // guards messages
-	messages []M
+	messages []message
 }
 
-func newInbox[M message]() *inbox[M] { return &inbox[M]{filled: make(chan struct{}, 1)} }
+func newInbox() *inbox { return &inbox{filled: make(chan struct{}, 1)} }
 
-func (b *inbox[M]) put(m M) {
+func (b *inbox) put(m message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.messages = append(b.messages, m)
@@ -260,7 +240,7 @@ func (b *inbox[M]) put(m M) {
 	}
 }
 
-func (b *inbox[M]) take() []M {
+func (b *inbox) take() []message {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	taken := b.messages

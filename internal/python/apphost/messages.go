@@ -45,6 +45,7 @@ var decoders = map[string]func(line []byte) (message, error){
 
 	// execution.read handles these at once, even while a request is being served.
 	"result":   decodeAs[resultMessage],
+	"progress": decodeAs[progressMessage],
 	"shutdown": decodeAs[shutdownMessage],
 	"misuse":   decodeAs[misuseMessage],
 }
@@ -134,6 +135,17 @@ type doRequest struct {
 	step
 
 	Result hosting.Type `json:"result"`
+	Retry  retryPolicy  `json:"retry"`
+
+	// attempts is how often this execution has started the function.
+	attempts int
+}
+
+// retryPolicy has the fields of a workflow.Policy. It is zero for a step without retries.
+type retryPolicy struct {
+	Attempts int    `json:"attempts"`
+	Backoff  millis `json:"backoff_ms"`
+	Timeout  millis `json:"timeout_ms"`
 }
 
 // modelRequest is a framework's request on the model URL of that Name.
@@ -178,6 +190,9 @@ type undo struct {
 	Request   raw    `json:"request"`
 	Inherited bool   `json:"inherited"`
 	Signature string `json:"signature"`
+	// Copies has the parameters that get the call's argument of that name, or its result. It is set for an undo that is
+	// chosen for one call, whose entry therefore does not inherit the data rules of those values.
+	Copies []string `json:"copies"`
 }
 
 // childRequest runs the workflow Name with the input Value.
@@ -303,15 +318,23 @@ type restartMessage struct {
 	Unread bool `json:"unread"`
 }
 
-// resultMessage responds to the order with the same Ref. It has Value or Raised for an executeOrder, Misfit for a
+// resultMessage responds to the order with the same key. It has Value or Raised for an executeOrder, Misfit for a
 // validateOrder whose signal is not valid, and otherwise none of them.
 type resultMessage struct {
 	unrecorded
+	orderKey
 
-	Ref    int                  `json:"ref"`
 	Value  raw                  `json:"value"`
 	Raised *raised              `json:"raised"`
 	Misfit *hosting.MisfitError `json:"misfit"`
+}
+
+// progressMessage has a line that the function of an executeOrder reports.
+type progressMessage struct {
+	unrecorded
+	orderKey
+
+	Text string `json:"text"`
 }
 
 // shutdownMessage announces that the app stops, so the run is parked without using an attempt.

@@ -9,6 +9,8 @@ type order interface{ op() string }
 type startOrder struct {
 	Value  raw             `json:"value,omitempty"`
 	TaskID protocol.TaskID `json:"task_id,omitempty"`
+	// TraceParent is set if the run is traced.
+	TraceParent string `json:"traceparent,omitempty"`
 }
 
 // replyOrder has the outcome of the request Ref.
@@ -21,9 +23,7 @@ type replyOrder struct {
 }
 
 // executeOrder runs the function of the doRequest Ref. The app responds with a resultMessage.
-type executeOrder struct {
-	Ref int `json:"ref"`
-}
+type executeOrder struct{ orderKey }
 
 // stopOrder cancels the function of the doRequest Ref, if that is running.
 type stopOrder struct {

@@ -59,7 +59,7 @@ func (s *sequence) endsWith(r message) bool {
 }
 
 // next waits for the request whose turn it is.
-func (s *sequence) next(ctx context.Context, arrivals *inbox[message]) (message, error) {
+func (s *sequence) next(ctx context.Context, arrivals *inbox) (message, error) {
 	var expiry <-chan time.Time
 	for expired := false; ctx.Err() == nil; {
 		for _, m := range arrivals.take() {

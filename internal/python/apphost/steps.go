@@ -37,13 +37,18 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 	}
 	switch r := r.(type) {
 	case *doRequest:
-		e.engine.Declare(r.ID, hosting.Step{Result: r.Result})
-		return workflow.Do(ctx, e.run, r.ID, func(ctx context.Context) (raw, error) { return e.runFunction(ctx, r) })
+		return e.do(ctx, r)
 	case *modelRequest:
 		return e.askModel(ctx, r)
 	case *callRequest:
 		if reply := e.sequence.overtakenReply(r); reply != "" {
 			return e.declineEarlyCall(root, r, reply)
+		}
+		if field := e.exposedByUndo(r); field != "" {
+			e.block(protocol.Mismatch{Requested: "the call of " + r.Name, Reason: fmt.Sprintf(
+				"the undo %s would get a value that has a data rule at %s. Give the entry of %[1]s that rule for the request's field %[3]s",
+				r.Undo.Tool, r.Name, field)})
+			return nil, context.Cause(root)
 		}
 		if r.ForModel {
 			return e.callForModel(root, ctx, r)
@@ -166,19 +171,8 @@ func (e *execution) sleep(ctx context.Context, r *sleepRequest) (raw, error) {
 	return e.keepOrAwait(ctx, r, future{Waitable: timer, get: get, cancel: timer.Cancel, isTimer: true})
 }
 
-func (e *execution) runFunction(ctx context.Context, r *doRequest) (raw, error) {
-	result, err := e.ask(ctx, r.Ref, executeOrder{Ref: r.Ref})
-	switch {
-	case err != nil:
-		return nil, err
-	case result.Raised != nil:
-		return nil, result.Raised.ofFunction()
-	}
-	return result.Value, nil
-}
-
 func (e *execution) validate(ctx context.Context, r *signalRequest, data raw) error {
-	result, err := e.ask(ctx, r.Ref, validateOrder{Ref: r.Ref, ID: r.ID, Value: data})
+	result, err := e.ask(ctx, orderKey{Ref: r.Ref}, validateOrder{Ref: r.Ref, ID: r.ID, Value: data})
 	if err != nil {
 		return err
 	}

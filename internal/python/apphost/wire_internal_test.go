@@ -29,6 +29,7 @@ func TestPythonTypesHaveTheSameMembers(t *testing.T) {
 		"Mismatch":     without(membersOf(protocol.Mismatch{}), "recorded"),
 		"Raised":       membersOf(raised{}),
 		"StepFailure":  membersOf(stepError{}),
+		"RetryPolicy":  membersOf(retryPolicy{}),
 		"UndoCall":     membersOf(undo{}),
 		"ModelOptions": membersOf(relay.Options{}),
 		"ModelCall":    membersOf(modelCall{}),

@@ -62,6 +62,8 @@ type Engine interface {
 	Excused(id protocol.StepID) bool
 	// Reached reports whether this execution has come to a step.
 	Reached(id protocol.StepID) bool
+	// Retried reports whether the journal has a backoff after the first attempt of a local step.
+	Retried(id protocol.StepID) bool
 	// Registered reports whether a step has an operation, and Requested whether that is this call.
 	Registered(id protocol.StepID) bool
 	Requested(id protocol.StepID, tool string, request json.RawMessage, history []FieldHistory) bool
@@ -93,6 +95,8 @@ type Worker interface {
 	Interrupt(cause error)
 	// ProtectedFields returns the JSON Pointers that have a data rule in a tool's requests.
 	ProtectedFields(tool string) []string
+	// ProtectedResult returns those of its results, except the masked ones, which are not stored.
+	ProtectedResult(tool string) []string
 	// AwaitApp pauses a run that should keep its lease while the app is down. It returns false for any other run.
 	AwaitApp(ctx context.Context) bool
 }

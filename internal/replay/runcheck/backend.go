@@ -67,6 +67,9 @@ func (b *backend) Interrupt(cause error) { b.interrupt(cause) }
 // AwaitApp implements hosting.Worker.
 func (*backend) AwaitApp(context.Context) bool { return false }
 
+// ProtectedResult implements hosting.Worker. A check registers no undo that could expose a result.
+func (*backend) ProtectedResult(string) []string { return nil }
+
 // ProtectedFields implements hosting.Worker.
 func (b *backend) ProtectedFields(tool string) []string {
 	fields, err := b.source.ProtectedFields(b.ctx, tool)

@@ -11,6 +11,16 @@ func apps() []mutant {
 			test{"./internal/python/apphost", "TestRepeatOfATimedOutCallBlocksTheRun"},
 		},
 		{
+			"app: late result", "the result of a step's earlier attempt answers the next",
+			[]edit{{file: "internal/python/apphost/do.go", old: "r.attempts++", new: ""}},
+			test{"./internal/python/apphost", "TestLateResultDoesNotAnswerTheNextAttempt"},
+		},
+		{
+			"app: undo's rules", "an undo that is chosen for one call exposes a protected value",
+			[]edit{{file: "internal/python/apphost/undo.go", old: "len(r.Undo.Copies) == 0", new: "len(r.Undo.Copies) > 0"}},
+			test{"./internal/python/apphost", "TestUndoCopiesNoProtectedValueWithoutARule"},
+		},
+		{
 			"app: hang-up", "a function starts after its caller has hung up",
 			[]edit{{file: server + "attempt.py", old: "if self._has_hung_up():", new: "if False:"}},
 			stalls,

@@ -20,6 +20,7 @@ class Statement:
     approval: bool = False
     anonymous: bool = False
     millis: int = 0
+    attempts: int = 0
     body: list["Statement"] = field(default_factory=list)
 
 
@@ -53,6 +54,7 @@ def revert(task: str, result: str) -> str:
 
 
 def read(task: str, name: str) -> str:
+    leasehold.progress(name)
     try:
         return service.read(task, name)
     except leasehold.RejectedError as error:
@@ -88,6 +90,10 @@ class Interpreter:
             trace += f"{s.id}({await self.execute(s) or ''}) "
         return trace
 
+    def do(self, s: Statement) -> leasehold.Step[str]:
+        step = self.run.do(s.id, read, self.task, s.id)
+        return step.retry(attempts=s.attempts, backoff=s.millis / 1000, timeout=3600) if s.attempts else step
+
     def step(self, s: Statement) -> leasehold.Step[str | None]:
         match s.kind:
             case "sleep":
@@ -105,7 +111,7 @@ class Interpreter:
         run = self.run
         match s.kind:
             case "do":
-                self.nonce = await run.do(s.id, read, self.task, s.id)
+                self.nonce = await self.do(s)
                 return self.nonce.partition("#")[0]
             case "now":
                 now = await run.now(s.id)

@@ -17,6 +17,8 @@ def _ask(path: str, **query: str) -> str:
             raise leasehold.AbsentError
         if response.status == HTTPStatus.FORBIDDEN:
             raise leasehold.RejectedError("refused")
+        if response.status == HTTPStatus.SERVICE_UNAVAILABLE:
+            raise ConnectionError("refused for now")
         return response.read().decode()
 
 

@@ -35,6 +35,7 @@ __all__ = [
     "UnavailableError",
     "Undo",
     "idempotency_key",
+    "progress",
 ]
 
 
@@ -59,6 +60,7 @@ if _typing.TYPE_CHECKING:
         StepError,
         StepTimeoutError,
     )
+    from ._app.reporting import progress
     from ._app.run import Run
     from ._app.steps import Future, Step
     from ._app.tool import Tool, idempotency_key
@@ -70,5 +72,5 @@ else:
     def __getattr__(name: str) -> object:
         if name not in _OF_APP:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        modules = map(_import_app, ["errors", "steps", "definition", "tool", "app", "run"])
+        modules = map(_import_app, ["errors", "reporting", "steps", "definition", "tool", "app", "run"])
         return globals().setdefault(name, next(getattr(module, name) for module in modules if hasattr(module, name)))

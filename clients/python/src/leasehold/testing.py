@@ -29,7 +29,14 @@ _In = TypeVar("_In")
 
 
 class Env:
-    """Runs workflows on the real engine. After every step a workflow is replayed, and must take the same steps."""
+    """Runs workflows on the real engine. After every step a workflow is replayed, and must take the same steps.
+
+    Example:
+        def test_checkout(leasehold_env: Env) -> None:
+            leasehold_env.use(app, "leasehold.yaml")
+            leasehold_env.stub(charge, lambda order: "payment-1")
+            assert leasehold_env.start(checkout, Order("a", 1200)).result() == "payment-1"
+    """
 
     def __init__(self, engines: Engines) -> None:
         self.calls: list[tuple[str, Any]] = []
@@ -53,8 +60,12 @@ class Env:
     ) -> None:
         """Name the app, and the file with its tools' entries.
 
-        Sleeps and timeouts are divided by `speed`. The cost of `replay` grows with the square of the steps. `timeout`
-        limits each wait of the test, in seconds.
+        Args:
+            app: Its lifespan is entered with "workflows", and stays open for later tests.
+            config: The configuration file.
+            speed: Sleeps, backoffs and `run.timeout` are divided by it.
+            replay: Whether to replay after every step. The cost grows with the square of the steps.
+            timeout: The limit of each wait of the test, in seconds.
         """
         if not speed > 0:
             raise ValueError("speed must be above zero")
@@ -77,7 +88,13 @@ class Env:
     @overload
     def stub(self, tool: str, function: Callable[[Any], object]) -> None: ...
     def stub(self, tool: Any, function: Any, *, lookup: Any = None) -> None:
-        """Replace a tool's function. A stub for a name gets the request. A call without a stub fails the test."""
+        """Replace a tool's function. A call without a stub fails the test.
+
+        Args:
+            tool: A function with @app.tool, or the name of any tool.
+            function: It gets the tool's arguments. For a name, it gets the whole request.
+            lookup: Replaces the tool's lookup.
+        """
         name = tool if isinstance(tool, str) else tool._definition.name
         (self._by_name.add if isinstance(tool, str) else self._by_name.discard)(name)
         self._stubs[name, False] = function
@@ -89,7 +106,12 @@ class Env:
     @overload
     def start(self, workflow: Callable[[Run], Awaitable[_T]]) -> "Task[_T]": ...
     def start(self, workflow: object, input: object = None) -> "Task[Any]":
-        """Submit a task."""
+        """Submit a task.
+
+        Args:
+            workflow: A function with @app.workflow.
+            input: Its input.
+        """
         if not self._app:
             raise ValueError("call use(app) first")
         own = find_workflow(self._app, workflow)
@@ -171,17 +193,27 @@ class Task(Generic[_T]):
         self._decide("deny")
 
     def signal(self, name: str, data: object = None) -> None:
-        """Send a signal, or answer a question."""
+        """Send a signal, or answer a question.
+
+        Args:
+            name: The signal's name.
+            data: Its data.
+        """
         self._request(f"/tasks/{self.id}/signals", {"name": name, "data": UNTYPED.encode(data)})
 
     def value(self, name: str) -> Any:
-        """Wait for a published value, and return the latest."""
+        """Wait for a published value, and return the latest.
+
+        Args:
+            name: The name that the workflow has given to `run.publish`.
+        """
         states = (
             self._request(f"/tasks/{self.id}/values/{quote(name)}?wait=0s") for _ in self._states(f"value {name}")
         )
         return next(state["value"]["data"] for state in states if "value" in state)
 
     def cancel(self) -> None:
+        """Cancel the task, which starts its undos."""
         self._request(f"/tasks/{self.id}/cancel", {"reason": "a test"})
 
     def _is_over(self, state: Any) -> bool:

@@ -82,6 +82,26 @@ async def version_without_an_id(run: Run) -> None:
     await pay.options(version=2)("ann")
 
 
+@mistake("For a tool, set `attempts`")
+async def retry_of_a_call(run: Run) -> None:
+    await pay("ann").retry()
+
+
+@mistake("attempts must be a positive")
+async def retry_without_attempts(run: Run) -> None:
+    await run.do("read", int).retry(attempts=0)
+
+
+@mistake("backoff must be")
+async def retry_with_a_negative_backoff(run: Run) -> None:
+    await run.do("read", int).retry(backoff=-1)
+
+
+@mistake("timeout must be")
+async def retry_without_time(run: Run) -> None:
+    await run.do("read", int).retry(timeout=0)
+
+
 @mistake("run.start takes futures")
 async def start_of_a_local_step(run: Run) -> None:
     await run.start(run.now("now"))

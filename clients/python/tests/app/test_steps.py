@@ -67,6 +67,18 @@ def test_errors_are_typed_and_equal_on_replay(env: Env) -> None:
 
 
 @app.workflow
+async def undoes_with_another_tool(run: Run) -> None:
+    await pay.options(undo=mail)("ann")
+    await pay("bad")
+
+
+def test_another_tool_can_be_the_undo_of_one_call(env: Env) -> None:
+    with pytest.raises(leasehold.TaskFailedError):
+        env.start(undoes_with_another_tool).result()
+    assert sent(env) == ["pay ann", "pay bad", "mail ann"]
+
+
+@app.workflow
 async def wraps(run: Run, how: str) -> None:
     await run.call("first", mail, "ann")
     if how == "group":

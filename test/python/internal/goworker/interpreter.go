@@ -41,7 +41,7 @@ func (in *interpreter) execute(ctx context.Context, s program.Statement) (value 
 	id := workflow.StepID(s.ID)
 	switch s.Kind {
 	case "do":
-		in.nonce, err = workflow.Do(ctx, in.run, id, func(ctx context.Context) (string, error) { return read(ctx, in.task, s.ID) })
+		in.nonce, err = in.do(ctx, s)
 		value, _, _ = strings.Cut(in.nonce, "#")
 		return value, err
 	case "now":
@@ -73,6 +73,17 @@ func (in *interpreter) execute(ctx context.Context, s program.Statement) (value 
 		return in.gather(ctx, s)
 	}
 	return in.start(ctx, s).get(ctx)
+}
+
+func (in *interpreter) do(ctx context.Context, s program.Statement) (string, error) {
+	function := func(ctx context.Context) (string, error) {
+		workflow.Progress(ctx, s.ID)
+		return read(ctx, in.task, s.ID)
+	}
+	if s.Attempts == 0 {
+		return workflow.Do(ctx, in.run, workflow.StepID(s.ID), function)
+	}
+	return workflow.Step(ctx, in.run, workflow.StepID(s.ID), workflow.Policy{Attempts: s.Attempts, Backoff: duration(s)}, function)
 }
 
 func duration(s program.Statement) time.Duration { return time.Duration(s.Millis) * time.Millisecond }

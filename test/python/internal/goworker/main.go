@@ -47,6 +47,9 @@ func read(ctx context.Context, task, name string) (string, error) {
 	if resp.StatusCode == http.StatusForbidden {
 		return "", workflow.Fail(errRefused)
 	}
+	if resp.StatusCode == http.StatusServiceUnavailable {
+		return "", errRefused
+	}
 	value, err := io.ReadAll(resp.Body)
 	return string(value), err
 }

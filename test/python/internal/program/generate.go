@@ -8,9 +8,9 @@ import (
 
 const (
 	// Constructs is the size of the grammar. The programs of that many consecutive seeds cover it.
-	Constructs = 20
+	Constructs = 22
 	// The first constructs do not sleep or wait for a signal, and so may overlap under asyncio.gather.
-	overlapping = 8
+	overlapping = 10
 	maxDepth    = 2
 	hourMillis  = 3_600_000
 )
@@ -27,7 +27,7 @@ type generator struct {
 // Generate returns the body of a seed's program. Each has a local step and a call with the fate Trap.
 func Generate(seed uint64) []Statement {
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0)), ids: new(int), undos: EndingOf(seed) != NeedsRetry}
-	body := append(g.block(3), g.construct(int(seed%Constructs)), g.gather(), g.step("do", Trap), g.call(Trap))
+	body := append(g.block(3), g.construct(int(seed%Constructs)), g.gather(), g.oneOf(g.step("do", Trap), g.retried(Trap)), g.call(Trap))
 	g.shuffle(body)
 	switch EndingOf(seed) {
 	case Continues:
@@ -36,7 +36,7 @@ func Generate(seed uint64) []Statement {
 		return append(body, g.undoable(), g.undoable(), g.oneOf(g.around("fail"), g.call(Rejected)))
 	case NeedsRetry:
 		failures := []Statement{
-			g.call(Broken), g.step("do", Broken), g.around("all", g.call(Broken), g.call(Plain), g.call(Broken)),
+			g.call(Broken), g.oneOf(g.step("do", Broken), g.retried(Broken)), g.around("all", g.call(Broken), g.call(Plain), g.call(Broken)),
 			g.around("wrap", g.call(Broken)), g.around("child", g.call(Plain), g.call(Broken)),
 		}
 		return append(body, failures[seed%uint64(len(failures))], g.call(Plain))
@@ -66,6 +66,8 @@ func (g generator) construct(n int) Statement {
 		func() Statement { return g.held(Plain) },
 		func() Statement { return g.step("now", Plain) },
 		func() Statement { return g.step("publish", Plain) },
+		func() Statement { return g.retried(Flaky) },
+		func() Statement { return g.around("try", g.oneOf(g.retried(Down), g.retried(Rejected))) },
 
 		func() Statement { return g.timed("sleep", 1+g.IntN(400)) },
 		func() Statement { return g.step("signal", Plain) },
@@ -122,6 +124,14 @@ func (g generator) call(fate Fate) Statement {
 	}
 	s.Anonymous = g.IntN(2) == 0
 	s.Undo = g.undos && g.IntN(2) == 0
+	return s
+}
+
+// retried returns a local step with retries. The longer backoffs park the run.
+func (g generator) retried(fate Fate) Statement {
+	s := g.step("do", fate)
+	s.Attempts = 3
+	s.Millis = 1 + g.IntN(150)
 	return s
 }
 

@@ -21,9 +21,11 @@ type Statement struct {
 	Undo     bool   `json:"undo,omitempty"`
 	Approval bool   `json:"approval,omitempty"`
 	// Anonymous has Python make the call without a step id.
-	Anonymous bool        `json:"anonymous,omitempty"`
-	Millis    int         `json:"millis,omitempty"`
-	Body      []Statement `json:"body,omitempty"`
+	Anonymous bool `json:"anonymous,omitempty"`
+	Millis    int  `json:"millis,omitempty"`
+	// Attempts gives a local step retries, with a backoff of Millis.
+	Attempts int         `json:"attempts,omitempty"`
+	Body     []Statement `json:"body,omitempty"`
 }
 
 // Fate is the start of a statement's id. It tells the service and the operator how to treat the step.
@@ -35,6 +37,8 @@ const (
 	Lost     Fate = "lost"     // the first response is lost after the effect
 	Rejected Fate = "rejected" // the service always refuses
 	Broken   Fate = "broken"   // the service refuses until the task is retried
+	Flaky    Fate = "flaky"    // the first two reads fail for a reason that may pass
+	Down     Fate = "down"     // all reads fail so
 	Denied   Fate = "denied"   // the operator denies the call
 	Ignored  Fate = "ignored"  // the operator neither decides nor answers
 	Trap     Fate = "trap"     // the test may kill a process during the step

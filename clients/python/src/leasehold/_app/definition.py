@@ -20,8 +20,14 @@ from .values import Codec, result_of
 class Undo:
     """A call that undoes another if the run fails or is cancelled.
 
-    In `request`, {"$ref": "result#/id"} stands for a part of the first call's result. An `inherited` undo outlasts the
-    success of its run: it is sent if an ancestor fails, or a later run after `continue_as_new`.
+    Args:
+        tool: The name of a configured tool.
+        request: In it, {"$ref": "result#/id"} stands for a part of the first call's result.
+        inherited: The undo outlasts the success of its run. It is sent if an ancestor fails, or a later run after
+            `continue_as_new`.
+
+    Example:
+        await run.call("vm", "vm.create", spec, undo=leasehold.Undo("vm.delete", {"id": {"$ref": "result#/id"}}))
     """
 
     tool: str
@@ -105,12 +111,16 @@ class Definition:
             request = {**request, "result": kept["result"]}  # an undo may read only a part of the result
         self.request.refuse_dropped(request, kept)
 
-    def undo_of(self, request: dict[str, object], inherited: bool) -> Undo | None:
-        if not self.undo:
-            return None
+    def check_undo(self, undo: "Definition") -> None:
+        """Raise if a tool cannot be this one's undo."""
+        for name, parameter in undo.signature.parameters.items():
+            if name not in ("result", *self.signature.parameters) and parameter.default is parameter.empty:
+                raise TypeError(f"the undo of {self.name}: parameter {name} is neither `result` nor one of {self.name}")
+
+    def undo_template(self, request: dict[str, object]) -> dict[str, object]:
+        """Return the request with which this tool undoes a call of another."""
         known = {**_quote(request), "result": {"$ref": "result"}}
-        template = {name: known[name] for name in self.undo.signature.parameters if name in known}
-        return Undo(self.undo.name, template, inherited)
+        return {name: known[name] for name in self.signature.parameters if name in known}
 
 
 def _constraints(schema: object, has_names: bool = False) -> object:

@@ -28,7 +28,11 @@ class RejectedError(LeaseholdError):
 class NotExecutedError(LeaseholdError):
     """Raise it in a tool if this attempt had no effect and cannot have one, as after a 429. Never for a timeout.
 
-    The tool is paused, and the call is sent again after `retry_after` seconds or a backoff.
+    The tool is paused, and the call is sent again.
+
+    Args:
+        reason: It goes to the operation's evidence.
+        retry_after: The pause in seconds. With 0, a backoff applies.
     """
 
     def __init__(self, reason: str, *, retry_after: float = 0) -> None:
@@ -53,7 +57,7 @@ class StepError(LeaseholdError):
 
 
 class StepTimeoutError(StepError, TimeoutError):
-    """A `run.timeout` has passed."""
+    """A `run.timeout` has passed, or the `timeout` of the last attempt of `Step.retry`."""
 
 
 class CallError(StepError):

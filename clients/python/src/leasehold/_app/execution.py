@@ -12,6 +12,8 @@ from typing import Any, NoReturn
 
 from .._errors import LeaseholdError
 from . import errors, leftovers, wire
+from .notices import warn_once
+from .reporting import reporter
 from .values import Codec, MisfitError
 
 # An exception takes about three turns of the loop to leave a gather or a TaskGroup.
@@ -68,8 +70,10 @@ async def invoke(function: Callable[[], object]) -> object:
 class Execution:
     """It lives on the app's event loop. Other threads call only `admit`, `refuse` and the `is_` methods."""
 
-    def __init__(self, loop: asyncio.AbstractEventLoop, write: Callable[[bytes], None]) -> None:
+    def __init__(self, loop: asyncio.AbstractEventLoop, write: Callable[[bytes], None], speed: float) -> None:
         self.loop = loop
+        self.speed = speed
+        """A test divides the durations of waits by it."""
         self.tasks: set[asyncio.Task[Any]] = set()
         """The other tasks that the workflow's code has created."""
         self.unawaited: dict[Origin, None] = {}
@@ -116,7 +120,7 @@ class Execution:
             case "execute" if not self._draining:
                 ref = order["ref"]
                 entry = self._open[ref]
-                self._functions[ref] = asyncio.Task(self._execute(ref, entry.request), context=entry.context)
+                self._functions[ref] = asyncio.Task(self._execute(order, entry.request), context=entry.context.copy())
             case "stop" if order["ref"] in self._functions:
                 self._functions.pop(order["ref"]).cancel()
             case "react":
@@ -196,6 +200,11 @@ class Execution:
         if asyncio.get_running_loop() is not self.loop:
             return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self.exchange(request), self.loop))
         if self._over:
+            if isinstance(sys.exception(), asyncio.CancelledError):
+                warn_once(
+                    f"{request.origin.what} at {request.origin.where} is not made while an execution is being stopped. "
+                    "A live run comes to it again, but a cancelled run does not. To clean up, declare an undo"
+                )
             await asyncio.sleep(0)  # a loop that swallows the cancellation must not stall other runs
             raise asyncio.CancelledError
         self._check(request)
@@ -264,8 +273,12 @@ class Execution:
         entries = self._open.copy().values()  # another thread may be the caller
         return next((e.request.origin for e in entries if e.request.message["op"] == "model"), None)
 
-    async def _execute(self, ref: int, request: Request) -> None:
+    async def _execute(self, order: wire.Execute, request: Request) -> None:
+        ref = order["ref"]
+        attempt = order.get("attempt", 0)
         _inside.set(request.origin)
+        if "attempt" in order:  # an older worker would take progress for an invalid request
+            reporter.set(lambda text: self._send({"op": "progress", "ref": ref, "attempt": attempt, "text": text}))
         what = f"the result of {request.origin.what}"
         try:
             assert request.function
@@ -273,10 +286,11 @@ class Execution:
             data = request.result.encode_valid(value, what)
             if request.result.untyped and data != value:
                 raise TypeError(f"{what} is not plain JSON, so its function needs a return annotation")
-            self._send({"op": "result", "ref": ref, "value": data}, what)
+            self._send({"op": "result", "ref": ref, "attempt": attempt, "value": data}, what)
         except BaseException as error:
-            self._send({"op": "result", "ref": ref, "raised": errors.describe(error)})
-        self._functions.pop(ref, None)
+            self._send({"op": "result", "ref": ref, "attempt": attempt, "raised": errors.describe(error)})
+        if self._functions.get(ref) is asyncio.current_task():  # after a timeout, the next attempt may have started
+            del self._functions[ref]
         if self._draining:
             self.drain()
 

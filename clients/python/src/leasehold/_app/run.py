@@ -1,6 +1,5 @@
 import contextlib
 import functools
-import math
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
@@ -25,7 +24,6 @@ T = TypeVar("T")
 In = TypeVar("In")
 
 _ID = re.compile("[A-Za-z0-9._:-]{1,128}")
-_LONGEST = timedelta(days=36500).total_seconds()
 
 
 class _Continued(BaseException):
@@ -33,16 +31,19 @@ class _Continued(BaseException):
 
 
 class Run:
-    """A workflow's handle. Each step has an id that is unique in the run. A replay gets its recorded outcome."""
+    """A workflow's handle. Each step has an id that is unique in the run. A replay gets its recorded outcome.
 
-    def __init__(
-        self, app: App, workflow: Workflow, execution: Execution, task_id: str, speed: float, relay: Relay
-    ) -> None:
+    An id has 1 to 128 of the characters A-Z a-z 0-9 . _ : -
+
+    Attributes:
+        task_id: It is the same in all runs of a task.
+    """
+
+    def __init__(self, app: App, workflow: Workflow, execution: Execution, task_id: str, relay: Relay) -> None:
         self.task_id = task_id
         self._app = app
         self._workflow = workflow
         self._execution = execution
-        self._speed = speed
         self._relay = relay
         self._conversations: dict[str, Conversation] = {}
 
@@ -54,6 +55,15 @@ class Run:
         """Call a function and record its result, whose type is the function's return annotation.
 
         The function can run again after a crash, so it must have no effect. Its exception arrives as a StepError.
+
+        Args:
+            id: The step's id.
+            function: An `async def`, or a plain `def`, which gets a thread.
+            *args: Its positional arguments.
+            **kwargs: Its keyword arguments.
+
+        Example:
+            order = await run.do("order", load_order, order_id)
         """
         result = result_of(function)
         request = _request(wire.Do(op="do", id=id, result=result.type), result)
@@ -88,7 +98,23 @@ class Run:
         version: int = 1,
     ) -> Step[Any]: ...
     def call(self, id: str, tool: Any, /, *args: Any, **kwargs: Any) -> Step[Any]:
-        """Call a tool of the app with its arguments, or any configured tool by name with a request."""
+        """Call a tool of the app with its arguments, or any configured tool by name with a request.
+
+        Args:
+            id: The step's id.
+            tool: A function with @app.tool, or the name of a configured tool.
+            *args: The function's arguments. After a name, the request.
+            **kwargs: The function's keyword arguments. After a name, `result` (a type), `undo`, `approval` and
+                `version`.
+
+        Raises:
+            CallError: The call was rejected, denied or cancelled.
+            RepeatError: The tool has once_within, and the effect exists already.
+
+        Example:
+            receipt = await run.call("deposit", charge, order)
+            issue = await run.call("report", "github.create_issue", {"title": title}, result=Issue)
+        """
         if isinstance(tool, Tool):
             return steps.step(self._execution, tool._request(_check_id(id), args, kwargs))
         if not isinstance(tool, str):
@@ -137,7 +163,22 @@ class Run:
         concurrency_key: str = "",
         concurrency_limit: int = 0,
     ) -> Step[Any]:
-        """Run a workflow as a task of its own: one of the app, or any other by name, such as "agent"."""
+        """Run a workflow as a task of its own: one of the app, or any other by name, such as "agent".
+
+        Args:
+            id: The step's id.
+            workflow: A function with @app.workflow, or a name.
+            input: The child's input.
+            queue: Its queue. The default is this run's.
+            concurrency_key: Runs with the same key share a limit.
+            concurrency_limit: How many of those may be active at once. The default is one.
+
+        Raises:
+            ChildError: The child has failed or was cancelled.
+
+        Example:
+            parcel = await run.child(f"ship-{item.id}", ship_item, item)
+        """
         own = None if isinstance(workflow, str) else find_workflow(self._app, workflow)
         given = own.input if own else UNTYPED
         result = own.result if own else UNTYPED
@@ -161,8 +202,16 @@ class Run:
         """Return the base URL for a client of a configured model. Its requests are the steps NAME.1, NAME.2 and so on.
 
         A replay compares only those ids, so the name must say what the conversation is about, such as "bill-17".
-        `local` lists the offered functions that are no tools, and are safe to repeat. At a limit, the run waits for an
-        operator.
+
+        Args:
+            name: Unique in the run.
+            model: The model's name in the worker's configuration.
+            local: The offered functions that are no tools, and are safe to repeat.
+            max_turns: After that many requests, the run waits for an operator.
+            max_tokens: The same for tokens.
+
+        Example:
+            client = AsyncOpenAI(base_url=run.model_url("triage", "main"), api_key="unused")
         """
         origin = Origin.here(f'run.model_url("{_check_id(name)}")')
         self._execution.admit(origin)
@@ -183,7 +232,15 @@ class Run:
         return self._relay.open(self._conversations[name])
 
     def sleep(self, id: str, duration: float | timedelta) -> Step[None]:
-        """Wait for a time, in seconds if it is a number. A replay waits only for the remainder."""
+        """Wait for a time without a worker. A replay waits only for the remainder.
+
+        Args:
+            id: The step's id.
+            duration: A timedelta, or seconds.
+
+        Example:
+            await run.sleep("trial", timedelta(days=14))
+        """
         return self._step(wire.Sleep(op="sleep", id=id, ms=self._millis(id, duration)))
 
     @overload
@@ -191,17 +248,43 @@ class Run:
     @overload
     def signal(self, id: str, name: str, type: object = Any, *, question: str = "") -> Step[Any]: ...
     def signal(self, id: str, name: str, type: object = Any, *, question: str = "") -> Step[Any]:
-        """Wait for the next signal of that name whose data fits the type. The operator's inbox shows a question."""
+        """Wait for the next signal of that name whose data fits the type.
+
+        Args:
+            id: The step's id.
+            name: The signal's name. A signal that was sent before the wait counts too.
+            type: The type of its data.
+            question: Shown in the operator's inbox, with a form for the answer.
+
+        Example:
+            payment = await run.signal("payment", "paid", Payment)
+        """
         data = codec(type)
         message = wire.Signal(op="signal", id=id, name=name, result=data.type, question=question, value=data.example())
         return self._step(message, data)
 
     def start(self, step: Step[T]) -> Step[Future[T]]:
-        """Start a call, child, sleep or signal without waiting for its outcome."""
+        """Start a call, child, sleep or signal without waiting for its outcome.
+
+        Args:
+            step: One that is not awaited yet.
+
+        Example:
+            label = await run.start(print_label(order))
+            await pack(order)
+            await label
+        """
         return self._compose("run.start", (step,), lambda _: steps.start(step))
 
     def all(self, *items: Step[T] | Future[T]) -> Step[list[T]]:
-        """Start the steps, and wait for all, even if some fail. Their errors come as an ExceptionGroup."""
+        """Start the steps, and wait for all, even if some fail. Their errors come as an ExceptionGroup.
+
+        Args:
+            *items: Futures, or what `start` takes. The results have their order.
+
+        Example:
+            parcels = await run.all(*(ship(item) for item in order.items))
+        """
 
         async def join(origin: Origin) -> list[T]:
             futures = [await steps.start(item) for item in items]
@@ -220,7 +303,17 @@ class Run:
         return self._compose("run.all", items, join)
 
     def first(self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
-        """Start the steps, and return the future that is ready first. The others go on."""
+        """Start the steps, and return the future that is ready first. The others go on.
+
+        Args:
+            id: The step's id.
+            *items: Futures, or what `start` takes.
+
+        Example:
+            reply = await run.start(run.signal("reply", "reply"))
+            if await run.first("race", reply, run.sleep("patience", 3600)) is not reply:
+                await remind(customer)
+        """
         _check_id(id)
 
         async def race(origin: Origin) -> Future[T]:
@@ -236,6 +329,14 @@ class Run:
         """Give the steps of the block a deadline that outlasts restarts.
 
         A step that misses it raises StepTimeoutError. A child or an unsent call is then cancelled.
+
+        Args:
+            id: The step's id.
+            duration: A timedelta, or seconds.
+
+        Example:
+            async with run.timeout("approval", timedelta(days=3)):
+                await ship(order)
         """
         await self._step(wire.Timeout(op="timeout", id=id, ms=self._millis(id, duration)))
         outer = timeout_id.set(id)
@@ -252,27 +353,65 @@ class Run:
             timeout_id.reset(outer)
 
     def compensate(self, step: str | Step[object] | Future[object]) -> Step[None]:
-        """Undo an earlier call or child now, and wait for that."""
+        """Undo an earlier call or child now, and wait for that.
+
+        Args:
+            step: Its id, the step itself or its future.
+
+        Example:
+            await run.compensate("deposit")
+        """
         if isinstance(step, Step) and step._request:
             step = step._request.message["id"]
         id = step.id if isinstance(step, Future) else _check_id(step)
         return self._step(wire.Compensate(op="compensate", id=id))
 
     def publish(self, id: str, name: str, value: object) -> Step[None]:
-        """Make a value of up to 16 KiB the task's latest of that name, for `Client.value` and the event stream."""
+        """Make a value of up to 16 KiB the task's latest of that name, for `Client.value` and the event stream.
+
+        Args:
+            id: The step's id.
+            name: The name that readers ask for.
+            value: Anything that Pydantic can write as JSON.
+
+        Example:
+            await run.publish("quoted", "quote", quote)
+        """
         data = UNTYPED.encode_valid(value, f'the value of step "{id}"')
         return self._step(wire.Publish(op="publish", id=id, name=name, value=data))
 
     def now(self, id: str) -> Step[datetime]:
-        """Return the time of the database's clock, in UTC."""
+        """Return the time of the database's clock, in UTC.
+
+        Args:
+            id: The step's id.
+
+        Example:
+            started = await run.now("started")
+        """
         return self._step(wire.Now(op="now", id=id), codec(datetime))
 
     def patched(self, id: str) -> Step[bool]:
-        """Report whether to take the new path of the code. It is False for runs that had passed this point before."""
+        """Report whether to take the new path of the code. It is False for runs that had passed this point before.
+
+        Args:
+            id: Names the change. Each use of it in a run gets the same answer.
+
+        Example:
+            if await run.patched("fraud-check"):
+                await check_fraud(order)
+        """
         return self._step(wire.Patched(op="patched", id=id))
 
     def continue_as_new(self, input: object = None) -> NoReturn:
-        """End this run, and give its task a new one with this input and an empty journal."""
+        """End this run, and give its task a new one with this input and an empty journal.
+
+        Args:
+            input: It has the type of the workflow's input.
+
+        Example:
+            run.continue_as_new(Cursor(page=cursor.page + 1))
+        """
         self._execution.admit(Origin.here("run.continue_as_new"))
         raise _Continued(self._workflow.input.encode_request(input, "the input of the next run"))
 
@@ -307,10 +446,7 @@ class Run:
         return await self._execution.perform(Request(origin, message, UNTYPED, idles))
 
     def _millis(self, id: str, duration: float | timedelta) -> int:
-        seconds = duration.total_seconds() if isinstance(duration, timedelta) else duration
-        if not seconds <= _LONGEST:
-            raise PermanentError(f'step "{id}": duration must be at most 100 years')
-        return math.ceil(max(seconds, 0) * 1000 / self._speed)
+        return steps.millis(id, duration, self._execution.speed)
 
 
 def _request(message: wire.Request, result: Codec) -> Request:

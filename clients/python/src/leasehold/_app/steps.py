@@ -1,13 +1,28 @@
 import dataclasses
+import math
 from collections.abc import Callable, Coroutine, Generator
-from typing import Any, Generic, TypeGuard, TypeVar
+from datetime import timedelta
+from typing import Any, Generic, Self, TypeGuard, TypeVar
 
 from . import wire
+from .errors import PermanentError
 from .execution import Execution, Origin, Request
 from .values import codec
 
 T_co = TypeVar("T_co", covariant=True)
 UNTYPED = codec(Any)
+_LONGEST = timedelta(days=36500).total_seconds()
+
+
+def seconds_of(duration: float | timedelta) -> float:
+    return duration.total_seconds() if isinstance(duration, timedelta) else duration
+
+
+def millis(id: str, duration: float | timedelta, speed: float) -> int:
+    seconds = seconds_of(duration)
+    if not seconds <= _LONGEST:
+        raise PermanentError(f'step "{id}": duration must be at most 100 years')
+    return math.ceil(max(seconds, 0) * 1000 / speed)
 
 
 class Step(Coroutine[Any, Any, T_co]):
@@ -28,6 +43,45 @@ class Step(Coroutine[Any, Any, T_co]):
         execution.admit(origin)
         execution.unawaited[origin] = None
 
+    def retry(
+        self, *, attempts: int = 3, backoff: float | timedelta = 1, timeout: float | timedelta | None = None
+    ) -> Self:
+        """Run the function of a `run.do` again if it raises anything but PermanentError, or times out.
+
+        The error of the last attempt fails the run, unless the workflow handles it.
+
+        Args:
+            attempts: How often the function runs at most. A restart does not reset the count.
+            backoff: The pause after the first attempt, in seconds if it is a number. It doubles, up to 100 times that.
+            timeout: The limit of each attempt. An `async def` is then cancelled. A plain `def` goes on in its
+                thread, and its result is dropped.
+
+        Example:
+            rate = await run.do("rate", fetch_rate, "EUR").retry(attempts=5, backoff=2, timeout=10)
+        """
+        origin = self._origin
+        message = self._request.message if self._request and not self._coroutine else None
+        if not message or message["op"] != "do":
+            self._execution.refuse(
+                origin,
+                f"{origin.what} has .retry(), which is only for a run.do that is not awaited yet. "
+                "For a tool, set `attempts` in its entry",
+            )
+        if type(attempts) is not int or not 0 < attempts < 2**31:
+            self._execution.refuse(origin, f"{origin.what}: attempts must be a positive integer")
+        if not isinstance(backoff, int | float | timedelta) or not 0 <= seconds_of(backoff) <= _LONGEST / 100:
+            self._execution.refuse(origin, f"{origin.what}: backoff must be a duration from 0 to a year")
+        if timeout is not None and not (
+            isinstance(timeout, int | float | timedelta) and 0 < seconds_of(timeout) <= _LONGEST
+        ):
+            self._execution.refuse(origin, f"{origin.what}: timeout must be None, or a positive duration")
+        message["retry"] = {
+            "attempts": attempts,
+            "backoff_ms": max(millis(message["id"], backoff, self._execution.speed), 1),  # 0 selects the default
+            "timeout_ms": millis(message["id"], timeout or 0, 1),  # a test's function takes real time
+        }
+        return self
+
     def __del__(self) -> None:
         if self._origin in self._execution.unawaited:
             self._execution.dropped = self._execution.dropped or self._origin
@@ -36,12 +90,23 @@ class Step(Coroutine[Any, Any, T_co]):
         return self._begun().__await__()
 
     def send(self, value: Any, /) -> Any:
+        """For asyncio, which runs a step as a coroutine.
+
+        Args:
+            value: What to resume it with.
+        """
         return self._begun().send(value)
 
     def throw(self, *error: Any) -> Any:
+        """For asyncio, which runs a step as a coroutine.
+
+        Args:
+            *error: What to raise in it.
+        """
         return self._begun().throw(*error)
 
     def close(self) -> None:
+        """Discard a step that has not begun."""
         self._begun().close()
 
     def _begun(self) -> Coroutine[Any, Any, T_co]:

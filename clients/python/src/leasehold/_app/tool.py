@@ -35,7 +35,7 @@ class Tool(Generic[P, T]):
     def __init__(self, definition: Definition) -> None:
         functools.update_wrapper(typing.cast(Any, self), definition.function)
         self._definition = definition
-        self._undo: Undo | bool = True
+        self._undo: Undo | Definition | bool = True
         self._inherited = False
         self._approval = False
         self._version = 1
@@ -47,8 +47,16 @@ class Tool(Generic[P, T]):
     def lookup(self, function: Callable[P, object]) -> Callable[P, Any]:
         """Decorate the function that finds a call's effect without causing one.
 
-        It gets the call's arguments, and returns the call's result or raises AbsentError. If the tool returns
-        None, the lookup returns True.
+        Args:
+            function: It gets the call's arguments, and returns the call's result or raises AbsentError. If the tool
+                returns None, the lookup returns True.
+
+        Example:
+            @charge.lookup
+            async def find_charge(order: Order) -> str:
+                if payment := await payments.find(leasehold.idempotency_key()):
+                    return payment
+                raise leasehold.AbsentError
         """
         own = self._definition
         try:
@@ -61,14 +69,20 @@ class Tool(Generic[P, T]):
     def undo(self, tool: U) -> U:
         """Decorate the tool that undoes this one if a Python workflow fails or is cancelled after calling it.
 
-        Its parameter `result` gets the call's result, and the others get the call's arguments of the same name.
+        Args:
+            tool: Its parameter `result` gets the call's result, and the others get the call's arguments of the same
+                name.
+
+        Example:
+            @charge.undo
+            @app.tool
+            async def refund(result: str) -> None:
+                await payments.refund(result)
         """
         own = self._definition
         if not isinstance(tool, Tool):
             raise TypeError(f"the undo of {own.name} must be a tool: add @app.tool below @{own.name}.undo")
-        for name, parameter in tool._definition.signature.parameters.items():
-            if name not in ("result", *own.signature.parameters) and parameter.default is parameter.empty:
-                raise TypeError(f"the undo of {own.name}: parameter {name} is neither `result` nor one of {own.name}")
+        own.check_undo(tool._definition)
         own.undo = tool._definition
         own.undo.is_undo = True
         return tool
@@ -77,18 +91,32 @@ class Tool(Generic[P, T]):
         self,
         *,
         approval: bool | None = None,
-        undo: Undo | bool | None = None,
+        undo: "Undo | Tool[..., Any] | bool | None" = None,
         inherited: bool | None = None,
         version: int | None = None,
     ) -> Self:
         """Return the tool with other options for its calls.
 
-        `undo` replaces the tool's own, or drops it if False. `inherited` is that of Undo, for the tool's own.
-        Raise `version` when you change the request of a `run.call` that live runs may have made.
+        Args:
+            approval: Whether an operator must approve each call. False does not lift the approval of the tool's entry.
+            undo: Replaces the tool's own undo, or drops it if False. Another tool gets its arguments as with
+                `@tool.undo`, and its entry needs the data rules of those values.
+            inherited: That of Undo, for an undo that is a tool.
+            version: Raise it when you change the request of a `run.call` that live runs may have made.
+
+        Example:
+            await refund.options(approval=cents > 10_000)(payment, cents)
         """
         tool = copy.copy(self)
         tool._approval = self._approval if approval is None else approval
-        tool._undo = self._undo if undo is None else undo
+        if isinstance(undo, Tool):
+            self._definition.check_undo(undo._definition)
+            tool._undo = undo._definition
+            tool._undo.is_undo = True
+        elif undo and not isinstance(undo, Undo | bool):
+            raise TypeError(f"the undo of {self._definition.name} must be a function with @app.tool, an Undo or False")
+        elif undo is not None:
+            tool._undo = undo
         tool._inherited = self._inherited if inherited is None else inherited
         tool._version = self._version if version is None else version
         return tool
@@ -99,18 +127,31 @@ class Tool(Generic[P, T]):
         return self.for_model_with()
 
     def for_model_with(self, /, **fixed: object) -> ModelFunction:
-        """Like `for_model`, but with arguments that the model neither sees nor chooses."""
+        """Like `for_model`, but with arguments that the model neither sees nor chooses.
+
+        Args:
+            **fixed: Those arguments, by name.
+
+        Example:
+            tools = [refund.for_model_with(customer=ticket.customer)]
+        """
         return for_model.make(self._definition, fixed, lambda arguments: self._request("", (), arguments, as_text=True))
 
     def _request(self, id: str, args: tuple[object, ...], kwargs: dict[str, object], as_text: bool = False) -> Request:
         """Return the request for a call. With `as_text`, the worker replies with each outcome as text for a model."""
         own = self._definition
         request = own.encode(args, kwargs)
-        undo = own.undo_of(request, self._inherited) if self._undo is True else self._undo or None
-        message = call_message(id, own.name, request, own.result, undo, self._approval, self._version)
+        undo = own.undo if self._undo is True else self._undo or None
+        if isinstance(undo, Definition):
+            template = undo.undo_template(request)
+            call = Undo(undo.name, template, self._inherited)
+            message = call_message(id, own.name, request, own.result, call, self._approval, self._version)
+            message["undo"]["signature"] = undo.digest
+            if undo is not own.undo:
+                message["undo"]["copies"] = list(template)
+        else:
+            message = call_message(id, own.name, request, own.result, undo, self._approval, self._version)
         message["signature"] = own.digest
-        if own.undo and self._undo is True:
-            message["undo"]["signature"] = own.undo.digest
         if own.request.history:
             message["history"] = own.request.history
         if as_text:

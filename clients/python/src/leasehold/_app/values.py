@@ -9,6 +9,7 @@ import re
 import types
 import typing
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
+from datetime import datetime
 from itertools import islice
 from typing import Any
 
@@ -18,6 +19,7 @@ from pydantic_core import core_schema, to_jsonable_python
 
 from . import exact, wire
 from .errors import ArgumentsError, PermanentError
+from .notices import warn_once
 
 _MAX_FIELDS = 500
 _MAX_DEPTH = 100
@@ -263,6 +265,11 @@ def _correct(data: Any, value: Any, path: str) -> Any:
     if isinstance(data, str):
         if data == "**********" and hasattr(value, "get_secret_value"):
             raise UnstorableError(path[1:], "a secret type would be sent as stars. Use str, and a data rule")
+        if isinstance(value, datetime) and value.tzinfo and value.tzinfo.utcoffset(None) is None:
+            warn_once(
+                "JSON keeps only the offset of a datetime, not its named time zone. "
+                "After a step, call astimezone(zone) before you add days to it"
+            )
         return value if isinstance(value, exact.Number) else data
     if isinstance(data, dict):
         members = _members(value, data)

@@ -73,6 +73,13 @@ class UndoCall(TypedDict):
     request: object
     inherited: bool
     signature: NotRequired[str]
+    copies: NotRequired[list[str]]
+
+
+class RetryPolicy(TypedDict):
+    attempts: int
+    backoff_ms: int
+    timeout_ms: int
 
 
 class ModelOptions(TypedDict):
@@ -119,6 +126,7 @@ class Start(TypedDict):
     op: Literal["start"]
     value: object
     task_id: str
+    traceparent: NotRequired[str]
 
 
 class Reply(TypedDict):
@@ -132,6 +140,7 @@ class Reply(TypedDict):
 class Execute(TypedDict):
     op: Literal["execute"]
     ref: int
+    attempt: NotRequired[int]
 
 
 class Stop(TypedDict):
@@ -176,6 +185,7 @@ class _Startable(_Request):
 class Do(_Request):
     op: Literal["do"]
     result: ValueType
+    retry: NotRequired[RetryPolicy]
 
 
 class Model(_Request):
@@ -303,9 +313,17 @@ class Restart(TypedDict):
 class Result(TypedDict):
     op: Literal["result"]
     ref: int
+    attempt: NotRequired[int]
     value: NotRequired[object]
     raised: NotRequired[Raised]
     misfit: NotRequired[Misfit]
+
+
+class Progress(TypedDict):
+    op: Literal["progress"]
+    ref: int
+    attempt: int
+    text: str
 
 
 class Shutdown(TypedDict):
@@ -318,7 +336,7 @@ class Misuse(TypedDict):
     misuse: Mismatch
 
 
-Notice = Return | Continue | Raise | Restart | Result | Shutdown | Misuse
+Notice = Return | Continue | Raise | Restart | Result | Progress | Shutdown | Misuse
 
 
 def encode(message: Welcome | Refuse | Notice) -> bytes:

@@ -8,7 +8,7 @@ import time
 import weakref
 from typing import cast
 
-from . import wire
+from . import traces, wire
 from .app import App, Workflow
 from .execution import Execution
 from .loops import Loops
@@ -75,8 +75,9 @@ class WorkflowServer:
         if order["op"] != "start":
             execution.receive(order)
             return
-        run = Run(self.app, workflow, execution, order["task_id"], self.speed, self.relay)
-        task = execution.start(lambda: call_workflow(run, order["value"]))
+        run = Run(self.app, workflow, execution, order["task_id"], self.relay)
+        with traces.continued(order.get("traceparent")):
+            task = execution.start(lambda: call_workflow(run, order["value"]))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
@@ -165,7 +166,9 @@ class _Connection(asyncio.Protocol):
             return
         self._timer.cancel()
         loops = server.loops
-        self._execution = Execution(loops.code.loop, lambda line: loops.network.put(lambda: self._write(line)))
+        self._execution = Execution(
+            loops.code.loop, lambda line: loops.network.put(lambda: self._write(line)), server.speed
+        )
         server.connections[self._execution] = self
         welcome = wire.Welcome(input=self._workflow.input.type, result=self._workflow.result.type, replay=server.replay)
         self._write(wire.encode(welcome))

@@ -1,0 +1,16 @@
+package apphost_test
+
+import "testing"
+
+func TestLateResultDoesNotAnswerTheNextAttempt(t *testing.T) {
+	const request = `> {"op":"do","ref":1,"id":"load","retry":{"attempts":3,"backoff_ms":1}}`
+	setup(t).execution().play(request + `
+		< {"op":"execute","ref":1,"attempt":0}
+		> {"op":"result","ref":1,"raised":{"type":"OSError"}}
+		< {"op":"execute","ref":1,"attempt":1}
+		> {"op":"result","ref":1,"attempt":0,"value":"late"}
+		> {"op":"result","ref":1,"attempt":1,"value":"fresh"}
+		< {"op":"reply","ref":1,"id":"load","value":"fresh"}
+	`).replay().play(request + `
+		< {"op":"reply","ref":1,"id":"load","value":"fresh"}`)
+}

@@ -1,0 +1,34 @@
+package apphost
+
+import (
+	"slices"
+	"strings"
+)
+
+// exposedByUndo returns a field of a new call's undo that copies a protected value and has no data rule itself, or "".
+func (e *execution) exposedByUndo(r *callRequest) string {
+	if r.Undo == nil || len(r.Undo.Copies) == 0 || e.engine.Registered(r.ID) {
+		return ""
+	}
+	protected := e.worker.ProtectedFields(r.Name)
+	for _, pointer := range e.worker.ProtectedResult(r.Name) {
+		if pointer != "/error" { // only a rejection has it, which is not undone
+			protected = append(protected, "/result"+pointer)
+		}
+	}
+	rules := e.worker.ProtectedFields(r.Undo.Tool)
+	for _, name := range r.Undo.Copies {
+		for _, field := range protected {
+			if field == "" {
+				field = "/" + name
+			}
+			if covers("/"+name, field) && !slices.ContainsFunc(rules, func(rule string) bool { return covers(rule, field) }) {
+				return field
+			}
+		}
+	}
+	return ""
+}
+
+// covers reports whether the value at the JSON Pointer inner is a part of that at outer.
+func covers(outer, inner string) bool { return strings.HasPrefix(inner+"/", outer+"/") }
