@@ -129,7 +129,7 @@ func TestCredentialsAreRereadPerRequestAndRedacted(t *testing.T) {
 						t.Errorf("sent %q, want %q", got, want)
 					}
 				}
-				wiretest.Replace(t, file, []byte("second-password\n"))
+				wiretest.Replace(t, file, []byte("\nsecond-password\r\n \n\n")) // blank lines are ignored
 			}
 			if seen := r.seen(); len(seen) != 4 || seen[2].Header.Get("Authorization") != tt.second || seen[3].Header.Get("Authorization") != tt.second {
 				t.Errorf("after the rotation came %v", seen)

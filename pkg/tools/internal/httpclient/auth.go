@@ -55,6 +55,9 @@ func (c *checker) secretOf(key, name, env, file string) secret.Source {
 	}
 	return func() (string, error) {
 		value, err := read()
+		if line := onlyLine(value); line != "" {
+			value = line
+		}
 		if err == nil && !Sendable(value) {
 			err = ErrUnsendable
 		}
@@ -63,6 +66,20 @@ func (c *checker) secretOf(key, name, env, file string) secret.Source {
 		}
 		return value, nil
 	}
+}
+
+// onlyLine returns the one line of a secret that is not blank, or "". It keeps that line's spaces, as a password may have them.
+func onlyLine(value string) (only string) {
+	for line := range strings.Lines(value) {
+		switch {
+		case strings.TrimSpace(line) == "":
+		case only != "":
+			return ""
+		default:
+			only = strings.TrimRight(line, "\r\n")
+		}
+	}
+	return only
 }
 
 func (c *checker) username(key, name string) {
