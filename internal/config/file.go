@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -20,10 +21,14 @@ type file struct {
 	notify []Notify
 }
 
-// readFile parses the file strictly. It returns an error only if parsing cannot continue, and adds
+// readFile parses the file, or content if that is set, strictly. It returns an error only if parsing cannot continue, and adds
 // other errors to p.
-func readFile(name string, known map[string]leaf, p *problems) (file, error) {
+func readFile(name string, content *yaml.Node, known map[string]leaf, p *problems) (file, error) {
 	f := file{name: name, values: map[string]any{}, places: map[string]string{}}
+	if content != nil {
+		f.section(copyWithLines(content, 1), "", known, p)
+		return f, nil
+	}
 	if name == "" {
 		return f, nil
 	}
@@ -36,6 +41,18 @@ func readFile(name string, known map[string]leaf, p *problems) (file, error) {
 	}
 	f.section(root, "", known, p)
 	return f, nil
+}
+
+// copyWithLines copies a tree, which reading would change. A node without a line gets that of its parent.
+func copyWithLines(n *yaml.Node, parentLine int) *yaml.Node {
+	c := *n
+	c.Line = cmp.Or(n.Line, parentLine)
+	c.Tag = n.ShortTag()
+	c.Content = nil
+	for _, child := range n.Content {
+		c.Content = append(c.Content, copyWithLines(child, c.Line))
+	}
+	return &c
 }
 
 // section reads one mapping below path.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-viper/mapstructure/v2"
 	"github.com/spf13/viper"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -31,6 +32,8 @@ type Options struct {
 	// File is the YAML file; empty means the one that LEASEHOLD_CONFIG names,
 	// or none.
 	File string
+	// Document, if set, is used as the content of File. Its nodes without a line count as their parent's line.
+	Document *yaml.Node
 	// Environ is the environment, as os.Environ returns it.
 	Environ []string
 	// Set holds key=value pairs from flags.
@@ -61,7 +64,7 @@ func Load(o Options) (*Config, error) {
 	}
 
 	var p problems
-	f, err := readFile(name, known, &p)
+	f, err := readFile(name, o.Document, known, &p)
 	if err != nil {
 		return nil, err
 	}

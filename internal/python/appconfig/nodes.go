@@ -72,8 +72,9 @@ func keep(n *yaml.Node, keys ...string) {
 	n.Content = kept
 }
 
-// unstyled has a node that was read from JSON print as YAML.
+// unstyled has a node that was read from JSON print as YAML. It drops the lines, which are not those of the file.
 func unstyled(n *yaml.Node) *yaml.Node {
+	n.Line = 0
 	if n.Kind == yaml.ScalarNode || slices.ContainsFunc(n.Content, func(part *yaml.Node) bool { return part.Kind != yaml.ScalarNode }) {
 		n.Style = 0
 	}
