@@ -79,6 +79,12 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	return out, err
 }
 
+// HastenRuns has workers try now the runs that are blocked, lack something or wait after a failed attempt.
+func (s *Service) HastenRuns(ctx context.Context, by store.Actor) error {
+	_, err := dbquery.HastenRuns(ctx, s.store.Pool(), by.Name, by.Reason)
+	return err
+}
+
 // CountInbox counts all that needs an operator: operations that are not snoozed, blocked runs and
 // questions.
 func (s *Service) CountInbox(ctx context.Context) (int, error) {

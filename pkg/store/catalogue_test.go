@@ -158,6 +158,7 @@ var withoutLease = map[string]string{
 	"acquire_lease_v2":          "as acquire_lease",
 	"continue_run":              "operator; only the mismatch that was seen, audited",
 	"continue_run_v2":           "as continue_run",
+	"hasten_runs":               "operator; ends the pauses of queued runs, audited; changes no status",
 	"send_signal_v2":            "as send_signal",
 	"signal_with_start_v2":      "as signal_with_start",
 	"entry_role":                "reads only its arguments",

@@ -5,12 +5,21 @@ import (
 	"encoding/json"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A worker makes these reads for a run whose code has changed. Each returns a zero value if the lease is lost.
+// -- name: HastenRuns
+const hastenRunsSQL = `SELECT leasehold.hasten_runs(@actor, @reason)`
+
+// HastenRuns ends the pauses of the runs that new code may let go on, and returns their number.
+func HastenRuns(ctx context.Context, pool *pgxpool.Pool, actor, reason string) (int, error) {
+	return queryValue[int](ctx, pool, "hasten runs", hastenRunsSQL, pgx.NamedArgs{"actor": actor, "reason": reason})
+}
+
+// A worker makes the following reads for a run whose code has changed. Each returns a zero value if the lease is lost.
 
 // -- name: ReadRecordedRequest
 const recordedRequestSQL = `SELECT leasehold.read_recorded_request($1, $2, $3, $4)`

@@ -48,6 +48,31 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.continue_run_v2 TO leasehold_operator;
 
+-- hasten_runs ends the pause of each run that new code may let go on: it is blocked, its worker lacked something, or
+-- its attempt has failed. It allows no mismatch. A run keeps the pause before its last attempt, which could fail it.
+-- It reads the whole queue, so it is meant for the database of `leasehold dev`.
+CREATE OR REPLACE FUNCTION leasehold.hasten_runs(p_actor text, p_reason text) RETURNS integer
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+  v_runs uuid[];
+BEGIN
+  PERFORM require_reason(p_reason);
+  v_runs := ARRAY(
+    SELECT q.run_id FROM run_queue q JOIN agent_runs r ON r.run_id = q.run_id CROSS JOIN LATERAL last_entry(q.run_id) e
+    WHERE NOT q.ready AND CASE e.kind
+      WHEN 'retry' THEN r.attempts < r.max_attempts - 1
+      ELSE e.payload ?| '{blocked,missing_app,missing_tool,missing_model,missing_field}' END
+    FOR UPDATE OF q SKIP LOCKED);
+  IF cardinality(v_runs) > 0 THEN
+    PERFORM enter_gate(false);
+    PERFORM requeue_runs(v_runs, clock_timestamp());
+    PERFORM write_audit(p_actor, 'hasten', NULL, NULL, NULL, p_reason, jsonb_build_object('runs', cardinality(v_runs)));
+  END IF;
+  RETURN cardinality(v_runs);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.hasten_runs TO leasehold_operator;
+
 -- forget_blocks removes the rows of finished runs. A sweep does it, so that finishing a run
 -- costs no extra statement.
 CREATE OR REPLACE FUNCTION leasehold.forget_blocks() RETURNS void
