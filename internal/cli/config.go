@@ -61,11 +61,11 @@ func (e *env) configValidate() *cobra.Command {
 		Use: "validate", Short: "Validate the configuration and its tools, and report all errors", Example: `  leasehold config validate --config leasehold.yaml`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
-			n, err := e.checkTools()
+			cfg, err := e.load("")
 			if err != nil {
 				return err
 			}
-			cfg, err := e.load("")
+			n, err := e.checkTools(cfg)
 			if err != nil {
 				return err
 			}
@@ -115,11 +115,7 @@ func (e *env) warnOfUnsetEdition(cfg *config.Config) {
 }
 
 // checkTools builds the configured tools, which validates them, and returns their number.
-func (e *env) checkTools() (int, error) {
-	cfg, err := e.load("")
-	if err != nil {
-		return 0, err
-	}
+func (e *env) checkTools(cfg *config.Config) (int, error) {
 	registry, err := config.BuildRegistry(cfg, e.program.Tools, tools.Deps{Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		return 0, usageError{err}

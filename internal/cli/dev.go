@@ -15,7 +15,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/pkg/devdb"
 )
 
 // devOptions are the flags of `leasehold dev`.
@@ -26,6 +25,7 @@ type devOptions struct {
 	noFetch   bool
 	pgPort    int
 	app       string
+	reload    bool
 	// stubbedApp is a file with a devApp.
 	stubbedApp string
 }
@@ -36,7 +36,8 @@ func (e *env) devCommand() *cobra.Command {
 		Use:   "dev",
 		Short: "Run PostgreSQL, a worker, a dispatcher, a reconciler and the console locally",
 		Long: `Run PostgreSQL, a worker, a dispatcher, a reconciler and the console as local
-processes, and print their addresses. PostgreSQL runs as an unprivileged user.
+processes. Print their addresses once they are ready, and then the cause of each
+run that is not moving. PostgreSQL runs as an unprivileged user.
 Ctrl-C drains and stops all processes.
 
 Use --config for your tools and settings, and --set to change a setting for
@@ -45,15 +46,21 @@ Commands such as ` + "`leasehold task create`" + ` in the same directory connect
 automatically. Data is kept in --dir unless --ephemeral is set.
 
 With --app, the workflows and tools of a Python app run too, with the python3 on
-the path. A tool without an entry in --config has class none, and the default
+the path. If no virtual environment is active and this program is in one, that
+one is used. A tool without an entry in --config has class none, and the default
 edition is 2. Live runs that do not fit the code are reported, as by run check.
+breakpoint() opens pdb on this terminal.
+
+With --reload, a change to --config or to a module that the app has imported
+loads both again. Running calls finish on the old code. After an error, runs
+wait for the next change.
 
 The console listens on console.listen, always on loopback. Default ports that are
 in use are replaced by free ones. A second dev with the same --dir is a conflict
 (exit code 4).`,
 		Example: `  leasehold dev
   leasehold dev --config leasehold.yaml
-  leasehold dev --app shop:app`,
+  leasehold dev --app shop:app --reload`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return e.dev(cmd.Context(), o) },
 	}
@@ -63,19 +70,28 @@ in use are replaced by free ones. A second dev with the same --dir is a conflict
 	cmd.Flags().BoolVar(&o.noFetch, "no-fetch", false, "do not download PostgreSQL if none is found")
 	cmd.Flags().IntVar(&o.pgPort, "postgres-port", 0, "PostgreSQL port (default: a free port)")
 	cmd.Flags().StringVar(&o.app, "app", "", "a Python module and its leasehold.App, such as shop:app")
+	cmd.Flags().BoolVar(&o.reload, "reload", false, "reload --app when its modules or --config change")
 	cmd.Flags().StringVar(&o.stubbedApp, "stubbed-app", "", "private to the pytest fixture")
 	cmd.Flags().Lookup("stubbed-app").Hidden = true
 	return cmd
 }
 
-func (e *env) dev(ctx context.Context, o devOptions) (err error) {
+func (e *env) dev(ctx context.Context, o devOptions) error {
+	if o.reload && o.app == "" {
+		return usageError{errors.New("--reload needs --app, such as --app shop:app")}
+	}
 	dir, err := filepath.Abs(o.dir)
 	if err != nil {
 		return fmt.Errorf("resolve --dir: %w", err)
 	}
-	file := filepath.Join(dir, "leasehold.yaml")
-	if sameFile(file, e.configFile) {
-		return usageError{fmt.Errorf("--config: dev overwrites and deletes %s; use another file or another --dir", file)}
+	source := e.configFile
+	if o.app != "" {
+		source = e.appFile()
+	}
+	for _, name := range []string{commandsConfig, childrenConfig} {
+		if file := filepath.Join(dir, name); sameFile(file, source) {
+			return usageError{fmt.Errorf("--config: dev overwrites and deletes %s; use another file or another --dir", file)}
+		}
 	}
 	// The server's unprivileged user must be able to traverse it.
 	if err := os.MkdirAll(dir, 0o755); err != nil {
@@ -86,54 +102,7 @@ func (e *env) dev(ctx context.Context, o devOptions) (err error) {
 		return err
 	}
 	defer unlock()
-	var ports devPorts
-	defer ports.release()
-	var app devApp
-	if o.app != "" || o.stubbedApp != "" {
-		if app, err = e.prepareApp(ctx, o, dir, &ports); err != nil {
-			return err
-		}
-	}
-	// Report configuration errors now, instead of from three child processes.
-	if _, err := e.checkTools(); err != nil {
-		return err
-	}
-	addresses, err := e.devAddresses(ctx, &ports)
-	if err != nil {
-		return err
-	}
-	ctx, quit := context.WithCancel(ctx)
-	defer quit()
-	if o.app != "" {
-		stopApp := e.startApp(ctx, o.app, app, quit)
-		defer func() { err = cmp.Or(stopApp(), err) }()
-	}
-	e.say("starting PostgreSQL …")
-	opts := devdb.Options{Port: o.pgPort, BinDir: o.pgBin, NoFetch: o.noFetch}
-	if !o.ephemeral {
-		opts.Dir = e.dataFolder(dir)
-	}
-	cluster, err := devdb.Start(ctx, opts)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, cluster.Close()) }()
-	if err := writeDevConfig(file, e.configFile, cluster); err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, os.Remove(file)) }()
-
-	children, err := e.startDevProcesses(ctx, dir, file, addresses)
-	if err != nil {
-		return err
-	}
-	e.announce(cluster, file, dir, o.ephemeral, children)
-	if o.app != "" {
-		defer e.checkInBackground(ctx, o.app, app.Description, file, cluster.DSN("operator"))()
-	}
-	err = e.superviseDev(ctx, children, cluster.Done())
-	e.say("stopped")
-	return err
+	return e.runDev(ctx, o, dir)
 }
 
 func sameFile(a, b string) bool {
@@ -181,29 +150,33 @@ func (e *env) dataFolder(dir string) string {
 }
 
 // announceMCP prints the endpoint, with a client's configuration if there is a tool to call.
-func (e *env) announceMCP(url string) {
-	if cfg, err := e.load(""); err != nil || !slices.ContainsFunc(cfg.Tools, func(t config.Tool) bool { return t.Expose }) {
-		e.say("MCP          %s   (no tool has expose: true)", url)
+func (d *devSession) announceMCP(url string) {
+	if !slices.ContainsFunc(d.cfg.Tools, func(t config.Tool) bool { return t.Expose }) {
+		d.say("MCP          %s   (no tool has expose: true)", url)
 		return
 	}
-	e.say("MCP          %s   (loopback, no token)", url)
-	e.say(`             {"mcpServers": {"leasehold": {"type": "http", "url": %q}}}`, url)
+	d.say("MCP          %s   (loopback, no token)", url)
+	d.say(`             {"mcpServers": {"leasehold": {"type": "http", "url": %q}}}`, url)
 }
 
-func (e *env) announce(cluster *devdb.DB, file, dir string, ephemeral bool, children []*devProcess) {
-	kept := "kept in " + dir
-	if ephemeral {
+func (d *devSession) announceApp() {
+	if d.options.app != "" {
+		d.say("%-12s pid %-7d %s", appWorkflows, d.current.PID(appWorkflows), d.app.WorkflowServer.Address)
+		d.say("%-12s pid %-7d %s", appTools, d.current.PID(appTools), d.app.ToolServer.Address)
+	}
+}
+
+func (d *devSession) announce() {
+	kept := "kept in " + d.dir
+	if d.options.ephemeral {
 		kept = "deleted on exit"
 	}
-	e.say("PostgreSQL   on loopback; the configuration has its DSNs   (data %s, log %s)", kept, cluster.LogFile())
-	e.say("Configuration %s", file)
-	for _, c := range children {
-		if c.role == devConsole {
-			e.say("Console      http://%s   (loopback, no login; log %s)", c.listen, c.log)
-			e.announceMCP("http://" + c.listen + "/mcp")
-			continue
-		}
-		e.say("%-12s pid %-7d http://%s/metrics   log %s", c.role, c.cmd.Process.Pid, c.listen, c.log)
+	d.say("PostgreSQL   on loopback; the configuration has its DSNs   (data %s, log %s)", kept, d.cluster.LogFile())
+	d.say("Configuration %s", filepath.Join(d.dir, commandsConfig))
+	d.say("Console      http://%s   (loopback, no login; log %s)", d.addresses[devConsole], d.logFile(devConsole))
+	d.announceMCP("http://" + d.addresses[devConsole] + "/mcp")
+	for _, role := range devRoles() {
+		d.say("%-12s pid %-7d http://%s/metrics   log %s", role, d.current.PID(string(role)), d.addresses[role], d.logFile(role))
 	}
-	e.say("\nTry: leasehold task create -f TASK.yaml · leasehold run list · leasehold operation list\nCtrl-C drains and stops.")
+	d.say("\nTry: leasehold task create -f TASK.yaml · leasehold run list · leasehold operation list\nCtrl-C drains and stops.")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"os"
 	"strconv"
 
 	"github.com/leasehold/leasehold/internal/app/httpserver"
@@ -24,12 +23,20 @@ func (p *devPorts) reserve(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	l, err := lc.Listen(ctx, "tcp", address)
-	if err != nil {
+	if err := tryListen(ctx, address); err != nil {
 		_ = reservation.Close()
 		return err
 	}
 	p.held = append(p.held, reservation)
+	return nil
+}
+
+// tryListen fails if the address is in use.
+func tryListen(ctx context.Context, address string) error {
+	l, err := new(net.ListenConfig).Listen(ctx, "tcp", address)
+	if err != nil {
+		return err
+	}
 	return l.Close()
 }
 
@@ -52,24 +59,22 @@ func (p *devPorts) release() {
 	for _, reservation := range p.held {
 		_ = reservation.Close()
 	}
+	p.held = nil
 }
 
-// devAddresses reserves an address for each child.
-func (e *env) devAddresses(ctx context.Context, ports *devPorts) (map[config.Role]string, error) {
-	cfg, err := config.Load(config.Options{File: e.configFile, Environ: os.Environ(), Set: e.set, Factories: e.program.Tools})
-	if err != nil {
-		return nil, err
-	}
-	addresses := map[config.Role]string{}
-	if addresses[devConsole], err = e.devConsoleAddress(ctx, ports, cfg.Console.Listen); err != nil {
-		return nil, err
-	}
-	for _, role := range []config.Role{config.RoleWorker, config.RoleDispatcher, config.RoleReconciler} {
-		if addresses[role], err = ports.reserveNear(ctx, config.HTTP{}.Address(role)); err != nil {
-			return nil, err
+// reserveAddresses reserves an address for each role, and at the first load for the console.
+func (d *devSession) reserveAddresses(ctx context.Context) (err error) {
+	if d.addresses[devConsole] == "" {
+		if d.addresses[devConsole], err = d.devConsoleAddress(ctx, &d.fixedPorts, d.cfg.Console.Listen); err != nil {
+			return err
 		}
 	}
-	return addresses, nil
+	for _, role := range devRoles() {
+		if d.addresses[role], err = d.shiftingPorts.reserveNear(ctx, config.HTTP{}.Address(role)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 func (e *env) devConsoleAddress(ctx context.Context, ports *devPorts, configured string) (string, error) {

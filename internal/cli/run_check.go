@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/app"
+	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/control/causes"
@@ -138,36 +139,30 @@ func (e *env) checkRuns(
 		}
 		code.App = &runcheck.App{Workflows: description.Workflows, Address: address, Command: func(ctx context.Context, flags ...string) *exec.Cmd {
 			cmd := pythonCommand(ctx, append([]string{"workflows", reference}, flags...)...)
-			cmd.SysProcAttr = childAttributes()
+			cmd.Env = append(cmd.Environ(), noBreakpoints)
+			cmd.SysProcAttr = supervisor.ChildAttributes()
 			return cmd
 		}}
 	}
 	return service.CheckRuns(ctx, q, code)
 }
 
-// checkInBackground is the check of `leasehold dev`. It prints only findings, and decides nothing: a
+// startCheck runs the check of `leasehold dev` until stopCheck. It prints only findings, and decides nothing: a
 // release that some runs do not fit may be the rollback that the others need.
-func (e *env) checkInBackground(ctx context.Context, reference string, description appconfig.Description, file, dsn string) (stop func()) {
-	// The user's settings may name another database than dev's own.
-	own := &env{Streams: e.Streams, program: e.program, configFile: file, set: []string{"database.roles.operator.dsn=" + dsn}}
+func (d *devSession) startCheck(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var check sync.WaitGroup
 	check.Go(func() {
-		var report runcheck.Report
-		st, err := own.openWith(ctx, store.Config{MaxConns: checkConnections, AppName: app.SessionName("cli")})
-		if err == nil {
-			defer st.Close()
-			report, err = e.checkRuns(ctx, own.service(st), control.CheckQuery{}, reference, description)
-		}
+		report, err := d.checkRuns(ctx, d.control, control.CheckQuery{}, d.options.app, d.app.Description)
 		switch {
 		case ctx.Err() != nil:
 		case err != nil:
-			e.say("warning: the live runs were not checked: %v", err)
+			d.say("warning: the live runs were not checked: %v", err)
 		case len(report.Groups) > 0:
-			e.say("\n%s%s\nSee %s", formatFindings(report), summarizeCheck(report), changeGuide)
+			d.say("\n%s%s\nSee %s", formatFindings(report), summarizeCheck(report), changeGuide)
 		}
 	})
-	return func() {
+	d.stopCheck = func() {
 		cancel()
 		check.Wait()
 	}

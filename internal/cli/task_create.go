@@ -32,6 +32,7 @@ definition under an existing id is a conflict (exit code 4).
 --wait waits for the tasks and prints a single task's result as JSON. Several
 tasks, or -o, give a list. The exit code is 6 if a task failed, else 7 if one was
 cancelled, else 4 after --timeout. Interrupting the wait does not affect the tasks.
+While a task is not moving, each new cause is printed to standard error.
 
 If TRACEPARENT is set (W3C Trace Context), each run's trace links to that span.`,
 		Example: `  leasehold task create -f order-1.yaml

@@ -40,10 +40,11 @@ func (e *env) awaitTasks(ctx context.Context, st ledger, created []createdTask, 
 	}
 	var errs []error
 	status := newProgress(e.Err)
+	results := &causeReporter{ledger: st, printer: causePrinter{env: e}, status: status, began: time.Now()}
 	for i := range tasks {
 		t := &tasks[i]
 		status.show("Waiting for task %d of %d", i+1, len(tasks))
-		r, err := client.WaitFinished(ctx, st, t.TaskID)
+		r, err := client.WaitFinished(ctx, results, t.TaskID)
 		if r.Status != "" {
 			t.RunID, t.Status, t.Result, t.Failure, t.Purged = r.RunID, r.Status, r.Result, r.Failure, r.Purged
 			t.FailureCode, t.Masked = r.FailureCode, r.Masked

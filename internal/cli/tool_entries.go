@@ -3,14 +3,11 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"net/url"
 	"os"
-	"os/exec"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"go.yaml.in/yaml/v3"
@@ -74,41 +71,20 @@ func (e *env) printEntries(ctx context.Context, app string, server appconfig.Ser
 
 // checkCompleted refuses a misspelt key, which would drop a rule from the entries. It opens no secret.
 func (e *env) checkCompleted(file *yaml.Node) error {
-	temporary, err := os.CreateTemp("", "with-app-*.yaml")
-	if err != nil {
-		return fmt.Errorf("check the entries: %w", err)
-	}
-	defer func() { _ = os.Remove(temporary.Name()) }()
-	if err := errors.Join(yaml.NewEncoder(temporary).Encode(file), temporary.Close()); err != nil {
-		return fmt.Errorf("check the entries: %w", err)
-	}
-	cfg, err := config.Load(config.Options{File: temporary.Name(), Factories: e.program.Tools})
+	cfg, err := config.Load(config.Options{File: e.appFileName(), Document: file, Factories: e.program.Tools})
 	if err == nil {
 		_, err = config.Promises(cfg, e.program.Tools, tools.Deps{Logger: slog.New(slog.DiscardHandler)})
 	}
 	if err != nil {
-		return usageError{fmt.Errorf("%s, with the app's tools: %w", e.appFile(), err)}
+		return usageError{err}
 	}
 	return nil
 }
 
-func pythonCommand(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, "python3", append([]string{"-u", "-m", "leasehold"}, args...)...)
-}
-
-func describeApp(ctx context.Context, app string) (appconfig.Description, error) {
-	var description appconfig.Description
-	var said strings.Builder
-	cmd := pythonCommand(ctx, "describe", "--", app)
-	cmd.Stderr = &said
-	out, err := cmd.Output()
-	if err := cmp.Or(err, json.Unmarshal(out, &description)); err != nil {
-		return description, usageError{fmt.Errorf("--app: %s", cmp.Or(strings.TrimSpace(said.String()), err.Error()))}
-	}
-	return description, nil
-}
-
 func (e *env) appFile() string { return cmp.Or(e.configFile, os.Getenv("LEASEHOLD_CONFIG")) }
+
+// appFileName names the completed configuration in errors.
+func (e *env) appFileName() string { return cmp.Or(e.appFile(), "--app") }
 
 // loadAppFile reads the user's configuration, whose entries for the app's tools need not be complete.
 func (e *env) loadAppFile() (*yaml.Node, error) {
@@ -131,7 +107,7 @@ func (e *env) loadAppFile() (*yaml.Node, error) {
 func (e *env) addAppTools(description appconfig.Description, file *yaml.Node, server appconfig.Server) ([]*yaml.Node, error) {
 	entries, err := description.AddTools(file, server)
 	if err != nil {
-		return nil, usageError{fmt.Errorf("%s: %w", cmp.Or(e.appFile(), "--app"), err)}
+		return nil, usageError{fmt.Errorf("%s: %w", e.appFileName(), err)}
 	}
 	for _, warning := range description.Warnings(file) {
 		e.say("warning: %s", warning)

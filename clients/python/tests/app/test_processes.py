@@ -109,6 +109,7 @@ def test_workflow_port_says_why_it_refuses(
         ("from served import app", "tools: [{name: acts, config: {capabilities: {approval: true}}}]", 'mean "act"'),
         ("from served import app", "tool: [{name: act, config: {capabilities: {approval: true}}}]", "unknown key"),
         ("from served import app", "tools: [{name: notify, config: {capabilities: {attempts: 2}}}]", "a plain def"),
+        ("from served import app", "\n\ntools:\n- name: act\n\n  config: {timeout: soon}", "(mine.yaml:6)"),
     ],
 )
 @pytest.mark.parametrize("verb", ["dev --ephemeral", "tool entries"])

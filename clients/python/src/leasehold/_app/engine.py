@@ -8,6 +8,7 @@ import re
 import secrets
 import shutil
 import subprocess
+import sys
 import tempfile
 import threading
 import time
@@ -43,13 +44,22 @@ _SETTINGS = [
 ]
 
 
+def _find_program() -> str:
+    """Prefer the program of this Python's virtual environment, unless an active one has set the path."""
+    folders = os.get_exec_path()
+    if sys.prefix != sys.base_prefix and not os.environ.get("VIRTUAL_ENV"):
+        folders.insert(0, os.path.dirname(sys.executable))
+    program = shutil.which("leasehold", path=os.pathsep.join(folders))
+    if not program:
+        raise LeaseholdError("the leasehold program is not on the path")
+    return program
+
+
 class Engine:
     def __init__(self, app: App, config: Path | None, other_tools: frozenset[str]) -> None:
         self.binders: dict[str, Binder] = {}
         """By tenant. Each test has its own."""
-        program = shutil.which("leasehold")
-        if not program:
-            raise LeaseholdError("the leasehold program is not on the path")
+        program = _find_program()
         description = describe(app)
         description["tools"] += [{"name": name} for name in sorted(other_tools)]
         with contextlib.ExitStack() as self._cleanup:

@@ -75,5 +75,9 @@ class Loops:
             else:
                 ended.set_result(None)
 
-        threading.Thread(target=run_network, name="leasehold connections", daemon=True).start()
+        thread = threading.Thread(target=run_network, name="leasehold connections", daemon=True)
+        # An editor's debugger pauses every thread without these marks. Calls would then time out as unknown,
+        # instead of being refused and sent again.
+        vars(thread).update(pydev_do_not_trace=True, is_pydev_daemon_thread=True)
+        thread.start()
         await asyncio.wrap_future(ended)

@@ -11,9 +11,11 @@ from pathlib import Path
 
 from . import errors, exact
 from .app import App, Role, describe
+from .debugger import enable_breakpoints
 from .forks import detach_children
 from .loops import Loops
 from .shutdown import limit_cleanup, stop_on_signals
+from .sources import report_imports
 from .tokens import Tokens
 from .tool_server import ToolServer, bind
 from .workflow_server import WorkflowServer
@@ -38,6 +40,8 @@ def main() -> int:
     if args.command == "describe":
         output = os.fdopen(os.dup(1), "wb")
         os.dup2(2, 1)  # the module may print
+    enable_breakpoints()
+    report_imports()
     try:
         app = _load(args.app)
         description = describe(app)

@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/python/appconfig"
+)
+
+// noBreakpoints is for a Python process whose prompt the user would not see.
+const noBreakpoints = "PYTHONBREAKPOINT=0"
+
+func pythonCommand(ctx context.Context, args ...string) *exec.Cmd {
+	return exec.CommandContext(ctx, findPython(), append([]string{"-u", "-m", "leasehold"}, args...)...)
+}
+
+// findPython returns the python3 on the path, unless no virtual environment is active and this program is in one.
+func findPython() string {
+	const python = "python3"
+	if own := venvFolder(os.Args[0]); own != "" && os.Getenv("VIRTUAL_ENV") == "" && venvFolder(python) == "" {
+		return filepath.Join(own, python)
+	}
+	return python
+}
+
+// venvFolder returns the folder of a program if it is in a virtual environment. It follows no link to the
+// program: pipx links to an environment that lacks the app's dependencies.
+func venvFolder(program string) string {
+	path, lookErr := exec.LookPath(program)
+	folder, absErr := filepath.Abs(filepath.Dir(path))
+	if _, err := os.Stat(filepath.Join(folder, "..", "pyvenv.cfg")); cmp.Or(lookErr, absErr, err) != nil {
+		return ""
+	}
+	return folder
+}
+
+// describeApp imports an app, with more environment variables.
+func describeApp(ctx context.Context, app string, environ ...string) (appconfig.Description, error) {
+	var description appconfig.Description
+	var said strings.Builder
+	cmd := pythonCommand(ctx, "describe", "--", app)
+	cmd.Env = slices.Concat(os.Environ(), environ, []string{noBreakpoints})
+	cmd.Stderr = &said
+	out, err := cmd.Output()
+	if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("the import did not finish: %w", context.Cause(ctx))
+	}
+	if err := cmp.Or(err, json.Unmarshal(out, &description)); err != nil {
+		return description, usageError{fmt.Errorf("--app: %s", cmp.Or(strings.TrimSpace(said.String()), err.Error()))}
+	}
+	return description, nil
+}
