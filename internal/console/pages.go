@@ -89,6 +89,9 @@ func words() template.FuncMap {
 		"causeTitle":  causes.Title,
 		"causeTone":   causeTone,
 		"causeLink":   causeLink,
+		"arguments":   arguments,
+		"traceback":   textfmt.Traceback,
+		"failure":     describeFailure,
 		"taskName":    taskName,
 		"runDuration": runDuration,
 	}

@@ -2,9 +2,9 @@ package console
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 
+	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -58,7 +58,7 @@ func (c *Console) run(q *request) error {
 	if err != nil {
 		return err
 	}
-	p := runPage{frame: q.frame(taskName(run.TaskID), "runs"), Run: run, Failure: string(run.Failure)}
+	p := runPage{frame: q.frame(taskName(run.TaskID), "runs"), Run: run, Failure: causes.ErrorText(run.Failure)}
 	converses, err := c.Control.TakesMessages(q.Context(), run)
 	if err != nil {
 		return err
@@ -68,10 +68,6 @@ func (c *Console) run(q *request) error {
 		if p.WaitNotice, err = c.waitNotice(q, run); err != nil {
 			return err
 		}
-	}
-	var failure struct{ Error string }
-	if json.Unmarshal(run.Failure, &failure) == nil && failure.Error != "" {
-		p.Failure = failure.Error
 	}
 	if p.Steps, err = c.stepTable(q, run, converses); err != nil {
 		return err

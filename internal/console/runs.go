@@ -63,7 +63,7 @@ var sinces = []string{"15m", "1h", "24h", "168h"}
 func (q *request) runFilterValues() url.Values {
 	v := q.URL.Query()
 	maps.DeleteFunc(v, func(name string, values []string) bool {
-		return strings.Join(values, "") == "" || !slices.Contains([]string{"status", "workflow", "queue", "tenant", "label", "since"}, name)
+		return strings.Join(values, "") == "" || !slices.Contains([]string{"status", "workflow", "queue", "tenant", "label", "since", "children"}, name)
 	})
 	return v
 }
@@ -73,6 +73,10 @@ func (q *request) runQuery() (f store.RunQuery, err error) {
 	v := q.runFilterValues()
 	f = store.RunQuery{Status: v.Get("status"), Workflow: v.Get("workflow"), Queue: v.Get("queue"), Tenant: v.Get("tenant")}
 	f.Labels = strings.Join(v["label"], ",")
+	f.NoChildren = v.Has("children")
+	if f.NoChildren && v.Get("children") != "hide" {
+		return f, formError{"Children must be hide, or empty."}
+	}
 	if v.Has("since") {
 		f.Since, err = control.ParseDuration("since", v.Get("since"))
 	}
@@ -100,7 +104,7 @@ func (c *Console) runs(q *request) error {
 	}
 	addCounts(p.Tabs, counts)
 	p.Filter, p.Next = f, q.next(p.Page.Next)
-	p.Narrowed = f.Status+f.Workflow+f.Queue+f.Tenant+f.Labels+p.Since != ""
+	p.Narrowed = f.Status+f.Workflow+f.Queue+f.Tenant+f.Labels+p.Since != "" || f.NoChildren
 	q.show(200, "runs", p)
 	return nil
 }

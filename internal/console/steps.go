@@ -28,6 +28,7 @@ type stepTable struct {
 
 type stepRow struct {
 	store.StepView
+	control.CallDetail
 
 	Name, Duration string
 	Offset, Width  int
@@ -49,10 +50,14 @@ func (c *Console) stepTable(q *request, run store.RunView, latest bool) (t stepT
 	if err != nil {
 		return t, err
 	}
+	calls, err := c.Control.CallDetails(q.Context(), page.Steps)
+	if err != nil {
+		return t, err
+	}
 	t.views, t.Total = page.Steps, page.Total()
 	axis := control.NewWaterfall(page.Steps)
 	for _, st := range page.Steps {
-		row := stepRow{StepView: st, Name: control.StepName(st), Expanded: query.StepID != ""}
+		row := stepRow{StepView: st, CallDetail: calls[st.OperationID], Name: control.StepName(st), Expanded: query.StepID != ""}
 		row.Offset, row.Width = axis.Bar(st, waterfallCells)
 		if !st.StartedAt.IsZero() {
 			row.Duration = preciseSpan(control.StepDuration(st))

@@ -32,7 +32,7 @@ func CheckBulk(r store.BulkRequest) error {
 	f.Labels = strings.TrimSpace(f.Labels)
 	err := cmp.Or(
 		require(statuses != nil, "action", "must be cancel, retry or continue"),
-		require(f != store.RunQuery{After: f.After, Limit: f.Limit}, "status", "or another filter must be given"),
+		require(f != store.RunQuery{After: f.After, Limit: f.Limit, NoChildren: f.NoChildren}, "status", "or another filter must be given"),
 		require(f.Status == "" || slices.Contains(statuses, f.Status), "status", "must be one of "+strings.Join(statuses, ", ")),
 		require(f.Since >= 0, "since", "must be above zero"),
 	)

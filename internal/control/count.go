@@ -18,7 +18,7 @@ func (s *Service) CountRuns(ctx context.Context, q store.RunQuery) ([]dbquery.St
 	if err != nil {
 		return nil, err
 	}
-	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since}
+	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since, NoChildren: q.NoChildren}
 	return dbquery.CountRuns(ctx, s.store.Pool(), f, tenants.List())
 }
 

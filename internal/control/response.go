@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -49,17 +50,21 @@ func (s *Service) describeResponses(ctx context.Context, targets responseTargets
 	return nil
 }
 
-// describeMasked needs no request, because the family's hidden values include the operation's own.
 func describeMasked(r dbquery.Response, family familyMask) string {
-	events := make([]store.OperationEvent, 0, len(r.Results)+2)
-	for _, result := range r.Results {
+	r.Call = maskEvidence(r.Call, r.Hidden, r.Results, family)
+	r.Query = maskEvidence(r.Query, r.Hidden, r.Results, family)
+	return r.Describe()
+}
+
+// maskEvidence redacts evidence, given its operation's hidden fields and the results that it may repeat.
+// It needs no request, because the family's hidden values include the operation's own.
+func maskEvidence(evidence, hidden json.RawMessage, results []json.RawMessage, family familyMask) json.RawMessage {
+	events := make([]store.OperationEvent, 0, len(results)+1)
+	for _, result := range results {
 		events = append(events, store.OperationEvent{Result: result})
 	}
-	events = append(events, store.OperationEvent{Evidence: r.Call}, store.OperationEvent{Evidence: r.Query})
-	masked := maskEvents(store.OperationView{Hidden: r.Hidden}, events, family)[len(r.Results):]
-	r.Call = masked[0].Evidence
-	r.Query = masked[1].Evidence
-	return r.Describe()
+	events = append(events, store.OperationEvent{Evidence: evidence})
+	return maskEvents(store.OperationView{Hidden: hidden}, events, family)[len(results)].Evidence
 }
 
 // quoteResponses adds the last response to each cause that is about an unknown operation.

@@ -157,7 +157,7 @@ type ToolActivity struct {
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]StatusCount, error) {
-	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since}
+	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since, NoChildren: q.NoChildren}
 	list, err := dbquery.CountRuns(ctx, s.pool, f, tenants)
 	return convertRows(list, func(v dbquery.StatusCount) StatusCount { return StatusCount(v) }), err
 }

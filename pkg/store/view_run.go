@@ -38,6 +38,8 @@ type RunQuery struct {
 	Limit int // 0 means 50, at most 200
 	// Labels, as "key=value,key=value", must all be on the task.
 	Labels string
+	// NoChildren leaves out the runs of child tasks.
+	NoChildren bool
 }
 
 // RunPage is a page of runs, newest first, without their bodies.
@@ -115,12 +117,12 @@ func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, q RunQuer
 		return nil, Cursor{}, err
 	}
 	walk := limit
-	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" || labels != nil {
+	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" || labels != nil || q.NoChildren {
 		walk = scanLimit
 	}
 	since := q.sinceMS()
 	runs, stop, err := s.readRuns(ctx, retried("list runs", dbquery.RunsSQL,
-		detail, q.statuses(), q.After.at(), last, walk, q.Workflow, q.Queue, q.Tenant, limit, since, labels).inOrder())
+		detail, q.statuses(), q.After.at(), last, walk, q.Workflow, q.Queue, q.Tenant, limit, since, labels, q.NoChildren).inOrder())
 	if err != nil || len(runs) == limit {
 		return runs, Cursor{}, err
 	}
@@ -132,7 +134,7 @@ func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, q RunQuer
 		return runs, stop, err
 	}
 	return s.readRuns(ctx, retried("list runs", dbquery.NamedTasksRunsSQL,
-		detail, q.statuses(), q.After.at(), last, limit, q.Workflow, q.Queue, q.Tenant, limit, since, ids).byKey())
+		detail, q.statuses(), q.After.at(), last, limit, q.Workflow, q.Queue, q.Tenant, limit, since, ids, q.NoChildren).byKey())
 }
 
 // readRuns executes one of the run queries of package dbquery. edge is where its scan stopped, or

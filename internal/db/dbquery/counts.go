@@ -13,7 +13,7 @@ const runCandidates = `unnest($1::text[], $2::int[]) t(status, most) CROSS JOIN 
 const CountRunsSQL = `SELECT t.status, count(*) FILTER (
       WHERE ($4::text[] IS NULL OR x.tenant_id = ANY ($4))
         AND ($5::jsonb IS NULL OR (SELECT k.labels FROM leasehold.agent_tasks k WHERE k.task_id = x.task_id) @> $5)
-        AND ` + runMatches + `), count(*) = t.most
+        AND ` + runMatches + ` AND NOT ($9::boolean AND ` + isChild + `)), count(*) = t.most
   FROM ` + runCandidates + ` GROUP BY t.status, t.most`
 
 // CountOperationsSQL is CountRunsSQL for the operations of tool $1 and the tenants $2. It reads at

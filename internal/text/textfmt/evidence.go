@@ -53,6 +53,33 @@ type response struct {
 	Body   string `json:"body"`
 	Stderr string `json:"stderr"`
 	Error  string `json:"error"`
+
+	AppError  bool   `json:"app_error"`
+	Traceback string `json:"traceback"`
+}
+
+// appError returns the error of a Python function. It is "" for another tool, and if a data rule hides the body.
+func (r response) appError() string {
+	var body struct{ Error string }
+	if !r.AppError || json.Unmarshal([]byte(r.Body), &body) != nil {
+		return ""
+	}
+	return body.Error
+}
+
+// Traceback returns the traceback in a journal entry's masked evidence, followed by the whole error. It returns "" if there is none.
+func Traceback(doc json.RawMessage) string {
+	var e entry
+	_ = json.Unmarshal(doc, &e) // members that are masked, encrypted or of another type stay empty
+	if e.Asked != "" {
+		return Traceback(e.Answer)
+	}
+	var r response
+	_ = json.Unmarshal(e.Answer, &r) // as above
+	if r.Traceback == "" {
+		return ""
+	}
+	return r.Traceback + "\n" + cmp.Or(r.appError(), Hidden)
 }
 
 // DescribeEvidence returns the status and the start of the body in a journal entry's evidence, or "" if it has neither.
@@ -72,6 +99,9 @@ func DescribeEvidence(doc json.RawMessage) string {
 	}
 	var r response
 	_ = json.Unmarshal(e.Answer, &r) // as above
+	if r.AppError {
+		return excerpt(singleSpaced(cmp.Or(r.appError(), e.Detail)))
+	}
 	detail := singleSpaced(e.Detail)
 	if status := fmt.Sprint(r.Status); r.Status != 0 && e.ErrorText == "" && !strings.Contains(detail, status) {
 		detail = strings.TrimSuffix("status "+status+": "+detail, ": ")

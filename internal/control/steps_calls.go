@@ -1,0 +1,53 @@
+package control
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// CallDetail is the masked request of a call, and the last exception of its tool.
+type CallDetail struct {
+	// Request is nil if it is too large for a list.
+	Request json.RawMessage
+	// Traceback ends with the exception's class and text. A later attempt or a lookup may have succeeded.
+	Traceback string
+}
+
+// CallDetails returns the details of the calls among steps.
+func (s *Service) CallDetails(ctx context.Context, steps []store.StepView) (map[protocol.OperationID]CallDetail, error) {
+	ctx, tenants, err := admitFiltered(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var ids []protocol.OperationID
+	var runs []protocol.RunID
+	for _, st := range steps {
+		if st.OperationID != "" && tenants.Allows(tenantOf(st.OperationID)) {
+			ids = append(ids, st.OperationID)
+			runs = append(runs, runOf(st.OperationID))
+		}
+	}
+	calls, err := dbquery.ReadCallDetails(ctx, s.store.Pool(), ids, maxListedOutput)
+	if err != nil {
+		return nil, err
+	}
+	masks, err := s.familyMasks(ctx, slices.Compact(runs)...)
+	if err != nil {
+		return nil, err
+	}
+	details := make(map[protocol.OperationID]CallDetail, len(calls))
+	for _, c := range calls {
+		family := masks[runOf(c.OperationID)]
+		details[c.OperationID] = CallDetail{
+			Request:   maskOperation(store.OperationView{Request: c.Request, Hidden: c.Hidden}, family).Request,
+			Traceback: textfmt.Traceback(maskEvidence(c.Raised, c.Hidden, c.Results, family)),
+		}
+	}
+	return details, nil
+}
