@@ -65,6 +65,9 @@ type Outcome struct {
 	// MaxRequest, if positive, replaces the tool's max_request for this attempt of a long call. Set it only if
 	// the tool's code has ended by itself, so that only the requests that it made can still take effect.
 	MaxRequest time.Duration
+	// PauseByTenant reports that the call depended on its tenant, as with a credential for each. It has the
+	// effect of [Tool.PauseByTenant] for this call.
+	PauseByTenant bool
 }
 
 // Ending says how a call ended without a verdict.

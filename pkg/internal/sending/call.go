@@ -93,7 +93,7 @@ func invoke(
 	verdict.PauseReason = pauseReason(verdict, protected)
 	verdict.RequestScoped = requestScoped(outcome, req.Attempt)
 	verdict.Tenant, _, _ = strings.Cut(string(req.OperationID), "/")
-	verdict.PauseByTenant = tool.PauseByTenant
+	verdict.PauseByTenant = tool.PauseByTenant || outcome.PauseByTenant
 	if verdict.Kind == tools.Unknown {
 		verdict.ClientError = statusOf(outcome)/100 == 4
 		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && strands(tool.Capabilities, req.Attempt)

@@ -52,7 +52,7 @@ type Verdict struct {
 	// Stranded is set for any other unknown outcome that costs its call more than time. Unless the call
 	// took effect, it fails, needs an operator, or has used one of its attempts.
 	Stranded bool
-	// Tenant is that of the call, and PauseByTenant that of its tool.
+	// Tenant is that of the call, and PauseByTenant that of its tool or its outcome.
 	Tenant        string
 	PauseByTenant bool
 	// Took is the duration of the adapter call, or 0 if there was none.

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
@@ -39,7 +40,9 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 	case ctx.Err() != nil:
 		return failure(tools.NotSent, ctx.Err())
 	}
-	out := c.invoke(ctx, c.call, req, in)
+	var tenantRead atomic.Bool
+	out := c.invoke(context.WithValue(ctx, tenantReadKey{}, &tenantRead), c.call, req, in)
+	out.PauseByTenant = tenantRead.Load()
 	if out.Kind == tools.Absent {
 		out.Kind = tools.Unknown
 	}

@@ -15,6 +15,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
@@ -143,6 +145,20 @@ func Request(ctx context.Context) tools.Request {
 
 // IdempotencyKey returns the operation ID of [Request], which is the same in every attempt and query.
 func IdempotencyKey(ctx context.Context) string { return string(Request(ctx).OperationID) }
+
+// tenantReadKey holds an *atomic.Bool, which [Tenant] sets.
+type tenantReadKey struct{}
+
+// Tenant returns the tenant of [Request]. After that, [NotExecuted] pauses the tool only for this tenant.
+// A task's submitter chooses the name, and ".." is valid. So look it up in a table, and do not build a
+// path or a host name from it.
+func Tenant(ctx context.Context) string {
+	if read, ok := ctx.Value(tenantReadKey{}).(*atomic.Bool); ok {
+		read.Store(true)
+	}
+	tenant, _, _ := strings.Cut(IdempotencyKey(ctx), "/")
+	return tenant
+}
 
 // WithRequest returns a context for calling a [Func] directly, as in a unit test.
 func WithRequest(ctx context.Context, req tools.Request) context.Context {

@@ -82,3 +82,24 @@ func TestFunctionGetsExactInputKeyAndDeadline(t *testing.T) {
 		t.Errorf("after cancellation: %s", got.Kind)
 	}
 }
+
+func TestFunctionThatReadsItsTenantPausesOnlyThatTenant(t *testing.T) {
+	t.Parallel()
+	a := adapter(t, func(ctx context.Context, read bool) (string, error) {
+		if read {
+			return functool.Tenant(ctx), nil
+		}
+		return "", nil
+	})
+	req := tools.Request{OperationID: "acme/run/step/1", Body: []byte("true")}
+	if got := a.Call(t.Context(), req); string(got.Result) != `"acme"` || !got.PauseByTenant {
+		t.Errorf("call: %+v", got)
+	}
+	if got := a.(tools.Querier).Query(t.Context(), req); string(got.Result) != `"acme"` {
+		t.Errorf("query: %+v", got)
+	}
+	req.Body = []byte("false")
+	if a.Call(t.Context(), req).PauseByTenant {
+		t.Error("a call that did not read its tenant would pause only that tenant")
+	}
+}

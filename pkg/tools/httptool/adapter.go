@@ -58,6 +58,12 @@ func (a *adapter) Close() error {
 
 // Call implements tools.Adapter.
 func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
+	o := a.forRequest().send(ctx, req)
+	o.PauseByTenant = o.PauseByTenant || a.perTenant
+	return o
+}
+
+func (a *adapter) send(ctx context.Context, req tools.Request) tools.Outcome {
 	v, err := a.values(req)
 	if err != nil {
 		return unsendable(err, req.Attempt)
@@ -67,12 +73,13 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.redact(unsendable(err, req.Attempt))
 	}
 	trace(hreq, req)
-	a.passSignature(hreq, req)
+	a.addPythonHeaders(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
 		return a.redact(unsendable(err, req.Attempt))
 	}
 	o := a.judgeCall(x, v, req)
+	o.PauseByTenant = a.python && x.Header.Get(perTenantHeader) != ""
 	if o.Kind == tools.Unknown {
 		a.addEnding(&o, x)
 	}
@@ -102,6 +109,7 @@ func (a querier) Query(ctx context.Context, req tools.Request) tools.Outcome {
 func (a *adapter) ask(
 	ctx context.Context, e *endpoint, req tools.Request, http func(int) (tools.Kind, string),
 ) tools.Outcome {
+	a = a.forRequest()
 	v, err := a.values(req)
 	if err != nil {
 		return verdict.Failure(tools.Unknown, "not queried", err)
@@ -111,7 +119,7 @@ func (a *adapter) ask(
 		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))
 	}
 	trace(hreq, req)
-	a.passSignature(hreq, req)
+	a.addPythonHeaders(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
 		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))

@@ -54,6 +54,8 @@ func (c *checker) url(key, raw string, allowed []string) template {
 		c.refuse(key, "must not hold a password: use auth.basic, or a header with value_env or value_file")
 	case strings.Contains(raw, "#"):
 		c.refuse(key, "has a fragment, which is never sent")
+	case t.sharesTenantSegment():
+		c.refuse(key, "has ${tenant} and another placeholder in one path segment, which could then name another tenant")
 	}
 	return t
 }

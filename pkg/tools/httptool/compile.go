@@ -12,7 +12,6 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
@@ -29,6 +28,8 @@ type spec struct {
 	caps tools.Capabilities
 	// python is set for the function of a Python app.
 	python bool
+	// perTenant is set if a request has ${tenant}, or a secret of its tenant.
+	perTenant bool
 	// timeout is how long the sender waits for a response.
 	timeout time.Duration
 	// afterReturn is how long the requests of a Python function can take effect after it has ended by itself.
@@ -47,7 +48,7 @@ type spec struct {
 type endpoint struct {
 	method      string
 	url         template
-	secretPath  secret.Source // nil if the URL is complete
+	secretPath  *credential // nil if the URL is complete
 	headers     []param
 	ownHeaders  int // how many of the last headers override the tool's
 	params      []param
@@ -70,7 +71,7 @@ func compile(cfg *Config) (*spec, error) {
 	afterReturn := cmp.Or(cfg.Capabilities.MaxRequest, verdict.DefaultMaxRequest)
 	cfg = cfg.expand(c)
 	identity := []string{
-		exprOperation, exprRun, exprStep, exprTool, exprKey, exprDigest, exprRequest, exprIncarnation, exprEpoch,
+		exprOperation, exprRun, exprStep, exprTool, exprKey, exprDigest, exprRequest, exprIncarnation, exprEpoch, exprTenant,
 	}
 	s := &spec{
 		timeout:     cfg.Timeout + responseTime(cfg),
@@ -91,7 +92,7 @@ func compile(cfg *Config) (*spec, error) {
 	}, identity, callKinds())
 	if cfg.SecretPathEnv+cfg.SecretPathFile != "" {
 		var err error
-		s.call.secretPath, err = secret.Named("secret_path", cfg.SecretPathEnv, cfg.SecretPathFile)
+		s.call.secretPath, err = newCredential("secret_path", cfg.SecretPathEnv, cfg.SecretPathFile)
 		c.add("url", err)
 	}
 	if q := cfg.Query; q != nil {
@@ -130,6 +131,10 @@ func compile(cfg *Config) (*spec, error) {
 	s.remoteIDIsPath = cfg.RemoteIDIsPath != nil && *cfg.RemoteIDIsPath
 	s.addConventions(cfg)
 	s.marks = c.marks(cfg.Marks, identity)
+	s.perTenant = s.usesTenant()
+	if s.perTenant && s.list != nil {
+		c.refuse("list", "cannot be combined with ${tenant}: an audit would see only one tenant's account. Use a query")
+	}
 	c.places(s)
 	c.capabilities(cfg, s)
 	c.limits(cfg)

@@ -94,6 +94,7 @@ type Param struct {
 	// Prefix goes before the value, such as "Bearer ".
 	Prefix string `yaml:"prefix"`
 	// Set one of a template, an environment variable, or a file read for each request.
+	// With ${tenant} in its path, each tenant has its own file.
 	Value     string `yaml:"value"`
 	ValueEnv  string `yaml:"value_env"`
 	ValueFile string `yaml:"value_file"`

@@ -4,7 +4,6 @@ import (
 	"net/http"
 
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
 const (
@@ -37,14 +36,21 @@ func (s *spec) addPythonEnding(o *tools.Outcome, ended string) {
 	case "raised":
 		o.Ended = tools.EndedWithError
 		o.MaxRequest = s.afterReturn
-		verdict.Append(o, "; the function raised an error", nil)
+		setDetail(o, "the function raised an error")
 	case "returned":
 		o.Ended = tools.EndedWithBadResult
 		o.MaxRequest = s.afterReturn
-		verdict.Append(o, "; the function returned a value that cannot be stored", nil)
+		setDetail(o, "the function returned a value that cannot be stored")
 	case "limit":
+		setDetail(o, "the function gave no result") // the sender adds the timeout
 		o.Ended = tools.EndedByTimeout
 	}
+}
+
+// setDetail replaces a detail that names the HTTP status, which means nothing to the author of a function.
+func setDetail(o *tools.Outcome, words string) {
+	o.Detail = words
+	o.OwnDetail = words
 }
 
 // isServiceError reports whether a status is an error of the service itself. The statuses from 502 on

@@ -66,6 +66,11 @@ type evidence struct {
 	Proxied bool              `json:"proxied,omitempty"`
 	Headers map[string]string `json:"headers,omitempty"`
 	Took    float64           `json:"took_ms"`
+
+	// AppError says that the body is {"error": text} from a Python app. Views show that text without the status.
+	AppError bool `json:"app_error,omitempty"`
+	// Traceback has no exception's text, so that a data rule for the body covers all that may be data.
+	Traceback string `json:"traceback,omitempty"`
 }
 
 // connectionEvidence shows how far an exchange got.
@@ -91,6 +96,8 @@ type bodyEvidence struct {
 func (a *adapter) answer(req sendonce.Request, x response) json.RawMessage {
 	e := a.summary(req, x, slices.Concat(a.evidence, diagnosticHeaders()))
 	e.bodyEvidence = bodyOf(x)
+	e.AppError = a.isAppError(x)
+	e.Traceback = x.traceback
 	e.connectionEvidence = &connectionEvidence{
 		Sent: x.Sent, Written: x.Written, Protocol: x.Protocol, Reused: x.Reused,
 		Began: x.Began.UTC(), First: ms(x.FirstByte), Answered: ms(x.Headers),

@@ -52,7 +52,7 @@ func newAdapter(cfg *Config) (tools.Adapter, tools.Capabilities, error) {
 		checkSecrets("form", s.call.formFields), a.connect(cfg),
 	}
 	if s.call.secretPath != nil {
-		if _, err := s.call.secretPath(); err != nil {
+		if _, err := s.call.secretPath.readAtStart(); err != nil {
 			errs = append(errs, fmt.Errorf("secret_path: %w", err))
 		}
 	}

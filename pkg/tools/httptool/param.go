@@ -27,8 +27,8 @@ type param struct {
 	name    string // "" sends each member of an object under its own name
 	prefix  string
 	value   template
-	secret  secret.Source // nil for a template
-	style   string        // "" for text
+	secret  *credential // nil for a template
+	style   string      // "" for text
 	explode bool
 	header  bool
 }
@@ -54,7 +54,7 @@ func (c *checker) paramList(key string, list []Param, allowed []string, header b
 		case p.Value != "" || p.ValueEnv != "" && p.ValueFile != "":
 			c.refuse(at, "has more than one of value, value_env and value_file")
 		default:
-			made.secret, err = secret.From(p.ValueEnv, p.ValueFile)
+			made.secret, err = newCredential("value", p.ValueEnv, p.ValueFile)
 			c.add(at, err)
 		}
 		// Otherwise a missing field could take the idempotency key out of the request.

@@ -222,6 +222,7 @@ func (p *poll) request(req tools.Request, v values, known *secret.Redactor, mark
 // pollJob polls an accepted request. It returns false if the poll was inconclusive, so that the
 // caller can fall back to the query.
 func (a *adapter) pollJob(ctx context.Context, req tools.Request) (tools.Outcome, bool) {
+	a = a.forRequest()
 	notAsked := func(err error) (tools.Outcome, bool) {
 		return a.redact(verdict.Failure(tools.Unknown, "not queried", err)), false
 	}

@@ -33,11 +33,11 @@ func (cfg *Config) preview(req tools.Request) (call sendonce.Request, unsent []s
 	return call, s.unsent(req.Body), err
 }
 
-func (v values) read(source secret.Source) (string, error) {
+func (v values) read(c *credential) (string, error) {
 	if v.preview {
 		return hidden, nil
 	}
-	return source()
+	return c.read(v.texts[exprTenant])
 }
 
 func isMasked(value json.RawMessage) bool {

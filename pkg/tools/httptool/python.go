@@ -2,6 +2,7 @@ package httptool
 
 import (
 	"cmp"
+	"encoding/json"
 	"net/http"
 	"slices"
 	"strconv"
@@ -18,6 +19,10 @@ const (
 	presetPython    = "python"
 	outcomeHeader   = "Leasehold-Outcome"
 	signatureHeader = "Leasehold-Signature"
+	// tracebackHeader asks the app to add a traceback to the body of an error.
+	tracebackHeader = "Leasehold-Traceback"
+	// perTenantHeader says that the function has read its tenant.
+	perTenantHeader = "Leasehold-Per-Tenant"
 )
 
 // longestDefaultTimeout keeps a tool with a very long max_request within a claim, which lasts an hour at most.
@@ -81,9 +86,30 @@ func foreignRefusal(x response) verdict.Rule {
 	return builtin("a server that is not the app", kind == tools.Rejected && !apps && !x.Proxied, func(*fieldReader) tools.Kind { return tools.NotExecuted })
 }
 
-// passSignature lets an app of another release refuse what it would misread.
-func (s *spec) passSignature(hreq sendonce.Request, req tools.Request) {
-	if s.python && req.Signature != "" {
+func (s *spec) addPythonHeaders(hreq sendonce.Request, req tools.Request) {
+	if !s.python {
+		return
+	}
+	hreq.Header.Set(tracebackHeader, "1")
+	if req.Signature != "" { // with it, an app of another release refuses what it would misread
 		hreq.Header.Set(signatureHeader, req.Signature)
 	}
+}
+
+// isAppError reports whether a response is an error in the words of a Python app, and not of a proxy.
+func (s *spec) isAppError(x response) bool {
+	return s.python && x.Status >= http.StatusBadRequest && x.Header.Get(outcomeHeader) != ""
+}
+
+// cutTraceback takes the traceback out of the body of an app's error. The body of a read's last error becomes
+// its result, which a workflow may show to a model or a customer.
+func cutTraceback(body []byte) (rest []byte, traceback string) {
+	var e struct {
+		Error     json.RawMessage
+		Traceback string
+	}
+	if json.Unmarshal(body, &e) != nil || e.Error == nil || e.Traceback == "" {
+		return body, ""
+	}
+	return slices.Concat([]byte(`{"error":`), e.Error, []byte("}")), printable([]byte(e.Traceback))
 }

@@ -29,11 +29,13 @@ func (s *spec) values(req tools.Request) (values, error) {
 	if err != nil {
 		return values{}, unfit("key", err)
 	}
+	tenant, _, _ := strings.Cut(string(req.OperationID), "/")
 	v := values{request: req.Body, remoteIDIsPath: s.remoteIDIsPath, texts: map[string]string{
 		exprOperation: string(req.OperationID),
 		exprRun:       req.RunID.String(),
 		exprStep:      string(req.StepID),
 		exprTool:      req.Tool,
+		exprTenant:    tenant,
 		exprKey:       key,
 		exprDigest:    req.Digest,
 

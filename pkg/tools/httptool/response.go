@@ -22,6 +22,8 @@ type response struct {
 	sendonce.Exchange
 
 	payload verdict.Body
+	// traceback is that of a Python function's exception. Body does not have it.
+	traceback string
 }
 
 // decode redacts last, because a secret cannot be found in an encoded body.
@@ -32,13 +34,18 @@ func (a *adapter) decode(x sendonce.Exchange) response {
 	}
 	if x.Oversized {
 		x.Body = a.known.Head(x.Body) // the cut may have gone through a secret
-		return response{x, verdict.Oversized(int(a.maxAnswer))}
+		return response{Exchange: x, payload: verdict.Oversized(int(a.maxAnswer))}
 	}
 	x.Body = a.known.Bytes(x.Body)
 	if err != nil {
-		return response{x, verdict.Unreadable(err)}
+		return response{Exchange: x, payload: verdict.Unreadable(err)}
 	}
-	return response{x, verdict.Complete(x.Body)}
+	r := response{Exchange: x}
+	if a.isAppError(r) {
+		r.Body, r.traceback = cutTraceback(x.Body)
+	}
+	r.payload = verdict.Complete(r.Body)
+	return r
 }
 
 // decompress undoes Content-Encoding. The limit also applies to the output.

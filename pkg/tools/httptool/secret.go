@@ -8,7 +8,55 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
 	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
+
+// credential is a secret of the tool, or one for each tenant. Exactly one field is set.
+type credential struct {
+	shared    secret.Source
+	perTenant *secret.TenantFiles
+}
+
+// newCredential validates the settings name_env and name_file.
+func newCredential(name, env, file string) (*credential, error) {
+	shared, err := secret.Named(name, env, file)
+	if err != nil {
+		return nil, err
+	}
+	files, err := secret.ParseTenantFiles(file)
+	if err != nil {
+		return nil, fmt.Errorf("%s_file: %w", name, err)
+	}
+	if files != nil {
+		return &credential{perTenant: files}, nil
+	}
+	return &credential{shared: shared}, nil
+}
+
+func (c *credential) isPerTenant() bool { return c != nil && c.perTenant != nil }
+
+func (c *credential) read(tenant string) (string, error) {
+	if !c.isPerTenant() {
+		return c.shared()
+	}
+	value, err := c.perTenant.Read(tenant)
+	// Start-up has not checked this file. The call must wait for its repair, and not be rejected.
+	if err == nil && !httpclient.Sendable(value) {
+		err = fmt.Errorf("the secret of tenant %q %w", tenant, httpclient.ErrUnsendable)
+	}
+	if err != nil {
+		return "", verdict.BeforeRequest(err)
+	}
+	return value, nil
+}
+
+// readAtStart returns a shared secret. It reads no tenant's file, because one bad file must not stop all tenants.
+func (c *credential) readAtStart() (string, error) {
+	if c.isPerTenant() {
+		return "", c.perTenant.Check()
+	}
+	return c.shared()
+}
 
 // checkSecrets reads each secret, so that errors appear at start-up instead of at the first
 // operation.
@@ -18,7 +66,7 @@ func checkSecrets(section string, list []param) error {
 		if p.secret == nil {
 			continue
 		}
-		value, err := p.secret()
+		value, err := p.secret.readAtStart()
 		if err == nil && !httpclient.Sendable(value) {
 			err = httpclient.ErrUnsendable
 		}

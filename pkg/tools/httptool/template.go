@@ -168,6 +168,7 @@ const (
 	exprRun       = "run_id"
 	exprStep      = "step_id"
 	exprTool      = "tool"
+	exprTenant    = "tenant"
 	exprKey       = "key"
 	exprRequest   = "request"
 	exprRemote    = "remote_id"

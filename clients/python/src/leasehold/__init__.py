@@ -36,6 +36,7 @@ __all__ = [
     "Undo",
     "idempotency_key",
     "progress",
+    "tenant",
 ]
 
 
@@ -48,6 +49,7 @@ def _import_app(module: str) -> _typing.Any:
 
 if _typing.TYPE_CHECKING:
     from ._app.app import App
+    from ._app.current_call import idempotency_key, tenant
     from ._app.definition import Undo
     from ._app.errors import (
         AbsentError,
@@ -63,7 +65,7 @@ if _typing.TYPE_CHECKING:
     from ._app.reporting import progress
     from ._app.run import Run
     from ._app.steps import Future, Step
-    from ._app.tool import Tool, idempotency_key
+    from ._app.tool import Tool
 else:
     # A client needs no Pydantic, even with `from leasehold import *`. So these names are imported on first use.
     _OF_APP = set(__all__) - set(globals())
@@ -72,5 +74,5 @@ else:
     def __getattr__(name: str) -> object:
         if name not in _OF_APP:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        modules = map(_import_app, ["errors", "reporting", "steps", "definition", "tool", "app", "run"])
+        modules = map(_import_app, ["errors", "current_call", "reporting", "steps", "definition", "tool", "app", "run"])
         return globals().setdefault(name, next(getattr(module, name) for module in modules if hasattr(module, name)))

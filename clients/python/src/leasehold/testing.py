@@ -12,6 +12,7 @@ from urllib.parse import quote
 
 from ._app.app import App, find_workflow
 from ._app.attempt import Invocation
+from ._app.current_call import tool_call
 from ._app.engine import Engine, Engines
 from ._app.errors import RejectedError, format_error
 from ._app.execution import invoke
@@ -21,7 +22,7 @@ from ._app.tool import Tool
 from ._app.values import Codec
 from ._errors import ApiError, TaskCancelledError, TaskFailedError
 
-__all__ = ["Env", "Task"]
+__all__ = ["Env", "Task", "tool_call"]
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")

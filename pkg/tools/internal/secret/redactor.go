@@ -24,9 +24,25 @@ const (
 // Redactor removes known secrets from text. The zero value knows none. It is safe for concurrent
 // use.
 type Redactor struct {
+	parent *Redactor // may be nil
+
 	mu     sync.RWMutex // guards all below
 	recent []string     // least recently learned first
 	known  [][]byte     // their usual forms, the longest first
+}
+
+// Child returns a Redactor that also removes the secrets of r. What it learns is not added to r.
+func (r *Redactor) Child() *Redactor { return &Redactor{parent: r} }
+
+// secrets returns the secrets of r and its parents, and their usual forms.
+func (r *Redactor) secrets() (plain []string, forms [][]byte) {
+	for ; r != nil; r = r.parent {
+		r.mu.RLock()
+		plain = append(plain, r.recent...)
+		forms = append(forms, r.known...)
+		r.mu.RUnlock()
+	}
+	return plain, forms
 }
 
 // Learn adds a secret to redact.
@@ -77,12 +93,11 @@ func usualForms(secret string) [][]byte {
 
 // Bytes returns b with secrets redacted. It does not modify b.
 func (r *Redactor) Bytes(b []byte) []byte {
-	r.mu.RLock()
-	defer r.mu.RUnlock()
-	if len(r.recent) == 0 || len(b) == 0 {
+	plain, _ := r.secrets()
+	if len(plain) == 0 || len(b) == 0 {
 		return b
 	}
-	return []byte(redact.Values(string(b), redacted, r.recent))
+	return []byte(redact.Values(string(b), redacted, plain))
 }
 
 // Text is Bytes for a string.
@@ -90,8 +105,8 @@ func (r *Redactor) Text(s string) string { return string(r.Bytes([]byte(s))) }
 
 // Head is Bytes for a text whose end was truncated. It also removes a partial secret at the end.
 func (r *Redactor) Head(b []byte) []byte {
-	r.mu.RLock()
-	for _, k := range r.known {
+	_, forms := r.secrets()
+	for _, k := range forms {
 		for n := min(len(k)-1, len(b)); n > 0; n-- {
 			if bytes.HasSuffix(b, k[:n]) {
 				b = b[:len(b)-n]
@@ -99,15 +114,14 @@ func (r *Redactor) Head(b []byte) []byte {
 			}
 		}
 	}
-	r.mu.RUnlock()
 	return r.Bytes(b)
 }
 
 // Tail is Bytes for a text whose start was truncated. It also removes a partial secret at the
 // start.
 func (r *Redactor) Tail(b []byte) []byte {
-	r.mu.RLock()
-	for _, k := range r.known {
+	_, forms := r.secrets()
+	for _, k := range forms {
 		for n := min(len(k)-1, len(b)); n > 0; n-- {
 			if bytes.HasPrefix(b, k[len(k)-n:]) {
 				b = b[n:]
@@ -115,7 +129,6 @@ func (r *Redactor) Tail(b []byte) []byte {
 			}
 		}
 	}
-	r.mu.RUnlock()
 	return r.Bytes(b)
 }
 

@@ -44,6 +44,9 @@ func fromEnv(name string) (string, error) {
 
 func fromFile(path string) (string, error) {
 	b, err := os.ReadFile(path)
+	if err != nil && strings.Contains(path, tenantPlaceholder) {
+		return "", fmt.Errorf("read secret: %w; %s works only in value_file and secret_path_file of an HTTP tool", err, tenantPlaceholder)
+	}
 	if err != nil {
 		return "", fmt.Errorf("read secret: %w", err)
 	}

@@ -22,11 +22,11 @@ from .._errors import ApiError, LeaseholdError
 from . import exact
 from .app import App, describe
 from .attempt import Invocation
+from .current_call import current_call
 from .loops import Loops
 from .main import listen
 from .steps import UNTYPED
 from .tokens import Tokens
-from .tool import operation_id
 from .tool_server import Binder, ToolServer
 from .workflow_server import WorkflowServer
 
@@ -80,7 +80,7 @@ class Engine:
         return exact.loads(response.content)
 
     def _bind(self, name: str, lookup: bool, request: object, digest: str) -> Invocation | None:
-        binder = self.binders.get(operation_id.get().partition("/")[0])
+        binder = self.binders.get(current_call.get().tenant)
         # The undos of a finished test must not pause the tool for the next.
         return binder(name, lookup, request, digest) if binder else Invocation(lambda: None, UNTYPED)
 

@@ -3,6 +3,7 @@
 Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
 `returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
 Leasehold-Leftovers says that a task or thread which the function has started still runs.
+Leasehold-Per-Tenant says that the function has read its tenant, so a refusal may concern only that tenant.
 """
 
 import logging
@@ -18,6 +19,8 @@ from .values import Codec, UnstorableError
 
 # A longer text is dropped. Cutting it could split a value that a data rule would otherwise find and mask.
 _MAX_ERROR = 3000
+_MAX_TRACEBACK = 8000
+_MAX_CAUSES = 20
 
 _log = logging.getLogger("leasehold")
 
@@ -26,11 +29,15 @@ def _respond(status: int, outcome: str, body: object) -> Response:
     return Response(exact.dumps(body), status, {"Leasehold-Outcome": outcome} if outcome else {}, "application/json")
 
 
-def fail(status: int, outcome: str, text: str) -> Response:
+def fail(status: int, outcome: str, text: str, trace: str = "") -> Response:
     """Without an outcome, the status decides. The caller then allows for an earlier attempt that was executed."""
-    if len(exact.dumps(text)) > _MAX_ERROR:
+    return _respond(status, outcome, {"error": _bounded(text)} | ({"traceback": trace} if trace else {}))
+
+
+def _bounded(text: str, prefix: str = "") -> str:
+    if len(exact.dumps(prefix + text)) > _MAX_ERROR:
         text = f"an error text of {len(text)} characters is too long to keep"
-    return _respond(status, outcome, {"error": text})
+    return prefix + text
 
 
 def refuse(reason: str) -> Response:
@@ -47,6 +54,8 @@ class Outcomes:
     lookup: bool
     operation: str
     limit: float
+    wants_traceback: bool
+    """The caller takes the traceback out of the body. An older one would pass it on to a workflow or a model."""
 
     @property
     def _subject(self) -> str:
@@ -102,15 +111,16 @@ class Outcomes:
     ) -> Response:
         """`evidence` replaces `event` in the response. Data rules apply to that, but not to the log."""
         event = f"{self._subject} {event}"
-        _log.warning("%s. Its outcome is unknown. See `leasehold operation show %s`%s", event, self.operation, stack)
-        response = fail(500, "unknown", evidence or event)
+        below = f"\n{stack}".rstrip()
+        _log.warning("%s. Its outcome is unknown. See `leasehold operation show %s`%s", event, self.operation, below)
+        response = fail(500, "unknown", evidence or event, stack if self.wants_traceback else "")
         response.headers["Leasehold-Ended"] = ended
         return response
 
 
 def _describe(error: BaseException) -> str:
     parts = error.exceptions if isinstance(error, BaseExceptionGroup) else ()  # a group's own text only counts them
-    return "; ".join([f"{type(error).__name__}: {errors.text_of(error)}", *map(_describe, parts)])
+    return _bounded("; ".join([errors.text_of(error), *map(_describe, parts)]), f"{type(error).__name__}: ")
 
 
 def _is_empty(value: object) -> bool:
@@ -121,5 +131,17 @@ def _is_empty(value: object) -> bool:
 
 
 def _stack(error: BaseException) -> str:
-    frames = [frame for frame in traceback.extract_tb(error.__traceback__) if not errors.is_library(frame.filename)]
-    return "".join(["\n", *traceback.format_list(frames)]).rstrip()
+    """Return the frames of an exception, after those of its causes. It has no texts, because those may hold data."""
+    lines: list[str] = []
+    parts = [error]
+    for part in parts:
+        frames = [frame for frame in traceback.extract_tb(part.__traceback__) if not errors.is_library(frame.filename)]
+        if frames:
+            end = [] if part is error else [f"{type(part).__name__}\n\n"]
+            lines[:0] = ["Traceback (most recent call last):\n", *traceback.format_list(frames), *end]
+        cause = part.__cause__ if part.__suppress_context__ else part.__context__
+        for other in [cause, *(part.exceptions if isinstance(part, BaseExceptionGroup) else ())]:
+            if other is not None and len(parts) < _MAX_CAUSES and not any(other is known for known in parts):
+                parts.append(other)
+    text = "".join(lines).rstrip()
+    return text if len(text) <= _MAX_TRACEBACK else "...\n" + text[-_MAX_TRACEBACK:].partition("\n")[2]

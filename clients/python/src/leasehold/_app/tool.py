@@ -1,5 +1,4 @@
 import asyncio
-import contextvars
 import copy
 import functools
 import inspect
@@ -7,7 +6,6 @@ import typing
 from collections.abc import Awaitable, Callable
 from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
 
-from .._errors import LeaseholdError
 from . import for_model, threads
 from .definition import Definition, Undo, call_message
 from .execution import Origin, Request, caller_of
@@ -17,16 +15,6 @@ from .steps import UNTYPED, Step, step
 P = ParamSpec("P")
 T = TypeVar("T")
 U = TypeVar("U", bound="Tool[..., Any]")
-
-operation_id: contextvars.ContextVar[str] = contextvars.ContextVar("leasehold_operation")
-
-
-def idempotency_key() -> str:
-    """In a tool or its lookup, return the operation's id. It is the same in every attempt."""
-    try:
-        return operation_id.get()
-    except LookupError:
-        raise LeaseholdError("only a running tool or lookup has an idempotency key") from None
 
 
 class Tool(Generic[P, T]):

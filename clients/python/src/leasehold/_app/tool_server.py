@@ -16,11 +16,11 @@ from starlette.routing import Route
 
 from . import asgi, exact
 from .attempt import Attempt, Invocation
+from .current_call import Call, current_call
 from .definition import Definition
 from .loops import Loops
 from .outcomes import Outcomes, fail, refuse
 from .tokens import Tokens
-from .tool import operation_id
 from .values import Codec, MisfitError
 
 _MAX_REQUEST = 64 << 20
@@ -88,7 +88,8 @@ class ToolServer:
         limit = request.headers.get("Leasehold-Limit-Ms", "60000" if lookup else "")
         if not operation or not limit.isdecimal():
             return fail(403, "not_executed", "the tool's entry needs `preset: python` and its headers")
-        outcomes = Outcomes(name, lookup, operation, int(limit) / 1000)
+        call = Call(operation)
+        outcomes = Outcomes(name, lookup, operation, int(limit) / 1000, "Leasehold-Traceback" in request.headers)
         try:
             async with asyncio.timeout(outcomes.limit):
                 body = await _read(request)
@@ -103,17 +104,23 @@ class ToolServer:
             self._running.add(operation)
             attempt.when_stopped(lambda: self._running.discard(operation))
         prepare = functools.partial(self._prepare, name, lookup, request.headers, body)
-        self._loops.code.put(functools.partial(self._start, attempt, prepare))
-        return await attempt.response()
+        self._loops.code.put(functools.partial(self._start, call, attempt, prepare))
+        response = await attempt.response()
+        if call.tenant_was_read:
+            response.headers["Leasehold-Per-Tenant"] = "1"
+        return response
 
-    def _start(self, attempt: Attempt, prepare: Callable[[], Invocation | Response]) -> None:
-        task = asyncio.create_task(attempt.run(prepare), context=self._context.copy())
+    def _start(self, call: Call, attempt: Attempt, prepare: Callable[[], Invocation | Response]) -> None:
+        async def run() -> None:
+            current_call.set(call)
+            await attempt.run(prepare)
+
+        task = asyncio.create_task(run(), context=self._context.copy())
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
     def _prepare(self, name: str, lookup: bool, headers: Headers, body: bytearray) -> Invocation | Response:
         """Decode a request, which runs the user's validators."""
-        operation_id.set(headers["X-Operation-Id"])
         try:
             invocation = self._bind(name, lookup, exact.loads(body), headers.get("Leasehold-Signature", ""))
         except OtherSignatureError as error:  # with 409, other calls of the tool go on

@@ -1,0 +1,105 @@
+"""What a running tool or lookup can read about its call."""
+
+import contextlib
+import contextvars
+import re
+import uuid
+from collections.abc import Iterator
+from dataclasses import dataclass
+
+from .._errors import LeaseholdError
+
+
+@dataclass
+class Call:
+    operation: str
+    """The operation's id, which is tenant/run/step/version."""
+    tenant_was_read: bool = False
+
+    @property
+    def tenant(self) -> str:
+        return self.operation.partition("/")[0]
+
+
+current_call: contextvars.ContextVar[Call] = contextvars.ContextVar("leasehold_call")
+
+
+def _require(what: str) -> Call:
+    # There is no default. With a made-up key, a service would take a resend for a new request.
+    try:
+        return current_call.get()
+    except LookupError:
+        raise LeaseholdError(
+            f"only a running tool or lookup has {what}. Pass it to a thread as an argument. "
+            "In a unit test, write `with leasehold.testing.tool_call():`"
+        ) from None
+
+
+def idempotency_key() -> str:
+    """Return the key of the call that a tool or its lookup is serving.
+
+    Returns:
+        The operation's id. It is the same in every attempt and lookup of the call.
+
+    Raises:
+        LeaseholdError: The caller is not a tool or a lookup, or is in a thread without their context.
+
+    Example:
+        @app.tool
+        async def charge(cents: int) -> str:
+            return await payments.charge(cents, key=leasehold.idempotency_key())
+    """
+    return _require("an idempotency key").operation
+
+
+def tenant() -> str:
+    """Return the tenant of the call that a tool or its lookup is serving.
+
+    After this, a NotExecutedError pauses the tool only for that tenant.
+
+    Returns:
+        The `tenant_id` of the task. Its submitter chooses it, and ".." is a valid name. So look it up in a
+        table, and do not build a path or a host name from it.
+
+    Raises:
+        LeaseholdError: The caller is not a tool or a lookup, or is in a thread without their context.
+
+    Example:
+        @app.tool
+        async def charge(cents: int) -> str:
+            account = accounts.get(leasehold.tenant())
+            if not account:
+                raise leasehold.NotExecutedError("the tenant has no account")
+            return await account.charge(cents, key=leasehold.idempotency_key())
+    """
+    call = _require("a tenant")
+    call.tenant_was_read = True
+    return call.tenant
+
+
+@contextlib.contextmanager
+def tool_call(*, tenant: str = "default") -> Iterator[str]:
+    """Let a unit test run the function of a tool, and its lookup, as one call with a new key.
+
+    Args:
+        tenant: What `leasehold.tenant()` returns in the block.
+
+    Yields:
+        What `leasehold.idempotency_key()` returns in the block.
+
+    Raises:
+        ValueError: No task could have that tenant.
+
+    Example:
+        with leasehold.testing.tool_call(tenant="acme") as key:
+            receipt = await charge.__wrapped__(500)
+        assert receipt.reference == key
+    """
+    if not re.fullmatch(r"[A-Za-z0-9._:-]{1,63}", tenant):
+        raise ValueError(f"tenant must have 1 to 63 of A-Z a-z 0-9 . _ : -, not {tenant!r}")
+    call = Call(f"{tenant}/{uuid.uuid4()}/test/1")
+    token = current_call.set(call)
+    try:
+        yield call.operation
+    finally:
+        current_call.reset(token)
