@@ -2,6 +2,7 @@ package console_test
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -32,7 +33,7 @@ func (s *scene) raise(fields *tools.Hidden) protocol.OperationID {
 	c.Hidden = fields
 	id := s.Doubt("mail", c, `{"card":"`+hidden+`"}`)
 	s.rewrite(`UPDATE leasehold.operation_journal SET evidence = '{"detail": "the function raised an error", "answer": {"status": 500,
-	  "app_error": true, "body": "{\"error\":\"ValueError: bad ` + hidden + `\"}", "traceback": "File shop.py"}}' WHERE kind = 'result'`)
+	  "app_error": true, "body": "{\"error\":\"ValueError: bad ` + hidden + `\"}", "traceback": "File shop.py"}}' WHERE evidence::text LIKE '%connection reset%'`)
 	return id
 }
 
@@ -74,12 +75,19 @@ func TestCallDetailsAreLimitedToTheViewersTenants(t *testing.T) {
 	}
 }
 
+func (s *scene) failRuns(cause error) {
+	s.t.Helper()
+	failure, err := json.Marshal(map[string]string{"error": cause.Error()})
+	s.check(err)
+	s.rewrite(`UPDATE leasehold.agent_runs SET status = 'failed', finished_at = now(), failure = '` + string(failure) + `'`)
+}
+
 func TestFailedRunSaysWhatWentWrongBeforeAnyID(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	id := s.Plan("mail", mail, `{}`)[0]
 	run := runOf(t, id)
-	declined := &workflow.CallError{Step: "s", Tool: "pay", OperationID: id, Status: protocol.OperationFailedFinal, Reason: "declined"}
+	declined := &workflow.CallError{Step: "s", Tool: "pay", OperationID: id, Status: protocol.OperationFailedFinal, Reason: `rejected: {"error": "declined"}`}
 	for want, err := range map[string]error{
 		"pay failed: declined": fmt.Errorf("CallError: %w", declined),
 		"pay was cancelled":    &workflow.CallError{Step: "s", Tool: "pay", OperationID: id, Status: protocol.OperationCancelled},
@@ -88,11 +96,20 @@ func TestFailedRunSaysWhatWentWrongBeforeAnyID(t *testing.T) {
 			TaskID: protocol.TaskID("child/" + run + "/part"), Status: protocol.RunFailed, Message: declined.Error(),
 		},
 	} {
-		failure, _ := json.Marshal(map[string]string{"error": err.Error()})
-		s.rewrite(`UPDATE leasehold.agent_runs SET status = 'failed', finished_at = now(), failure = '` + string(failure) + `'`)
+		s.failRuns(err)
 		s.expect("vera", "/runs/"+run, "Leases and history "+want, "Steps")
 		s.expect("vera", "/runs", "failed "+want)
 	}
+}
+
+func TestFailedRunStartsWithTheExceptionBehindIt(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	id := s.raise(nil)
+	s.failRuns(&workflow.CallError{Tool: "mail", OperationID: id, Status: protocol.OperationFailedFinal, Reason: `absent: {"reason": "not found"}`})
+	s.expect("vera", "/runs/"+runOf(t, id), "Leases and history mail: ValueError: bad", "mail failed: not found", "Steps")
+	s.failRuns(errors.New("out of stock"))
+	s.expect("vera", "/runs/"+runOf(t, id), "Leases and history out of stock")
 }
 
 func TestRunListHidesChildren(t *testing.T) {

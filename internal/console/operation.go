@@ -118,7 +118,7 @@ func (c *Console) operation(q *request) error {
 		p.Desk, p.Promises = review.Facts, review.Capabilities
 		p.NeedsResult = review.NeedsResult
 		if r := review.Running; r != nil {
-			p.Running = "running for " + span(r.Elapsed) + ", of at most " + span(r.Limit)
+			p.Running = "running for " + span(r.Elapsed) + "; its sender waits at most " + span(r.Limit)
 		}
 		for _, ch := range review.Choices {
 			p.Choices = append(p.Choices, verdictOf(ch, o))

@@ -24,6 +24,8 @@ type runPage struct {
 	WaitNotice string
 	// Failure is the error message of a failed run.
 	Failure string
+	// Exception is that of the tool whose call has failed the run, or empty.
+	Exception string
 	// Trace is the URL of the run's trace, or empty.
 	Trace    string
 	MayRetry bool
@@ -72,6 +74,7 @@ func (c *Console) run(q *request) error {
 	if p.Steps, err = c.stepTable(q, run, converses); err != nil {
 		return err
 	}
+	p.Exception = exceptionBehind(p.Failure, p.Steps.Rows)
 	if run.Status.Terminal() {
 		if run.Status != protocol.RunSucceeded || run.CompensatedBy != nil {
 			if p.Family, err = c.Control.TaskEffects(q.Context(), run.TaskID); err != nil {

@@ -17,7 +17,7 @@ func TestPageShowsHowLongACallHasRun(t *testing.T) {
 	slot := map[string]int{"render": 1}
 	claims, err := s.Dispatcher.ClaimOperations(t.Context(), store.ClaimRequest{Owner: protocol.NewOwner(), Slots: slot, TTL: 610 * time.Second})
 	s.check(err)
-	s.expect("vera", page, "running for ", "of at most 10 min 10 s")
+	s.expect("vera", page, "running for ", "waits at most 10 min 10 s")
 
 	_, err = s.Dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: claims[0].Claim, Call: protocol.NewCallID(), Digest: claims[0].Digest, Status: protocol.OperationUnknown, Basis: "not_sent",
@@ -29,7 +29,7 @@ func TestPageShowsHowLongACallHasRun(t *testing.T) {
 
 	_, err = s.Reconciler.GrantResend(t.Context(), taken[0].Claim, protocol.NewCallID(), 5*time.Minute)
 	s.check(err)
-	s.expect("vera", page, "running for ", "of at most 5 min 0 s")
+	s.expect("vera", page, "running for ", "waits at most 5 min 0 s")
 }
 
 func TestCauseOfAFailingReadNamesAttempts(t *testing.T) {

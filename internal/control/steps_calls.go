@@ -17,6 +17,8 @@ type CallDetail struct {
 	Request json.RawMessage
 	// Traceback ends with the exception's class and text. A later attempt or a lookup may have succeeded.
 	Traceback string
+	// Exception is that class and text in one short line.
+	Exception string
 }
 
 // CallDetails returns the details of the calls among steps.
@@ -44,9 +46,11 @@ func (s *Service) CallDetails(ctx context.Context, steps []store.StepView) (map[
 	details := make(map[protocol.OperationID]CallDetail, len(calls))
 	for _, c := range calls {
 		family := masks[runOf(c.OperationID)]
+		raised := maskEvidence(c.Raised, c.Hidden, c.Results, family)
 		details[c.OperationID] = CallDetail{
 			Request:   maskOperation(store.OperationView{Request: c.Request, Hidden: c.Hidden}, family).Request,
-			Traceback: textfmt.Traceback(maskEvidence(c.Raised, c.Hidden, c.Results, family)),
+			Traceback: textfmt.Traceback(raised),
+			Exception: textfmt.DescribeEvidence(raised),
 		}
 	}
 	return details, nil

@@ -1,7 +1,7 @@
 // Refreshes the elements marked data-live. Reloading the page has the same effect.
 // Refreshing pauses while the page is hidden, while the user is typing or has ticked or
 // expanded something, and when it is switched off. Content under the cursor does not move.
-// A run's page also shows a model's text as it arrives.
+// A run's page also shows a model's text or a step's progress as it arrives.
 'use strict'
 ;(function () {
   const all = document.getElementById('tick-all')
