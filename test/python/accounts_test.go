@@ -4,9 +4,14 @@ package python_test
 
 import (
 	"html"
+	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/console"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -14,6 +19,7 @@ import (
 func startAccounts(t *testing.T) *site {
 	t.Helper()
 	s := newSite(t, "accounts:app", "[billing, paying, quoting]", `[{name: pay, data: {request: {/card: omit-from-logs}}},
+	  {name: bill, config: {capabilities: {class: operation_query}}},
 	  {name: quote, config: {capabilities: {read_only: true, attempts: 1}}}]`)
 	s.startAll()
 	return s
@@ -42,12 +48,17 @@ func TestToolAndLookupUseTheAccountOfTheirTenant(t *testing.T) {
 func TestRunPageShowsAToolsException(t *testing.T) {
 	t.Parallel()
 	s := startAccounts(t)
-	console := s.StartOther("leasehold", "console", "--listen", "127.0.0.1:0", "--config", s.File(s.config), "--set", "database.dsn="+s.DB.DSN("operator"))
+	pages, err := console.New(console.Options{
+		Control: control.New(s.Operator, control.Options{}),
+		Who:     func(*http.Request) (access.Person, bool) { return access.Person{Name: "vera", Role: access.Viewer}, true },
+	})
+	s.must(err)
 	const card = "4242-4242"
 	expect := func(run protocol.RunID, absent string, texts ...string) {
 		t.Helper()
-		_, page := console.Get("/runs/" + run.String())
-		page = html.UnescapeString(page)
+		response := httptest.NewRecorder()
+		pages.ServeHTTP(response, httptest.NewRequestWithContext(s.Ctx, http.MethodGet, "/runs/"+run.String(), nil))
+		page := html.UnescapeString(response.Body.String())
 		for _, text := range append(texts, "return ACCOUNTS[card]", "KeyError\n", "return route(card)") {
 			if !strings.Contains(page, text) || strings.Contains(page, absent) || strings.Contains(page, "HTTP 500") {
 				t.Fatalf("want %q, and neither %q nor a status, in:\n%s", text, absent, page)

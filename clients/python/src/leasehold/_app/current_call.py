@@ -14,6 +14,7 @@ from .._errors import LeaseholdError
 class Call:
     operation: str
     """The operation's id, which is tenant/run/step/version."""
+    traceparent: str | None = None
     tenant_was_read: bool = False
 
     @property

@@ -14,7 +14,7 @@ from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import Route
 
-from . import asgi, exact
+from . import asgi, exact, traces
 from .attempt import Attempt, Invocation
 from .current_call import Call, current_call
 from .definition import Definition
@@ -88,7 +88,7 @@ class ToolServer:
         limit = request.headers.get("Leasehold-Limit-Ms", "60000" if lookup else "")
         if not operation or not limit.isdecimal():
             return fail(403, "not_executed", "the tool's entry needs `preset: python` and its headers")
-        call = Call(operation)
+        call = Call(operation, request.headers.get("Traceparent"))
         outcomes = Outcomes(name, lookup, operation, int(limit) / 1000, "Leasehold-Traceback" in request.headers)
         try:
             async with asyncio.timeout(outcomes.limit):
@@ -113,7 +113,8 @@ class ToolServer:
     def _start(self, call: Call, attempt: Attempt, prepare: Callable[[], Invocation | Response]) -> None:
         async def run() -> None:
             current_call.set(call)
-            await attempt.run(prepare)
+            with traces.continued(call.traceparent):
+                await attempt.run(prepare)
 
         task = asyncio.create_task(run(), context=self._context.copy())
         self._tasks.add(task)
