@@ -1,8 +1,7 @@
 """An app that uses OpenTelemetry. Each part of it returns the trace of a span that it has started."""
 
-from opentelemetry.sdk.trace import TracerProvider
-
 import leasehold
+from opentelemetry.sdk.trace import TracerProvider
 
 app = leasehold.App()
 tracer = TracerProvider().get_tracer(__name__)

@@ -9,7 +9,7 @@ import sys
 from collections.abc import Iterator
 from typing import Any
 
-from .tool import operation_id
+from .current_call import current_call
 
 _TERMINAL = 3  # the descriptor that dev passes
 
@@ -32,7 +32,7 @@ def enable_breakpoints() -> None:
             return
         if header:
             print(header)
-        if operation_id.get(""):
+        if current_call.get(None):
             print(f"{where}: the tool's `timeout` keeps running. After it, the outcome of this call is unknown")
         _SharedPdb(lock, where).set_trace(caller)
 
