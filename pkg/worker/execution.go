@@ -43,6 +43,8 @@ type execution struct {
 	buffer writeBuffer
 	// hosted is set before the first step if the code runs in an app.
 	hosted bool
+	// modelCalls counts the open ones, which together lend one slot. Worker.mu guards it.
+	modelCalls int
 	// stream is the latest live text, until its step returns. chunkWriter.mu guards it.
 	stream *textStream
 

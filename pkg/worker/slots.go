@@ -54,13 +54,19 @@ func (e *execution) lendSlot() (reclaim func()) {
 	w := s.worker
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.modelCalls++
+	e.modelCalls++
+	if e.modelCalls == 1 {
+		w.modelCalls++
+	}
 	w.usesModel[s.acquired.Workflow] = true
 	signal(w.freed)
 	return func() {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		w.modelCalls--
+		e.modelCalls--
+		if e.modelCalls == 0 {
+			w.modelCalls--
+		}
 	}
 }
 

@@ -79,7 +79,7 @@ func (r *Run) do(
 	if err := r.mayExecute(); err != nil {
 		return nil, err
 	}
-	began := time.Now()
+	began := time.Now().Add(-r.ranAhead)
 	r.setRunningStep(id)
 	inside := r.withProgress(stepctx.WithEdition(ctx, r.state.Edition), id)
 	value, err := fn(inside)

@@ -102,11 +102,21 @@ func (h *hostedRun) Check(id protocol.StepID, value json.RawMessage, misfit erro
 	if id == "" {
 		return r.checkInputType(h.input, keepsAll, misfit)
 	}
+	return r.checkResultType("step", h.lastAttempt(id), value, hostedType(r.hosted[id].Result), keepsAll, misfit)
+}
+
+func (h *hostedRun) lastAttempt(id protocol.StepID) protocol.StepID {
 	attempt := 1
 	for h.Reached(attemptID(id, attempt+1)) {
 		attempt++
 	}
-	return r.checkResultType("step", attemptID(id, attempt), value, hostedType(r.hosted[id].Result), keepsAll, misfit)
+	return attemptID(id, attempt)
+}
+
+func (h *hostedRun) Unseen(failed protocol.StepID) {
+	id := h.lastAttempt(failed)
+	h.run.sequels.forget(id)
+	h.run.sequels.mark(id)
 }
 
 // validateHosted has the other process check a signal. A signal is not invalid because that process has gone.

@@ -185,7 +185,7 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 	finished := make(chan *localStep)
 	for next, running := 0, 0; ; running-- {
 		for ; next < len(todo) && running < cmp.Or(p.Concurrency, 16) && r.endedError() == nil; next, running = next+1, running+1 {
-			if r.mayExecute() != nil || r.recordStop(r.backend.Ready(context.WithoutCancel(ctx))) != nil {
+			if r.mayExecute() != nil || r.recordStop(r.awaitReady(ctx)) != nil {
 				break
 			}
 			go todo[next].execute(r.withProgress(ctx, todo[next].id), p.Timeout, finished)
@@ -232,7 +232,7 @@ func (r *Run) saveLocal(ctx context.Context, s *localStep) {
 	if s.err != nil {
 		return
 	}
-	if s.err = r.save(ctx, RecordStep, s.attempt, record{Do: s.value, Millis: s.took.Milliseconds()}, s.result); s.err == nil {
+	if s.err = r.save(ctx, RecordStep, s.attempt, record{Do: s.value, Millis: (s.took + r.ranAhead).Milliseconds()}, s.result); s.err == nil {
 		s.value, s.err = asReplayed(s.value)
 	}
 }

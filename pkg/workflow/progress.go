@@ -62,4 +62,5 @@ func (c *progressContext) end() {
 		c.backend.EndProgress(c.id)
 	}
 	c.backend = nil
+	c.reported = false
 }

@@ -70,6 +70,8 @@ type Run struct {
 	reassigned []milestone
 	// retyped has the steps of a dry run whose result type may have renamed a field, with the old and the new name.
 	retyped map[protocol.StepID][2]string
+	// ranAhead is how long the work of the current local step took, if a hostedWorkflow did it before the step.
+	ranAhead time.Duration
 	// oversized is the error of the last result that exceeded max_answer.
 	oversized error
 	// localsReached is set once the code has reached every recorded Do.
@@ -135,12 +137,21 @@ func (r *Run) enter(ctx context.Context) error {
 		r.busy.Store(false)
 		return err
 	}
-	// The caller's timeout must not end this wait: that error would not be journaled.
-	if err := r.backend.Ready(context.WithoutCancel(ctx)); err != nil {
+	if err := r.awaitReady(ctx); err != nil {
 		r.busy.Store(false)
 		return r.recordStop(err)
 	}
 	return nil
+}
+
+// awaitReady waits until new work may start. A result that exists already is offered to the database even by a worker
+// that drains or has an unconfirmed lease.
+func (r *Run) awaitReady(ctx context.Context) error {
+	if r.ranAhead > 0 {
+		return nil
+	}
+	// The caller's timeout must not end this wait: that error would not be journaled.
+	return r.backend.Ready(context.WithoutCancel(ctx))
 }
 
 func (r *Run) leave() {
@@ -148,6 +159,7 @@ func (r *Run) leave() {
 		r.together = nil
 	}
 	r.starting = false
+	r.ranAhead = 0
 	r.deadlines.endCall()
 	r.busy.Store(false)
 }

@@ -9,8 +9,26 @@ import (
 )
 
 func (e *execution) do(ctx context.Context, r *doRequest) (raw, error) {
+	value, err := e.recordFunction(ctx, r)
+	// A task retry asks an operator about a failure to which a later step may have reacted. None of the same run.all has.
+	for _, id := range e.failedInGroup[r.Group] {
+		e.engine.Unseen(id)
+	}
+	if err != nil && r.Group != "" {
+		e.failedInGroup[r.Group] = append(e.failedInGroup[r.Group], r.ID)
+	}
+	return value, err
+}
+
+func (e *execution) recordFunction(ctx context.Context, r *doRequest) (raw, error) {
 	e.engine.Declare(r.ID, hosting.Step{Result: r.Result})
-	function := func(ctx context.Context) (raw, error) { return e.runFunction(ctx, r) }
+	function := func(ctx context.Context) (raw, error) {
+		if first := r.prefetch; first != nil {
+			r.prefetch = nil
+			return first.value, first.err
+		}
+		return e.runFunction(ctx, r)
+	}
 	// After a deploy has removed the retries, Do would replay the error of the first attempt.
 	if r.Retry.Attempts == 0 && !e.engine.Retried(r.ID) {
 		return workflow.Do(ctx, e.run, r.ID, function)

@@ -23,6 +23,7 @@ type execution struct {
 	engine hosting.Engine
 	worker hosting.Worker
 	conn   *connection
+	app    welcome
 
 	// The reader's goroutine shares these five fields.
 	requests *inbox
@@ -34,12 +35,15 @@ type execution struct {
 	// offersProtected is set once a model has been offered a tool with a data rule.
 	offersProtected atomic.Bool
 
-	sequence sequence
-	futures  map[protocol.StepID]future
-	timeouts map[protocol.StepID]timeout
-	timedOut timedOutSteps
+	sequence   sequence
+	prefetches sync.WaitGroup
+	futures    map[protocol.StepID]future
+	timeouts   map[protocol.StepID]timeout
+	timedOut   timedOutSteps
 	// errors has the error that each request has returned.
 	errors map[int]error
+	// failedInGroup has the failed functions of each run.all.
+	failedInGroup map[protocol.StepID][]protocol.StepID
 	// conversations has the model URLs by name.
 	conversations map[string]relay.Conversation
 	// failedModel is the Ref of the last request that was served, if that was for a model and has failed.
@@ -50,11 +54,12 @@ func execute(
 	ctx context.Context, run *workflow.Run, engine hosting.Engine, worker hosting.Worker, conn *connection, app welcome,
 ) (json.RawMessage, error) {
 	e := &execution{
-		run: run, engine: engine, worker: worker, conn: conn,
+		run: run, engine: engine, worker: worker, conn: conn, app: app,
 		requests: newInbox(), sequence: newSequence(engine, worker),
 		futures: map[protocol.StepID]future{}, timeouts: map[protocol.StepID]timeout{}, errors: map[int]error{},
-		conversations: map[string]relay.Conversation{}, timedOut: timedOutSteps{},
+		conversations: map[string]relay.Conversation{}, timedOut: timedOutSteps{}, failedInGroup: map[protocol.StepID][]protocol.StepID{},
 	}
+	e.sequence.startPrefetch = func(r request) bool { return e.startPrefetch(ctx, r) }
 	var reader sync.WaitGroup
 	reader.Go(e.read)
 	defer reader.Wait()
@@ -63,14 +68,23 @@ func execute(
 
 	engine.Begin(app.Input, app.Result)
 	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: tracing.TraceParent(ctx)})
+	result, err := e.serveAll(ctx)
+	if _, stops := errors.AsType[hosting.UnavailableError](context.Cause(ctx)); stops {
+		e.saveFinished(ctx)
+	}
+	return result, err
+}
+
+// serveAll serves requests until the workflow or the execution ends.
+func (e *execution) serveAll(ctx context.Context) (raw, error) {
 	for {
 		m, err := e.sequence.next(ctx, e.requests)
 		if err != nil {
 			return nil, err
 		}
-		if followsUnreadReply(m) && engine.Wrote() {
+		if followsUnreadReply(m) && e.engine.Wrote() {
 			// The next execution gets the committed reply at once. It writes nothing before this point, so it does not return here.
-			worker.Interrupt(hosting.ErrReplay)
+			e.worker.Interrupt(hosting.ErrReplay)
 			return nil, hosting.ErrReplay
 		}
 		if tool := e.sequence.wronglyDeclined(m); tool != "" {
@@ -81,7 +95,7 @@ func execute(
 		switch m := m.(type) {
 		case request:
 			e.caughtUp.Store(e.sequence.endsWith(m))
-			if err := e.reply(ctx, m, app.Replay); err != nil {
+			if err := e.reply(ctx, m); err != nil {
 				return nil, err
 			}
 		case *restartMessage:
@@ -100,13 +114,15 @@ func execute(
 func (e *execution) close() {
 	e.over.Store(true)
 	e.conn.close()
+	e.sequence.drop(isPrefetched)
+	e.prefetches.Wait()
 	for _, t := range e.timeouts {
 		t.cancel()
 	}
 }
 
 // reply serves a request. An error ends the execution.
-func (e *execution) reply(ctx context.Context, r request, replay bool) error {
+func (e *execution) reply(ctx context.Context, r request) error {
 	h := r.head()
 	if _, isTimeout := r.(*timeoutRequest); isTimeout && e.engine.Reached(h.ID) || slices.ContainsFunc(r.steps(), e.engine.Reached) {
 		reason := `a step id is used twice. Give each step its own, such as f"pay-{item.id}"`
@@ -117,13 +133,14 @@ func (e *execution) reply(ctx context.Context, r request, replay bool) error {
 		return context.Cause(ctx)
 	}
 	value, err := e.serve(ctx, r)
+	replay := e.app.Replay && !slices.ContainsFunc(e.sequence.waiting, isPrefetched) // no model is asked twice
 	if replay && err == nil && e.engine.Wrote() && e.sequence.isNew(r) && !r.startsFuture() {
 		e.worker.Interrupt(hosting.ErrReplay)
 	}
 	if err := cmp.Or(e.engine.Ended(), context.Cause(ctx)); err != nil {
 		return err
 	}
-	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value}
+	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value, Pauses: !h.Alone && (err != nil || e.app.Overlaps)}
 	e.failedModel = 0
 	if _, isModel := r.(*modelRequest); isModel && err != nil {
 		e.failedModel = h.Ref
@@ -132,11 +149,15 @@ func (e *execution) reply(ctx context.Context, r request, replay bool) error {
 		e.errors[h.Ref] = err
 		reply.Error = describe(err)
 	}
+	if call, ok := r.(*callRequest); ok && call.timedOut != nil {
+		e.errors[h.Ref] = call.timedOut
+		reply.TimedOut = describe(call.timedOut)
+	}
 	e.send(reply)
-	if err == nil || h.Alone {
+	if !reply.Pauses {
 		return nil
 	}
-	// An overlapping request must not start just before the workflow raises this error.
+	// An overlapping request must not start just before the code raises this error, or cancels that request.
 	_, err = e.ask(ctx, orderKey{}, reactOrder{})
 	return err
 }
@@ -234,6 +255,10 @@ func (b *inbox) put(m message) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.messages = append(b.messages, m)
+	b.wake()
+}
+
+func (b *inbox) wake() {
 	select {
 	case b.filled <- struct{}{}:
 	default:

@@ -43,6 +43,9 @@ var decoders = map[string]func(line []byte) (message, error){
 	"raise":    decodeAs[raiseMessage],
 	"restart":  decodeAs[restartMessage],
 
+	// sequence.add handles this.
+	"withdraw": decodeAs[withdrawMessage],
+
 	// execution.read handles these at once, even while a request is being served.
 	"result":   decodeAs[resultMessage],
 	"progress": decodeAs[progressMessage],
@@ -110,6 +113,9 @@ type header struct {
 	Timeout protocol.StepID `json:"timeout"`
 	// Alone says that the execution has no other task, so no request can follow before the reply.
 	Alone bool `json:"alone"`
+
+	// prefetch is set if the work of this local step has started before its turn.
+	prefetch *prefetch
 }
 
 func (h *header) head() *header    { return h }
@@ -136,6 +142,8 @@ type doRequest struct {
 
 	Result hosting.Type `json:"result"`
 	Retry  retryPolicy  `json:"retry"`
+	// Group is set for the functions of a run.all, which may overlap. It is the id of the first.
+	Group protocol.StepID `json:"group"`
 
 	// attempts is how often this execution has started the function.
 	attempts int
@@ -183,6 +191,8 @@ type callRequest struct {
 	derived bool
 	// passed is the value of sequence.passed when the call arrived.
 	passed int
+	// timedOut is the timeout that a call with ForModel has turned into text.
+	timedOut error
 }
 
 type undo struct {
@@ -303,7 +313,8 @@ type raiseMessage struct {
 	unrecorded
 
 	Raised raised `json:"raised"`
-	// Unread says that a model request is still open, so the exception may be a client's timeout.
+	// Unread says that a model request is still open, so the exception may be a client's timeout. Only an
+	// older package sets it.
 	Unread bool `json:"unread"`
 }
 
@@ -316,6 +327,13 @@ type restartMessage struct {
 	Misuse protocol.Mismatch `json:"misuse"`
 	// Unread is always true.
 	Unread bool `json:"unread"`
+}
+
+// withdrawMessage says that the code has cancelled the request Ref. The app ignores any reply to it.
+type withdrawMessage struct {
+	unrecorded
+
+	Ref int `json:"ref"`
 }
 
 // resultMessage responds to the order with the same key. It has Value or Raised for an executeOrder, Misfit for a

@@ -15,10 +15,6 @@ var errNoAgent = errors.New("the worker's context lacks agent.WithConfig")
 
 // askModel returns the body of a reply, as a JSON string.
 func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) {
-	agent, ok := ctx.Value(relay.AgentKey{}).(relay.Agent)
-	if !ok {
-		return nil, errNoAgent
-	}
 	what := fmt.Sprintf("run.model_url(%q)", r.Name)
 	if id := e.sequence.skippedCall(r); id != "" {
 		e.block(protocol.Mismatch{Requested: what, Reason: fmt.Sprintf("%s: the framework has skipped the recorded call %s. "+
@@ -26,22 +22,36 @@ func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) 
 		return nil, context.Cause(ctx)
 	}
 	e.sequence.noteTurn(r)
+	conversation, err := e.conversation(ctx, r)
+	if err != nil {
+		return nil, err
+	}
+	body, err := conversation.Send(ctx, r.ID, r.Model.Request)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(string(body))
+}
+
+// conversation returns that of a request's URL, and notes what the request offers.
+func (e *execution) conversation(ctx context.Context, r *modelRequest) (relay.Conversation, error) {
+	agent, ok := ctx.Value(relay.AgentKey{}).(relay.Agent)
+	if !ok {
+		return nil, errNoAgent
+	}
 	for _, tool := range r.Model.Functions {
 		if tool != "" && e.worker.ProtectedFields(tool) != nil {
 			e.offersProtected.Store(true)
 		}
 	}
 	if e.conversations[r.Name] == nil {
+		what := fmt.Sprintf("run.model_url(%q)", r.Name)
 		r.Model.Name = r.Name
 		e.conversations[r.Name] = agent.Open(e.run, r.Model.Options, func(reason string) {
 			e.block(protocol.Mismatch{Reason: what + ": " + reason, Requested: what})
 		})
 	}
-	body, err := e.conversations[r.Name](ctx, r.ID, r.Model.Request)
-	if err != nil {
-		return nil, err
-	}
-	return json.Marshal(string(body))
+	return e.conversations[r.Name], nil
 }
 
 // declineEarlyCall answers a call that overtakes a recorded reply. Only a model can be told to go on without it.
@@ -66,6 +76,16 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 	if _, ok := errors.AsType[*workflow.CallError](outcome); ok && e.engine.Ended() == nil {
 		if err := e.engine.Flush(root); err != nil {
 			return nil, err
+		}
+	}
+	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps {
+		// An older release has let the workflow go on after such a timeout, and its runs must replay as they ran.
+		raises, err := e.run.Patched(root, string(r.ID)+"/timeout")
+		if err != nil {
+			return nil, err
+		}
+		if raises {
+			r.timedOut = outcome
 		}
 	}
 	return json.Marshal(agent.Describe(e.run, r.ID, result, outcome))

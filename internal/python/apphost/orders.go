@@ -20,6 +20,10 @@ type replyOrder struct {
 	ID    protocol.StepID `json:"id,omitempty"`
 	Value raw             `json:"value,omitempty"`
 	Error *stepError      `json:"error,omitempty"`
+	// TimedOut accompanies the text for a model. The app raises it at the end of the timeout's block.
+	TimedOut *stepError `json:"timed_out,omitempty"`
+	// Pauses says that a reactOrder follows. The worker serves no request before its result.
+	Pauses bool `json:"pauses,omitempty"`
 }
 
 // executeOrder runs the function of the doRequest Ref. The app responds with a resultMessage.
@@ -30,7 +34,7 @@ type stopOrder struct {
 	Ref int `json:"ref"`
 }
 
-// reactOrder asks for a resultMessage once the code has had its turn to raise the error of the last reply.
+// reactOrder asks for a resultMessage once the code has had its turn to react to the last reply.
 type reactOrder struct {
 	// Ref is 0, which no request has.
 	Ref int `json:"ref"`

@@ -17,6 +17,8 @@ const patience = 10 * time.Second
 type sequence struct {
 	engine hosting.Engine
 	naming naming
+	// startPrefetch starts the work of a local step before its turn, if that is allowed.
+	startPrefetch func(request) bool
 	// waiting has the requests that have yet to be served, in order of arrival.
 	waiting []message
 	// rank has the place of each recorded step, from 1. expected has those that are still awaited, in that order.
@@ -62,9 +64,7 @@ func (s *sequence) endsWith(r message) bool {
 func (s *sequence) next(ctx context.Context, arrivals *inbox) (message, error) {
 	var expiry <-chan time.Time
 	for expired := false; ctx.Err() == nil; {
-		for _, m := range arrivals.take() {
-			s.add(m)
-		}
+		s.receive(arrivals)
 		if r := s.take(expired); r != nil {
 			if call, ok := r.(*callRequest); ok && call.derived && s.isNew(call) {
 				call.ID = s.naming.asChanged(call, func(id protocol.StepID) bool { return s.isAhead(id, call) })
@@ -87,6 +87,12 @@ func (s *sequence) next(ctx context.Context, arrivals *inbox) (message, error) {
 	return nil, context.Cause(ctx)
 }
 
+func (s *sequence) receive(arrivals *inbox) {
+	for _, m := range arrivals.take() {
+		s.add(m)
+	}
+}
+
 // add queues a message that has arrived, and drops the waiting requests that it makes obsolete.
 func (s *sequence) add(m message) {
 	switch m := m.(type) {
@@ -96,15 +102,23 @@ func (s *sequence) add(m message) {
 			m.ID = s.naming.name(m)
 			m.derived = true
 		}
+	case *withdrawMessage:
+		// A recorded reply is still served, so that it does not count as skipped.
+		s.drop(func(w message) bool {
+			r, ok := w.(request)
+			_, isModel := w.(*modelRequest)
+			return ok && r.head().Ref == m.Ref && (!isModel || s.isNew(w))
+		})
+		return
 	case *restartMessage:
-		// Only a model request may still be served. Any other could be a reaction to its client's timeout.
-		s.waiting = slices.DeleteFunc(s.waiting, func(w message) bool {
+		// Only model requests may still be served. Any other could be a reaction to the client's timeout.
+		s.drop(func(w message) bool {
 			model, ok := w.(*modelRequest)
-			return !ok || model.Ref != m.Ref
+			return !ok || model.Ref != m.Ref && !isPrefetched(w)
 		})
 	case *raiseMessage:
 		// Nothing new starts or is awaited for an attempt that has failed.
-		s.waiting = slices.DeleteFunc(s.waiting, func(w message) bool {
+		s.drop(func(w message) bool {
 			switch w.(type) {
 			case *getRequest, *joinRequest:
 				return true
@@ -113,6 +127,22 @@ func (s *sequence) add(m message) {
 		})
 	}
 	s.waiting = append(s.waiting, m)
+}
+
+// drop removes requests that will not be served, and stops their work.
+func (s *sequence) drop(match func(message) bool) {
+	s.waiting = slices.DeleteFunc(s.waiting, func(m message) bool {
+		if !match(m) {
+			return false
+		}
+		if p := prefetchOf(m); p != nil {
+			p.cancel()
+		}
+		if call, ok := m.(*callRequest); ok && call.derived {
+			s.naming.takeBack(call.ID)
+		}
+		return true
+	})
 }
 
 // take removes the request whose turn it is, or returns nil. It stops expecting steps that can no longer arrive in time.
@@ -134,6 +164,11 @@ func (s *sequence) take(expired bool) message {
 			break // the expected step may still follow, as after a failed step that a task retry repeats
 		}
 		if !expired && !endsWorkflow(last) {
+			return nil
+		}
+	}
+	if len(s.expected) == 0 {
+		if turn = s.newTurn(); turn < 0 {
 			return nil
 		}
 	}

@@ -31,9 +31,9 @@ func futureOf(f workflow.Future[raw]) future {
 
 // serve makes the call of package workflow that a request stands for.
 func (e *execution) serve(root context.Context, r request) (raw, error) {
-	ctx := root
-	if t, ok := e.timeouts[r.head().Timeout]; ok {
-		ctx = t.ctx
+	ctx := e.contextOf(root, r)
+	if p := prefetchOf(r); p != nil {
+		e.engine.RanAhead(p.took)
 	}
 	switch r := r.(type) {
 	case *doRequest:
@@ -104,6 +104,13 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		}
 	}
 	return nil, fmt.Errorf("the app's request %q for step %q is not valid", r.head().Op, r.head().ID)
+}
+
+func (e *execution) contextOf(root context.Context, r request) context.Context {
+	if t, ok := e.timeouts[r.head().Timeout]; ok {
+		return t.ctx
+	}
+	return root
 }
 
 func (e *execution) findFutures(ids []protocol.StepID) ([]workflow.Waitable, error) {

@@ -40,6 +40,8 @@ type welcome struct {
 	Result  hosting.Type `json:"result"`
 	// Replay asks for a replay after every new step. The pytest fixture sets it.
 	Replay bool `json:"replay"`
+	// Overlaps says that the app withdraws cancelled requests, so its local steps may overlap. An older package omits it.
+	Overlaps bool `json:"overlaps"`
 }
 
 type connection struct {

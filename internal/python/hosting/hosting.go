@@ -6,6 +6,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -77,6 +78,14 @@ type Engine interface {
 	Wrote() bool
 	// Flush journals the errors of steps as handled, so that no retry repeats those steps.
 	Flush(ctx context.Context) error
+
+	// Ahead returns the context for the work of a new local step that starts before its turn, on another goroutine.
+	// It returns false if the run might not execute that step.
+	Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool)
+	// Unseen says that the code has yet to get the error of a local step. So no step until now is a reaction to it.
+	Unseen(failed protocol.StepID)
+	// RanAhead precedes the step that journals such work.
+	RanAhead(took time.Duration)
 
 	// Begin precedes the first step. End follows the last one, with the error that the workflow returns.
 	Begin(input, result Type)

@@ -36,7 +36,7 @@ func Framework(t testing.TB, s *ledgertest.Scene, pay agent.Tool, pause <-chan s
 	}
 	return Start(t, s, workflow.New("framework", func(ctx context.Context, run *workflow.Run) (any, error) {
 		lent, _ := agent.WithConfig(ctx, cfg).Value(relay.AgentKey{}).(relay.Agent)
-		ask := lent.Open(run, relay.Options{Name: "bill", Model: "main", MaxTurns: 1}, func(reason string) { t.Error(reason) })
+		ask := lent.Open(run, relay.Options{Name: "bill", Model: "main", MaxTurns: 1}, func(reason string) { t.Error(reason) }).Send
 		// An error that stops the execution is returned again by the last step.
 		_, _ = ask(ctx, "bill.1", request)
 		_, _ = workflow.Signal[bool]("go").Receive(ctx, run, "go")

@@ -113,11 +113,23 @@ func (a *agent) issuer(name string) string {
 }
 
 // callModel asks one model for a reply. It returns an error only if the attempt must end.
-func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, req request, tried retries) (reply adaptedReply, err error) {
+func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, req request, tried retries) (adaptedReply, error) {
+	return a.checkCall(ctx, turn, a.makeCall(ctx, step, req, tried), tried)
+}
+
+// modelCall is a response or a failure that has yet to be checked.
+type modelCall struct {
+	probe   *probe
+	req     request
+	resp    Response
+	failure *ModelError
+}
+
+// makeCall is the part of callModel that does not use the run.
+func (a *agent) makeCall(ctx context.Context, step protocol.StepID, req request, tried retries) modelCall {
 	p := &probe{agent: a, name: a.modelName(tried), req: req, summaryWords: tried.summaryWords}
 	p.searchState = tried.searches[p.name]
-	own := p.name == a.in.Model
-	p.lastResort = own && a.nextModel(tried) == ""
+	p.lastResort = p.name == a.in.Model && a.nextModel(tried) == ""
 	var onText func(string)
 	if req.Compacts == 0 {
 		var stop func()
@@ -132,7 +144,15 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 		p.discard(resp)
 		resp, failure = p.tellUser(ctx)
 	}
-	if failure != nil {
+	return modelCall{p, req, resp, failure}
+}
+
+// checkCall turns a call into the reply that is journaled.
+func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried retries) (reply adaptedReply, err error) {
+	p := call.probe
+	req := call.req
+	resp := call.resp
+	if failure := call.failure; failure != nil {
 		reply.Reply = a.failedReply(req, p.reclassify(ctx, *failure), tried)
 		err = context.Cause(ctx)
 		reply.Usage = reply.Usage.Add(p.spent)
@@ -167,7 +187,7 @@ func (a *agent) callModel(ctx context.Context, step protocol.StepID, turn int, r
 			reply.Adaptations = append(reply.Adaptations, adaptation{Part: partReply, From: at, To: at})
 		}
 	}
-	if !own {
+	if p.name != a.in.Model {
 		reply.Fallback = p.name
 	}
 	return reply, err

@@ -21,7 +21,7 @@ type relayAgent struct{ cfg Config }
 func (r relayAgent) Open(run *workflow.Run, options relay.Options, refuse func(string)) relay.Conversation {
 	a := newCompleter(r.cfg, run, options.Model, Request{})
 	a.limits = Limits{cmp.Or(options.MaxTurns, DefaultMaxTurns), options.MaxTokens}
-	return (&relayer{agent: a, name: options.Name, configured: r.cfg, refuse: refuse}).send
+	return &relayer{agent: a, name: options.Name, configured: r.cfg, refuse: refuse}
 }
 
 func (r relayAgent) Describe(run *workflow.Run, id workflow.StepID, result json.RawMessage, outcome error) string {
@@ -43,6 +43,9 @@ type relayer struct {
 	name       string
 	configured Config
 	refuse     func(reason string)
+	// exchange is that of the current call. prefetched is set if that call was made before its step.
+	exchange   *relay.Exchange
+	prefetched *modelCall
 }
 
 // relayedReply is the result of a step of a relayer. The Reply is for the transcript and the limits.
@@ -57,7 +60,19 @@ type relayedReply struct {
 	Raw *rawReply `json:"raw,omitempty"`
 }
 
-func (r *relayer) send(ctx context.Context, id workflow.StepID, req relay.Request) ([]byte, error) {
+func (r *relayer) Prefetch(ctx context.Context, id workflow.StepID, req relay.Request) func() bool {
+	planned, limit, err := r.plan(req)
+	if err != nil || limit != "" {
+		return nil
+	}
+	return func() bool {
+		r.prefetched = new(r.makeCall(ctx, id, planned, retries{}))
+		end := endingOf(r.prefetched.resp)
+		return r.prefetched.failure == nil && end != broken && end != filtered
+	}
+}
+
+func (r *relayer) Send(ctx context.Context, id workflow.StepID, req relay.Request) ([]byte, error) {
 	var tried retries
 	for n, step := 2, id; ; n++ {
 		reply, err := workflow.Do(stepctx.WithRole(ctx, stepctx.Reply), r.run, step, func(ctx context.Context) (relayedReply, error) {
@@ -91,17 +106,21 @@ func (r *relayer) refused(reason string) error {
 
 // fetch is the function of a step.
 func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Request, tried retries) (out relayedReply, err error) {
-	exchange := &relay.Exchange{Request: req}
-	if err := r.prepare(exchange); err != nil {
-		return out, err
+	call := r.prefetched
+	r.prefetched = nil
+	if call == nil {
+		planned, limit, err := r.plan(req)
+		if err != nil {
+			return out, err
+		}
+		if limit != "" {
+			out.Limit = limit
+			out.Reply = Reply{Failure: Unavailable, Error: limit}
+			return out, nil
+		}
+		call = new(r.makeCall(ctx, step, planned, tried))
 	}
-	planned := request{InputTokens: estimateRequest(req.Body)}
-	out.Limit = r.reachedLimit(planned.InputTokens)
-	if out.Limit != "" {
-		out.Reply = Reply{Failure: Unavailable, Error: out.Limit}
-		return out, nil
-	}
-	if out.adaptedReply, err = r.callModel(ctx, step, r.calls, planned, tried); err != nil {
+	if out.adaptedReply, err = r.checkCall(ctx, r.calls, *call, tried); err != nil {
 		return out, err
 	}
 	switch {
@@ -121,8 +140,15 @@ func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Req
 		out.Calls[i].Problem = ""
 	}
 	out.Conversation = r.name
-	out.Raw, err = newRawReply(exchange)
+	out.Raw, err = newRawReply(r.exchange)
 	return out, err
+}
+
+// plan begins a call. limit describes the limit that prevents it, if one does.
+func (r *relayer) plan(req relay.Request) (planned request, limit string, err error) {
+	r.exchange = &relay.Exchange{Request: req}
+	planned.InputTokens = estimateRequest(req.Body)
+	return planned, r.reachedLimit(planned.InputTokens), r.prepare(r.exchange)
 }
 
 // prepare gives the agent the request's functions, and the models that speak its API.

@@ -36,7 +36,7 @@ func TestRelayStoresNoArgumentOfAToolThatEncrypts(t *testing.T) {
 			env.Context = agent.WithConfig(env.Context, agent.Config{Models: map[string]agent.Model{"main": model}, Tools: map[string]agent.Tool{"pay": {Encrypts: true}}})
 			reply, err := workflowtest.Run(env, workflow.Define("relay", func(ctx context.Context, run *workflow.Run, body string) ([]byte, error) {
 				lent, _ := ctx.Value(relay.AgentKey{}).(relay.Agent)
-				send := lent.Open(run, relay.Options{Model: "main"}, func(string) {})
+				send := lent.Open(run, relay.Options{Model: "main"}, func(string) {}).Send
 				return send(ctx, "bill.1", relay.Request{API: "chat", Body: []byte(body), Functions: c.offered})
 			}), `{"messages":[{"role":"user","content":"Pay"}]}`)
 			if err == nil || !strings.Contains(err.Error(), c.want) {

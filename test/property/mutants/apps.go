@@ -21,6 +21,31 @@ func apps() []mutant {
 			test{"./internal/python/apphost", "TestUndoCopiesNoProtectedValueWithoutARule"},
 		},
 		{
+			"app: call order", "a call overtakes a guardrail",
+			[]edit{{file: "internal/python/apphost/overlap.go", old: `case *timeoutRequest,`, new: `case *callRequest, *timeoutRequest,`}},
+			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
+		},
+		{
+			"app: pause", "a call goes before the code has read a verdict",
+			[]edit{{file: "internal/python/apphost/execution.go", old: `(err != nil || e.app.Overlaps)`, new: `err != nil`}},
+			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
+		},
+		{
+			"app: withdrawal", "a cancelled call is sent",
+			[]edit{{file: "internal/python/apphost/sequence.go", old: `r.head().Ref == m.Ref &&`, new: `r.head().Ref < 0 &&`}},
+			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
+		},
+		{
+			"app: finished work", "a shutdown drops the result of an overlapping step",
+			[]edit{{file: "internal/python/apphost/execution.go", old: `e.saveFinished(ctx)`, new: ``}},
+			test{"./internal/python/apphost", "TestOverlappingStepsReplayInOrderOfCompletion"},
+		},
+		{
+			"app: old timeout", "a replay raises a timeout that the run has passed",
+			[]edit{{file: "internal/python/apphost/model.go", old: `if raises {`, new: `if raises || true {`}},
+			test{"./internal/python/apphost", "TestTimeoutThatAnOlderReleaseHasPassedDoesNotRaise"},
+		},
+		{
 			"app: hang-up", "a function starts after its caller has hung up",
 			[]edit{{file: server + "attempt.py", old: "if self._has_hung_up():", new: "if False:"}},
 			stalls,

@@ -64,7 +64,7 @@ def read(task: str, name: str) -> str:
 def describe(error: BaseException) -> str:
     match error:
         case ExceptionGroup():
-            return "+".join(map(describe, error.exceptions))
+            return "+".join(dict.fromkeys(map(describe, error.exceptions)))
         case leasehold.ChildError():
             return f"child {error.status}"
         case leasehold.CallError():
@@ -91,6 +91,8 @@ class Interpreter:
         return trace
 
     def do(self, s: Statement) -> leasehold.Step[str]:
+        if s.id.startswith("ignored"):
+            return self.run.do(s.id, asyncio.sleep, 3600, "")
         step = self.run.do(s.id, read, self.task, s.id)
         return step.retry(attempts=s.attempts, backoff=s.millis / 1000, timeout=3600) if s.attempts else step
 
@@ -113,6 +115,16 @@ class Interpreter:
             case "do":
                 self.nonce = await self.do(s)
                 return self.nonce.partition("#")[0]
+            case "together":
+                values = await run.all(*map(self.do, s.body))
+                self.nonce = "".join(values)
+                return "".join(f"{b.id}({value.partition('#')[0]}) " for b, value in zip(s.body, values, strict=True))
+            case "guarded":
+                guard, *others = [asyncio.create_task(self.execute(b)) for b in s.body]
+                verdict = await guard
+                for other in others:
+                    other.cancel()
+                return verdict
             case "now":
                 now = await run.now(s.id)
                 self.nonce = now.isoformat()

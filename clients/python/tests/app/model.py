@@ -19,9 +19,13 @@ def says(text: str = "", *calls: tuple[str, str, object], finish: str = "stop") 
 
 
 class Server(ThreadingHTTPServer):
+    request_queue_size = 64
+
     def __init__(self) -> None:
         super().__init__(("127.0.0.1", 0), _Handler)
         self.script: list[Reply | Callable[[], Reply]] = []
+        self.by_user: dict[str, Callable[[], Reply]] = {}
+        """It answers the requests with the member `user`, which may overlap."""
         self.requests: list[dict[str, Any]] = []
         """It has each body with its key, but not the minimal requests that check for an outage."""
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -35,7 +39,7 @@ class _Handler(BaseHTTPRequestHandler):
         reply: Reply | Callable[[], Reply] = says("{}")
         if "empty JSON object" not in str(body):
             self.server.requests.append({**body, "key": self.headers["Authorization"]})
-            reply = self.server.script.pop(0)
+            reply = self.server.by_user[body["user"]] if "user" in body else self.server.script.pop(0)
         status, content = reply() if callable(reply) else reply
         self.send_response(status)
         self.end_headers()

@@ -1,82 +1,27 @@
 import asyncio
 import contextlib
+import contextvars
 import inspect
 import random
 import secrets
 import threading
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 import httpx
 import pytest
 from model import Reply, Server, converse, post, says
+from scripted import app, pay, start
 from shared import run_of, until
 
 import leasehold
 from leasehold import Run
-from leasehold.testing import Env, Task
-
-app = leasehold.App()
-Code = Callable[[Run], Awaitable[object]]
-codes: list[Code] = []
-
-
-@app.tool(name="bank.pay")
-def pay(customer: str, cents: "int", note: str = "") -> str:
-    """Pay a customer."""
-    raise AssertionError("it has a stub")
-
-
-@app.tool
-def unlock(pin: str) -> None:
-    raise AssertionError("it is never called")
-
-
-@app.workflow
-async def scripted(run: Run, number: int) -> object:
-    return await codes[number](run)
-
-
-def start(env: Env, code: Code) -> Task[object]:
-    codes.append(code)
-    return env.start(scripted, len(codes) - 1)
-
-
-@pytest.fixture(scope="module")
-def model() -> Iterator[Server]:
-    with Server() as server:
-        yield server
-        server.shutdown()
-
-
-@pytest.fixture(scope="module")
-def config(model: Server, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    folder = tmp_path_factory.mktemp("models")
-    (folder / "key").write_text("configured")
-    server = f"base_url: 'http://127.0.0.1:{model.server_port}', api_key_file: '{folder}/key'"
-    (folder / "leasehold.yaml").write_text(f"""
-models:
-  - {{name: main, model: large, fallback: other, {server}}}
-  - {{name: backed, model: small, fallback: main, {server}}}
-  - {{name: other, model: foreign, api: anthropic, {server}}}
-tools:
-  - {{name: unlock, data: {{request: {{/pin: omit-from-logs}}}}}}
-  - {{name: bank.pay, kind: http, config: {{preset: python, capabilities: {{class: none, once_within: 1h}}}}}}
-""")
-    return folder / "leasehold.yaml"
+from leasehold.testing import Env
 
 
 @pytest.fixture
-def env(leasehold_env: Env, model: Server, config: Path) -> Env:
-    def stub(customer: str, cents: int, note: str = "") -> str:
-        if cents < 0:
-            raise leasehold.RejectedError("negative")
-        return "paid"
-
-    model.requests.clear()
-    leasehold_env.use(app, config)
-    leasehold_env.stub(pay, stub)
-    return leasehold_env
+def env(model_env: Env) -> Env:
+    return model_env
 
 
 def test_function_for_a_model_has_the_tools_name_text_and_free_parameters() -> None:
@@ -139,6 +84,15 @@ def test_rejection_fails_the_run_and_a_retry_goes_on_from_there(env: Env, model:
     assert len(env.calls) == 2
 
 
+async def time_out(request: Awaitable[object], when: Callable[[], bool]) -> None:
+    """End a request as a client's timeout does, which leaves no task cancelled."""
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(None) as limit:
+            waiting = asyncio.get_running_loop().run_in_executor(None, until, when)
+            waiting.add_done_callback(lambda _: limit.reschedule(0))
+            await request
+
+
 @pytest.mark.parametrize("reaction", ["retry", "raise", "return", "call"])
 def test_reply_is_kept_when_the_client_hangs_up(env: Env, model: Server, config: Path, reaction: str) -> None:
     asked = threading.Event()
@@ -153,9 +107,7 @@ def test_reply_is_kept_when_the_client_hangs_up(env: Env, model: Server, config:
         executions.append(run)
         url = run.model_url("bill", "main")
         if len(executions) == 1:
-            request = asyncio.create_task(post(url))
-            await asyncio.to_thread(asked.wait, 60)
-            request.cancel()
+            await time_out(post(url), asked.is_set)
             if reaction == "raise":
                 raise leasehold.PermanentError("timed out")
             if reaction != "retry":
@@ -176,9 +128,7 @@ def test_client_may_time_out_behind_the_approval_of_another_agent(env: Env, mode
         paying = asyncio.create_task(pay.options(approval=True).for_model("ann", 1))
         url = run.model_url("bill", "main")
         if len(executions) == 1:
-            request = asyncio.create_task(post(url))
-            await asyncio.to_thread(until, lambda: len(run._execution._open) == 2)
-            request.cancel()
+            await time_out(post(url), lambda: len(run._execution._open) == 2)
         return [(await post(url))["content"], await paying]
 
     env.use(app, config, replay=False)
@@ -308,6 +258,10 @@ async def blocks_the_loop(run: Run, url: str) -> None:
     httpx.post(f"{url}/chat/completions", json={}, trust_env=False, timeout=60)
 
 
+def post_without_context(url: str) -> None:
+    contextvars.Context().run(asyncio.run, post(url))
+
+
 MISTAKES: dict[str, Callable[[Run, str], Awaitable[object]]] = {
     'lookup would run again.*lookup.for_model.*local=."safe", "lookup".': lambda _, url: converse(url, lookup),
     "shell would run again": lambda _, url: post(url, tools=[{"type": "namespace", "tools": [{"type": "shell"}]}]),
@@ -317,7 +271,7 @@ MISTAKES: dict[str, Callable[[Run, str], Awaitable[object]]] = {
     "embeddings/chat/completions is not": lambda _, url: post(f"{url}/embeddings"),
     "speaks the API chat.*api: anthropic": lambda run, _: post(run.model_url("bill-2", "other")),
     "two requests overlap": lambda _, url: asyncio.gather(post(url), post(url)),
-    "inside the function of run.do": lambda run, url: run.do("ask", post, url),
+    "inside the function of run.do": lambda run, url: run.do("ask", post_without_context, url),
     "is opened twice": opens_twice,
     "blocks the event loop": blocks_the_loop,
 }

@@ -44,6 +44,10 @@ func (in *interpreter) execute(ctx context.Context, s program.Statement) (value 
 		in.nonce, err = in.do(ctx, s)
 		value, _, _ = strings.Cut(in.nonce, "#")
 		return value, err
+	case "together":
+		return in.block(ctx, s.Body, "")
+	case "guarded": // Python requests the other steps too, and cancels them
+		return in.execute(ctx, s.Body[0])
 	case "now":
 		now, err := workflow.Now(ctx, in.run, id)
 		in.nonce = now.String()
@@ -78,6 +82,10 @@ func (in *interpreter) execute(ctx context.Context, s program.Statement) (value 
 func (in *interpreter) do(ctx context.Context, s program.Statement) (string, error) {
 	function := func(ctx context.Context) (string, error) {
 		workflow.Progress(ctx, s.ID)
+		if program.FateOf(s.ID) == program.Ignored {
+			<-ctx.Done()
+			return "", ctx.Err()
+		}
 		return read(ctx, in.task, s.ID)
 	}
 	if s.Attempts == 0 {

@@ -8,9 +8,9 @@ import (
 
 const (
 	// Constructs is the size of the grammar. The programs of that many consecutive seeds cover it.
-	Constructs = 22
+	Constructs = 24
 	// The first constructs do not sleep or wait for a signal, and so may overlap under asyncio.gather.
-	overlapping = 10
+	overlapping = 12
 	maxDepth    = 2
 	hourMillis  = 3_600_000
 )
@@ -27,7 +27,7 @@ type generator struct {
 // Generate returns the body of a seed's program. Each has a local step and a call with the fate Trap.
 func Generate(seed uint64) []Statement {
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0)), ids: new(int), undos: EndingOf(seed) != NeedsRetry}
-	body := append(g.block(3), g.construct(int(seed%Constructs)), g.gather(), g.oneOf(g.step("do", Trap), g.retried(Trap)), g.call(Trap))
+	body := append(g.block(3), g.construct(int(seed%Constructs)), g.gather(), g.oneOf(g.step("do", Trap), g.retried(Trap), g.together(g.step("do", Trap))), g.call(Trap))
 	g.shuffle(body)
 	switch EndingOf(seed) {
 	case Continues:
@@ -38,8 +38,9 @@ func Generate(seed uint64) []Statement {
 		failures := []Statement{
 			g.call(Broken), g.oneOf(g.step("do", Broken), g.retried(Broken)), g.around("all", g.call(Broken), g.call(Plain), g.call(Broken)),
 			g.around("wrap", g.call(Broken)), g.around("child", g.call(Plain), g.call(Broken)),
+			g.together(g.step("do", Broken), g.retried(Broken)),
 		}
-		return append(body, failures[seed%uint64(len(failures))], g.call(Plain))
+		return append(body, failures[seed/uint64(NeedsRetry+1)%uint64(len(failures))], g.call(Plain))
 	case Returns:
 	}
 	return body
@@ -68,6 +69,13 @@ func (g generator) construct(n int) Statement {
 		func() Statement { return g.step("publish", Plain) },
 		func() Statement { return g.retried(Flaky) },
 		func() Statement { return g.around("try", g.oneOf(g.retried(Down), g.retried(Rejected))) },
+		func() Statement {
+			hangs := g.timed("timeout", 300, g.together(g.step("do", Ignored)))
+			return g.around("try", g.oneOf(g.together(g.retried(Down)), hangs))
+		},
+		func() Statement {
+			return g.around("guarded", g.oneOf(g.step("do", Plain), g.retried(Flaky)), g.call(Plain), g.step("do", Ignored))
+		},
 
 		func() Statement { return g.timed("sleep", 1+g.IntN(400)) },
 		func() Statement { return g.step("signal", Plain) },
@@ -125,6 +133,11 @@ func (g generator) call(fate Fate) Statement {
 	s.Anonymous = g.IntN(2) == 0
 	s.Undo = g.undos && g.IntN(2) == 0
 	return s
+}
+
+// together returns local steps that Python runs at once: the given ones, and two that succeed.
+func (g generator) together(steps ...Statement) Statement {
+	return g.around("together", g.shuffle(append(steps, g.step("do", Plain), g.retried(Flaky)))...)
 }
 
 // retried returns a local step with retries. The longer backoffs park the run.

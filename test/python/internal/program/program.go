@@ -40,7 +40,7 @@ const (
 	Flaky    Fate = "flaky"    // the first two reads fail for a reason that may pass
 	Down     Fate = "down"     // all reads fail so
 	Denied   Fate = "denied"   // the operator denies the call
-	Ignored  Fate = "ignored"  // the operator neither decides nor answers
+	Ignored  Fate = "ignored"  // the operator neither decides nor answers; a local step hangs
 	Trap     Fate = "trap"     // the test may kill a process during the step
 )
 

@@ -9,13 +9,13 @@ from typing import NoReturn
 
 from . import exact, offers, wire
 from .errors import StepTimeoutError
-from .execution import Execution, Origin, Request
+from .execution import Execution
+from .reaction import ModelClient, let_code_run
+from .request import Origin, Request
 from .steps import UNTYPED
 
 _APIS = {"chat/completions": "chat", "responses": "responses", "messages": "anthropic"}
-# These are in seconds.
-_HANG_UP_GRACE = 0.5
-_DO_GRACE = 10
+_HANG_UP_GRACE = 0.5  # seconds
 
 
 @dataclass(frozen=True)
@@ -23,6 +23,7 @@ class Posted:
     path: str
     body: bytes
     beta: str
+    client: ModelClient
 
 
 class Conversation:
@@ -49,30 +50,40 @@ class Conversation:
         self._turn = 0
         self._busy = False
         self._previous = b""
+        self._client: ModelClient | None = None
 
     def refuse(self, reason: str) -> NoReturn:
         self.execution.refuse(self._origin, f"{self._origin.what}: {reason}")
 
-    def hung_up(self) -> None:
-        self.execution.restart(
-            self._origin,
-            f"{self._origin.what}: the client hangs up even before a recorded reply. "
-            "Raise its timeout, and let guardrails finish before the agent starts (run_in_parallel=False)",
-        )
+    async def hang_up(self, client: ModelClient) -> None:
+        await asyncio.sleep(0)  # `send` starts first
+        self.execution.hang_up(self._origin, client)
 
     async def send(self, posted: Posted) -> str:
         """Return the body of the reply. A StepError says why there is none."""
         model = self._read(posted)
-        if self._busy:
+        client = posted.client
+        if client.has_hung_up():
+            client.cancellations = 0  # its task may have ended before the request arrived
+        if overlaps := self._busy:
             await asyncio.sleep(_HANG_UP_GRACE)  # it may be the retry of a client that has just hung up
+        if self._client and self._client.withdrawn:
+            self.refuse("an earlier request was cancelled, so a replay could swap replies. Open a URL for each message")
+        if overlaps:
             self.refuse(
                 "two requests overlap, so a replay could swap their replies. "
                 f'Open a URL for each, such as run.model_url(f"{self._name}-{{item.id}}", ...)'
             )
         self._busy = True
+        self._client = client
         try:
-            if not await self.execution.leaves_functions(_DO_GRACE):
-                self.refuse("a request is inside the function of run.do, or overlaps it. Move it into the workflow")
+            if self.execution.is_only_in_function():
+                self.refuse("a request is inside the function of run.do. Move it into the workflow")
+            if self.execution.model_calls.forgotten(self._name):
+                await let_code_run()  # its task may be about to start
+                self.execution.check_awaited(self._name)
+            if client.withdrawn:
+                raise asyncio.CancelledError
             digest = hashlib.sha256(posted.body).digest()
             # A client can also give up just after the reply was written, and then sends the same bytes again.
             unread = digest == self._previous
@@ -80,13 +91,15 @@ class Conversation:
             self._turn += 1
             id = f"{self._name}.{self._turn}"
             message = wire.Model(op="model", id=id, name=self._name, model=model, unread=unread)
-            reply = await self.execution.exchange(Request(self._origin, message, UNTYPED))
+            reply = await self.execution.exchange(Request(self._origin, message, UNTYPED, client=client))
         except StepTimeoutError as error:
             error.may_take_effect = True  # the agent's calls stand, and one may still be open
             self.timed_out = error
             raise
         finally:
             self._busy = False
+        self.execution.model_runs_steps |= "" in model["functions"].values()
+        self.execution.model_calls.conversation = self._name
         return str(reply["value"])
 
     def _read(self, posted: Posted) -> wire.ModelCall:

@@ -4,7 +4,6 @@ import asyncio
 import contextvars
 import inspect
 import itertools
-import os
 import sys
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
@@ -12,46 +11,16 @@ from typing import Any, NoReturn
 
 from .._errors import LeaseholdError
 from . import errors, leftovers, wire
+from .model_calls import ModelCalls
 from .notices import warn_once
+from .reaction import ModelClient, let_code_run
 from .reporting import reporter
+from .request import Origin, Request
 from .values import Codec, MisfitError
-
-# An exception takes about three turns of the loop to leave a gather or a TaskGroup.
-_TURNS = 50
 
 current: contextvars.ContextVar["Execution | None"] = contextvars.ContextVar("leasehold_run", default=None)
 timeout_id = contextvars.ContextVar("leasehold_timeout", default="")
 _inside: contextvars.ContextVar["Origin | None"] = contextvars.ContextVar("leasehold_step", default=None)
-
-
-@dataclass(eq=False, slots=True)
-class Origin:
-    """Names a request for its author."""
-
-    what: str
-    where: str
-
-    @classmethod
-    def here(cls, what: str) -> "Origin":
-        frame = sys._getframe(1)
-        while frame.f_back and errors.is_library(frame.f_code.co_filename):
-            frame = frame.f_back
-        return cls(what, f"{os.path.basename(frame.f_code.co_filename)}:{frame.f_lineno}")
-
-    def mismatch(self, reason: str) -> wire.Mismatch:
-        return {"reason": reason, "requested": f"{self.what} at {self.where}"}
-
-
-@dataclass(slots=True)
-class Request:
-    origin: Origin
-    message: wire.Request
-    result: Codec
-    idles: bool = False
-    """It sleeps or waits for a signal."""
-    function: Callable[[], object] | None = None
-    shares_type: bool = False
-    """Another process of the app writes the result, with its own release of the same type."""
 
 
 @dataclass(slots=True)
@@ -59,6 +28,7 @@ class _Open:
     request: Request
     reply: asyncio.Future[wire.Reply]
     context: contextvars.Context = field(default_factory=contextvars.copy_context)
+    withdrawn: bool = False
 
 
 async def invoke(function: Callable[[], object]) -> object:
@@ -79,6 +49,16 @@ class Execution:
         self.unawaited: dict[Origin, None] = {}
         self.dropped: Origin | None = None
         """A step that can no longer be awaited."""
+        self.cancellations = 0
+        """How many of the workflow's tasks have ended by a cancellation."""
+        self.model_runs_steps = False
+        """A model has been offered a local function. It then decides which steps overlap, so that is no misuse."""
+        self.model_calls = ModelCalls()
+        self.timed_out: dict[str, errors.StepError] = {}
+        """By the id of a run.timeout, the error that for_model has turned into text."""
+        self._paused_after: Request | None = None
+        """The request after whose reply the worker serves no other, until `_reaction` ends."""
+        self._reaction: asyncio.Task[None] | None = None
         self._write = write
         self._refs = itertools.count(1)
         self._open: dict[int, _Open] = {}
@@ -88,6 +68,7 @@ class Execution:
         self._main: asyncio.Task[None] | None = None
         self._over = False
         self._draining = False
+        self._ending = False
 
     def start(self, code: Callable[[], Coroutine[Any, Any, wire.Return | wire.Continue]]) -> asyncio.Task[None]:
         """Run the workflow's code, which returns its last message."""
@@ -99,7 +80,9 @@ class Execution:
     def close(self) -> None:
         """Cancel the code, because the connection has ended."""
         self._over = True
-        for waiting in [self._main, *self._functions.values(), *(entry.reply for entry in self._open.values())]:
+        self._paused_after = None
+        replies = [entry.reply for entry in self._open.values()]
+        for waiting in [self._main, self._reaction, *self._functions.values(), *replies]:
             if waiting:
                 waiting.cancel()
 
@@ -111,20 +94,21 @@ class Execution:
             self._send({"op": "shutdown"})
 
     def receive(self, order: wire.Order) -> None:
-        """Handle an order that follows Start. An unknown one is ignored."""
+        """Handle an order that follows Start. An unknown one is ignored, as is one for a withdrawn request."""
         match order["op"]:
-            case "reply":
-                reply = self._open.pop(order["ref"]).reply
-                if not reply.done():
-                    reply.set_result(order)
-            case "execute" if not self._draining:
+            case "reply" if order["ref"] in self._open:
+                entry = self._open.pop(order["ref"])
+                self._paused_after = entry.request if order.get("pauses") else None
+                if not entry.reply.done():
+                    entry.reply.set_result(order)
+            case "execute" if order["ref"] in self._open and not self._draining:
                 ref = order["ref"]
                 entry = self._open[ref]
                 self._functions[ref] = asyncio.Task(self._execute(order, entry.request), context=entry.context.copy())
             case "stop" if order["ref"] in self._functions:
                 self._functions.pop(order["ref"]).cancel()
             case "react":
-                self._report_after(order["ref"], _TURNS)
+                self._reaction = asyncio.Task(self._react(order["ref"]))
             case "validate":
                 self._validate(order)
 
@@ -142,6 +126,22 @@ class Execution:
             ref = next((ref for ref, entry in self._open.items() if entry.request.origin is origin), 0)
             self._send({"op": "restart", "ref": ref, "unread": True, "misuse": origin.mismatch(reason)})
 
+    def hang_up(self, origin: Origin, client: ModelClient) -> None:
+        """Handle a client that has closed its connection before its reply.
+
+        If a task was cancelled, the code has stopped its agent, and no replay may act on the reply. Otherwise the
+        client has timed out, and its retry must not be taken for the next turn.
+        """
+        if client.withdrawn or self.cancellations > client.cancellations or any(t.cancelling() for t in self.tasks):
+            client.withdrawn = True
+            self._withdraw(lambda entry: entry.request.client is client)
+        else:
+            self.restart(origin, f"{origin.what}: the client hangs up even before a recorded reply. Raise its timeout")
+
+    def forget(self, task: asyncio.Task[Any]) -> None:
+        self.tasks.discard(task)
+        self.cancellations += task.cancelled()
+
     def is_running(self) -> bool:
         """Report whether the event loop is in a task of this execution."""
         task = asyncio.current_task(self.loop)
@@ -155,17 +155,27 @@ class Execution:
         """Report whether a function or a model request is under way, which a replay would repeat."""
         return bool(self._functions or self._open_model())
 
-    async def leaves_functions(self, timeout: float) -> bool:
-        """Wait until no step's function is running. Without another task, only such a function can be the caller."""
-        running = list(self._functions.values())
-        return not running or (bool(self.tasks) and not (await asyncio.wait(running, timeout=timeout))[1])
+    def is_only_in_function(self) -> bool:
+        """Report whether a step's function is running, and the workflow has no other task that could make a request."""
+        return bool(self._functions) and not self.tasks
+
+    def is_open(self) -> bool:
+        return not self._over
 
     def abandon(self, request: Request) -> None:
-        """Note that the code has stopped waiting for the thread of a request."""
+        """Note that the code has stopped waiting for a request that goes on, as in a thread."""
         self._abandoned = self._abandoned or request.origin
         for entry in self._open.values():
             if entry.request is request:
                 entry.reply.cancel()
+
+    def check_awaited(self, conversation: str | None) -> None:
+        if origin := self.model_calls.forgotten(conversation):
+            self.refuse(
+                origin,
+                f"{origin.what} is never awaited. If the framework takes only plain functions, run it with "
+                "asyncio.to_thread, and give it one that returns asyncio.run(function(...))",
+            )
 
     def admit(self, origin: Origin) -> None:
         if step := _inside.get():
@@ -199,6 +209,8 @@ class Execution:
         """Send a request, and return its reply."""
         if asyncio.get_running_loop() is not self.loop:
             return await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(self.exchange(request), self.loop))
+        if request.idles and self._open:
+            await self._settle()
         if self._over:
             if isinstance(sys.exception(), asyncio.CancelledError):
                 warn_once(
@@ -215,11 +227,15 @@ class Execution:
         self._send_line(wire.encode_request(message, header), request.origin.what)
         if message["op"] == "signal":
             self._signals[message["id"]] = (message, request.result)
+        if self._paused_after and self._paused_after.client and message["op"] in ("publish", "do", "now"):
+            self._paused_after.client.read.set()  # the code makes steps while it reads a stream
         entry = self._open[ref] = _Open(request, self.loop.create_future())
         try:
             reply = await entry.reply
         except asyncio.CancelledError:
-            self._abandoned = self._abandoned or request.origin
+            self._withdraw_cancelled()
+            if not entry.withdrawn:
+                self._abandoned = self._abandoned or request.origin
             raise
         message["id"] = reply["id"]  # the worker may have derived it
         if "error" in reply:
@@ -230,9 +246,9 @@ class Execution:
         origin = request.origin
         self.admit(origin)
         self._check_past(self.dropped)
-        # Invariant: a request that idles is the only open one.
+        # Unless a model runs steps, a request that idles is the only open one.
         other = next((entry.request for entry in self._open.values()), None)
-        if other and (other.idles or request.idles):
+        if other and (other.idles or request.idles) and not self.model_runs_steps:
             self.refuse(
                 origin,
                 f"{origin.what} overlaps {other.origin.what}, and would wait for it. "
@@ -241,6 +257,7 @@ class Execution:
 
     def _check_past(self, unawaited: Origin | None) -> None:
         # Task.cancel marks the reply before the task itself sees the cancellation.
+        self._withdraw_cancelled()
         cancelled = (entry.request.origin for entry in self._open.values() if entry.reply.cancelled())
         if origin := self._abandoned or next(cancelled, None):
             self.refuse(
@@ -253,20 +270,25 @@ class Execution:
 
     async def _run(self, code: Callable[[], Coroutine[Any, Any, wire.Return | wire.Continue]]) -> None:
         try:
-            last = await code()
+            try:
+                last = await code()
+            finally:
+                self._ending = True
+                if self._open and not self._over:
+                    await self._settle()
             if self.tasks:
                 await asyncio.sleep(0)  # a forgotten task now shows its first step
             if model := self._open_model():
                 self.restart(model, f"{model.what}: the workflow ends before a reply. Await the request")
+            self.check_awaited(None)
             self._check_past(next(iter([*self.unawaited, *(e.request.origin for e in self._open.values())]), None))
             if not self._over:
                 self._send(last, "the workflow's result")
         except BaseException as error:  # SystemExit would end all runs
             if not self._over:
-                abandoned = any(entry.reply.cancelled() for entry in self._open.values())
                 raised = errors.describe(error)
-                raised["abandoned"] = abandoned
-                self._send({"op": "raise", "raised": raised, "unread": not abandoned and bool(self._open_model())})
+                raised["abandoned"] = any(entry.reply.cancelled() for entry in self._open.values())
+                self._send({"op": "raise", "raised": raised})
         self._over = True
 
     def _open_model(self) -> Origin | None:
@@ -294,11 +316,35 @@ class Execution:
         if self._draining:
             self.drain()
 
-    def _report_after(self, ref: int, turns: int) -> None:
-        if turns and not self._over:
-            self.loop.call_soon(self._report_after, ref, turns - 1)
-        else:
-            self._send({"op": "result", "ref": ref})
+    async def _react(self, ref: int) -> None:
+        """End the worker's pause, once the code has had its turn to raise or to cancel other requests."""
+        if self._paused_after and self._paused_after.client:
+            await self._paused_after.client.wait_until_read()
+        await self._settle()
+        if self._ending and self._main:
+            await asyncio.wait([self._main])
+        self._withdraw_cancelled()
+        self._paused_after = None
+        self._send({"op": "result", "ref": ref})
+
+    async def _settle(self) -> None:
+        """Let the cancellations that are under way reach their requests."""
+        await let_code_run()
+        for request in [entry.request for entry in self._open.values()]:
+            if request.client and request.client.has_hung_up():
+                self.hang_up(request.origin, request.client)
+
+    def _withdraw_cancelled(self) -> None:
+        """Only during a pause is it certain that the worker has not begun to serve a request."""
+        if self._paused_after:
+            self._withdraw(lambda entry: entry.reply.cancelled() and entry.request.can_be_withdrawn())
+
+    def _withdraw(self, match: Callable[[_Open], bool]) -> None:
+        for ref in [ref for ref, entry in self._open.items() if match(entry)]:
+            entry = self._open.pop(ref)
+            entry.withdrawn = True
+            entry.reply.cancel()
+            self._send({"op": "withdraw", "ref": ref})
 
     def _validate(self, order: wire.Validate) -> None:
         signal, data_type = self._signals[order["id"]]
@@ -335,5 +381,5 @@ def track_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) 
     leftovers.track(task)
     if (execution := current.get()) and not _inside.get():
         execution.tasks.add(task)
-        task.add_done_callback(execution.tasks.discard)
+        task.add_done_callback(execution.forget)
     return task

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import functools
 import secrets
 import socket
 import sys
@@ -13,17 +14,61 @@ from typing import Any
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import JSONResponse, Response
 from starlette.routing import Route
+from starlette.types import Receive, Scope, Send
 
 from . import asgi
 from .conversation import Conversation, Posted
 from .errors import PermanentError, StepError
+from .execution import current
+from .reaction import ModelClient
+from .request import Origin
 
-_STALL = 1  # seconds
+# These are in seconds.
+_STALL = 1
+_CLOSE_LIMIT = 2
+_ENDED = "this URL's execution has ended. Call run.model_url in the workflow, and do not keep its client"
 
 
 def _error(text: str) -> Response:
     """Clients of all three APIs read this form, and do not retry its status."""
     return JSONResponse({"type": "error", "error": {"type": "invalid_request_error", "message": text}}, 400)
+
+
+@functools.cache
+def _watch_connections(port: int) -> None:
+    """Refuse a model request of a step's function, which a replay would skip.
+
+    The request itself does not show which task has sent it. But each one has its own connection, and an audit hook
+    runs in the context of the code that connects.
+    """
+
+    def check(event: str, args: tuple[object, ...]) -> None:
+        if event == "socket.connect" and args[1] == ("127.0.0.1", port) and (execution := current.get()):
+            with contextlib.suppress(asyncio.CancelledError):
+                execution.admit(Origin("a request to run.model_url", ""))
+
+    sys.addaudithook(check)
+
+
+class _WatchedResponse(Response):
+    """Lets the client close the connection first, which shows that it has read the response."""
+
+    def __init__(self, response: Response, client: ModelClient, loop: asyncio.AbstractEventLoop) -> None:
+        super().__init__(response.body, response.status_code, {"Connection": "close"}, response.media_type)
+        self._client = client
+        self._loop = loop
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        try:
+            await send({"type": "http.response.start", "status": self.status_code, "headers": self.raw_headers})
+            await send({"type": "http.response.body", "body": self.body, "more_body": True})
+            self._loop.call_soon_threadsafe(self._client.written.set)
+            with contextlib.suppress(TimeoutError):  # a client may leave a stream open
+                async with asyncio.timeout(_CLOSE_LIMIT):
+                    await receive()
+        finally:
+            self._loop.call_soon_threadsafe(self._client.close)
+        await send({"type": "http.response.body"})
 
 
 class Relay:
@@ -36,6 +81,7 @@ class Relay:
 
     def open(self, conversation: Conversation) -> str:
         """Return a URL that only its holder can know. The caller keeps the conversation."""
+        _watch_connections(self.port)
         secret = secrets.token_urlsafe()
         self._conversations[secret] = conversation
         return f"http://127.0.0.1:{self.port}/{secret}"
@@ -45,21 +91,24 @@ class Relay:
         await asgi.serve([route], self._listener, stop, grace=1)
 
     async def _handle(self, request: Request) -> Response:
-        response = await self._relay(request)
-        # A parked run would otherwise keep a connection, which could close just as its client reuses it.
-        response.headers["Connection"] = "close"
-        return response
-
-    async def _relay(self, request: Request) -> Response:
-        ended = _error("this URL's execution has ended. Call run.model_url in the workflow, and do not keep its client")
         conversation = self._conversations.get(request.path_params["secret"])
         if not conversation:
-            return ended
+            return _error(_ENDED)
+        execution = conversation.execution
+        client = ModelClient(lambda: asgi.has_hung_up(request), execution.cancellations)
+        response = _error(_ENDED)
         try:
             body = await request.body()
+            posted = Posted(request.path_params["path"], body, request.headers.get("anthropic-beta", ""), client)
+            response = await self._relay(request, conversation, posted) or response
         except ClientDisconnect:
-            return ended
-        posted = Posted(request.path_params["path"], body, request.headers.get("anthropic-beta", ""))
+            pass
+        except BaseException:
+            execution.loop.call_soon_threadsafe(client.close)
+            raise
+        return _WatchedResponse(response, client, execution.loop)
+
+    async def _relay(self, request: Request, conversation: Conversation, posted: Posted) -> Response | None:
         loop = conversation.execution.loop
         turned = threading.Event()  # a client that blocks the loop prevents this
         loop.call_soon_threadsafe(turned.set)
@@ -73,13 +122,13 @@ class Relay:
                         conversation.refuse(
                             "its client blocks the event loop. Use the async one, or `await asyncio.to_thread(...)`"
                         )
-                    return ended
+                    return None
             if hang_up.done():
-                loop.call_soon_threadsafe(conversation.hung_up)
-                return ended
+                await asyncio.wrap_future(asyncio.run_coroutine_threadsafe(conversation.hang_up(posted.client), loop))
+                return None
         finally:
             hang_up.cancel()
-        return ended if reply.cancelled() else reply.result()
+        return None if reply.cancelled() else reply.result()
 
     def _blocks_loop(self, conversation: Conversation) -> bool:
         """Report whether the workflow's own code waits, on the event loop, for a socket or a thread."""

@@ -1,5 +1,7 @@
+import asyncio
 import contextlib
 import functools
+import hashlib
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
@@ -12,9 +14,10 @@ from .app import App, Workflow, find_workflow
 from .conversation import Conversation
 from .definition import Undo, call_message
 from .errors import PermanentError, StepError
-from .execution import Execution, Origin, Request, timeout_id
+from .execution import Execution, timeout_id
 from .for_model import function_name
 from .relay import Relay
+from .request import Origin, Request
 from .steps import UNTYPED, Future, Step
 from .tool import Tool
 from .values import Codec, MisfitError, codec, result_of
@@ -204,7 +207,7 @@ class Run:
         A replay compares only those ids, so the name must say what the conversation is about, such as "bill-17".
 
         Args:
-            name: Unique in the run.
+            name: Any text that is unique in the run.
             model: The model's name in the worker's configuration.
             local: The offered functions that are no tools, and are safe to repeat.
             max_turns: After that many requests, the run waits for an operator.
@@ -213,7 +216,8 @@ class Run:
         Example:
             client = AsyncOpenAI(base_url=run.model_url("triage", "main"), api_key="unused")
         """
-        origin = Origin.here(f'run.model_url("{_check_id(name)}")')
+        name = _as_id(name)
+        origin = Origin.here(f'run.model_url("{name}")')
         self._execution.admit(origin)
         if not isinstance(model, str) or isinstance(local, str):
             raise TypeError(f"{origin.what}: model must be a name, and local a list of names")
@@ -280,27 +284,38 @@ class Run:
         """Start the steps, and wait for all, even if some fail. Their errors come as an ExceptionGroup.
 
         Args:
-            *items: Futures, or what `start` takes. The results have their order.
+            *items: Futures, what `start` takes, or steps of `do`, of which up to 16 run at once. The results have
+                their order.
 
         Example:
             parcels = await run.all(*(ship(item) for item in order.items))
+            pages = await run.all(*(run.do(f"page-{i}", fetch, url) for i, url in enumerate(urls)))
         """
+        local = dict.fromkeys(item for item in items if isinstance(item, Step) and steps.is_local(item))
 
         async def join(origin: Origin) -> list[T]:
-            futures = [await steps.start(item) for item in items]
-            await self._wait(origin, wire.Join(op="join", id="", futures=[future.id for future in futures]), futures)
+            started = {item: await steps.start(item) for item in items if item not in local}
+            futures = list(started.values())
+            try:
+                finished = await steps.run_together(local)
+            except asyncio.CancelledError:
+                for future in futures:
+                    self._execution.abandon(future._request)
+                raise
+            if futures or not local:
+                await self._wait(origin, wire.Join(op="join", id="", futures=[f.id for f in futures]), futures)
             values: list[T] = []
             failures: list[StepError] = []
-            for future in futures:
+            for item in items:
                 try:
-                    values.append(await future)
+                    values.append(await (started.get(item) or finished[item]))
                 except StepError as error:
                     failures.append(error)
             if failures:
                 raise ExceptionGroup("steps of run.all have failed", failures)
             return values
 
-        return self._compose("run.all", items, join)
+        return self._compose("run.all", items, join, takes_local=True)
 
     def first(self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
         """Start the steps, and return the future that is ready first. The others go on.
@@ -351,6 +366,8 @@ class Run:
             raise
         finally:
             timeout_id.reset(outer)
+        if id in self._execution.timed_out:
+            raise self._execution.timed_out[id]
 
     def compensate(self, step: str | Step[object] | Future[object]) -> Step[None]:
         """Undo an earlier call or child now, and wait for that.
@@ -436,9 +453,11 @@ class Run:
     def _step(self, message: wire.Request, result: Codec = UNTYPED) -> Step[Any]:
         return steps.step(self._execution, _request(message, result))
 
-    def _compose(self, what: str, items: tuple[object, ...], begin: Callable[[Origin], Any]) -> Step[Any]:
+    def _compose(
+        self, what: str, items: tuple[object, ...], begin: Callable[[Origin], Any], takes_local: bool = False
+    ) -> Step[Any]:
         origin = Origin.here(what)
-        steps.check_startable(self._execution, origin, items)
+        steps.check_startable(self._execution, origin, items, takes_local)
         return Step(self._execution, origin, lambda: begin(origin))
 
     async def _wait(self, origin: Origin, message: wire.Join | wire.First, futures: list[Future[T]]) -> object:
@@ -453,6 +472,16 @@ def _request(message: wire.Request, result: Codec) -> Request:
     op = message["op"]
     id = _check_id(message["id"])
     return Request(Origin.here(f'run.{op}("{id}")'), message, result, idles=op in ("sleep", "signal"))
+
+
+def _as_id(name: str) -> str:
+    """Turn any text into a step id, since a model may have chosen it. Journals store the result."""
+    if not isinstance(name, str):
+        raise TypeError(f"the first argument must be a name, not {type(name).__name__}")
+    if _ID.fullmatch(name):
+        return name
+    digest = hashlib.sha256(name.encode(errors="surrogatepass")).hexdigest()
+    return f"{'_'.join(_ID.findall(name))[:80]}-{digest[:16]}"
 
 
 def _check_id(id: object) -> str:

@@ -1,12 +1,14 @@
+import asyncio
 import dataclasses
 import math
-from collections.abc import Callable, Coroutine, Generator
+from collections.abc import Callable, Collection, Coroutine, Generator
 from datetime import timedelta
 from typing import Any, Generic, Self, TypeGuard, TypeVar
 
 from . import wire
 from .errors import PermanentError
-from .execution import Execution, Origin, Request
+from .execution import Execution
+from .request import Origin, Request
 from .values import codec
 
 T_co = TypeVar("T_co", covariant=True)
@@ -153,19 +155,36 @@ async def start(item: Step[T_co] | Future[T_co]) -> Future[T_co]:
     return Future(item._execution, reply["id"], request)
 
 
+def is_local(item: Step[object]) -> bool:
+    return bool(item._request and item._request.function)
+
+
+async def run_together(items: Collection[Step[T_co]]) -> dict[object, asyncio.Task[T_co]]:
+    """Run steps of `run.do` beside each other, and return the finished task of each."""
+    tasks: dict[object, asyncio.Task[T_co]] = {}
+    group = ""
+    for item in items:
+        assert item._request and item._request.message["op"] == "do"
+        group = group or item._request.message["id"]
+        item._request.message["group"] = group
+        tasks[item] = asyncio.create_task(item._begun())
+    await asyncio.gather(*tasks.values(), return_exceptions=True)
+    return tasks
+
+
 def _is_startable(message: wire.Request) -> TypeGuard[wire.Startable]:
     return message["op"] in ("call", "child", "sleep", "signal")
 
 
-def check_startable(execution: Execution, origin: Origin, items: tuple[object, ...]) -> None:
+def check_startable(execution: Execution, origin: Origin, items: tuple[object, ...], takes_local: bool) -> None:
     steps = [item for item in items if not isinstance(item, Future)]
     for item in steps:
         request = item._request if isinstance(item, Step) and item._coroutine is None else None
-        if not request or not _is_startable(request.message):
+        if not request or not (_is_startable(request.message) or (takes_local and request.function)):
             execution.refuse(
                 origin,
                 f"{origin.what} takes futures, and calls, children, sleeps or signals that are not awaited yet. "
-                "Run other code in a child",
+                "run.all also takes run.do. Run other code in a child",
             )
     if len(set(steps)) < len(steps):
         execution.refuse(origin, f"{origin.what} has one step twice. Make a step for each call")

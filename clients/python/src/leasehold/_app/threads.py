@@ -8,7 +8,8 @@ from collections.abc import Callable
 from typing import Any, ParamSpec, TypeVar
 
 from . import leftovers
-from .execution import Execution, Request
+from .execution import Execution
+from .request import Request
 from .thread_pool import ThreadPool
 
 P = ParamSpec("P")

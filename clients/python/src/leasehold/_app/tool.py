@@ -8,8 +8,9 @@ from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
 
 from . import for_model, threads
 from .definition import Definition, Undo, call_message
-from .execution import Origin, Request, caller_of
+from .execution import caller_of
 from .for_model import ModelFunction
+from .request import Origin, Request
 from .steps import UNTYPED, Step, step
 
 P = ParamSpec("P")

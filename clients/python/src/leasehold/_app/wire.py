@@ -111,6 +111,7 @@ class Welcome(TypedDict):
     input: ValueType
     result: ValueType
     replay: bool
+    overlaps: bool
 
 
 class Refuse(TypedDict):
@@ -135,6 +136,8 @@ class Reply(TypedDict):
     id: str
     value: object
     error: NotRequired[StepFailure]
+    timed_out: NotRequired[StepFailure]
+    pauses: NotRequired[bool]
 
 
 class Execute(TypedDict):
@@ -186,6 +189,7 @@ class Do(_Request):
     op: Literal["do"]
     result: ValueType
     retry: NotRequired[RetryPolicy]
+    group: NotRequired[str]
 
 
 class Model(_Request):
@@ -300,7 +304,7 @@ class Continue(TypedDict):
 class Raise(TypedDict):
     op: Literal["raise"]
     raised: Raised
-    unread: bool
+    unread: NotRequired[bool]
 
 
 class Restart(TypedDict):
@@ -308,6 +312,11 @@ class Restart(TypedDict):
     ref: int
     misuse: Mismatch
     unread: Literal[True]
+
+
+class Withdraw(TypedDict):
+    op: Literal["withdraw"]
+    ref: int
 
 
 class Result(TypedDict):
@@ -336,7 +345,7 @@ class Misuse(TypedDict):
     misuse: Mismatch
 
 
-Notice = Return | Continue | Raise | Restart | Result | Progress | Shutdown | Misuse
+Notice = Return | Continue | Raise | Restart | Withdraw | Result | Progress | Shutdown | Misuse
 
 
 def encode(message: Welcome | Refuse | Notice) -> bytes:

@@ -170,7 +170,9 @@ class _Connection(asyncio.Protocol):
             loops.code.loop, lambda line: loops.network.put(lambda: self._write(line)), server.speed
         )
         server.connections[self._execution] = self
-        welcome = wire.Welcome(input=self._workflow.input.type, result=self._workflow.result.type, replay=server.replay)
+        welcome = wire.Welcome(
+            input=self._workflow.input.type, result=self._workflow.result.type, replay=server.replay, overlaps=True
+        )
         self._write(wire.encode(welcome))
 
     def _write(self, line: bytes) -> None:

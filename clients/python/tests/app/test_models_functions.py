@@ -1,0 +1,92 @@
+"""The ways in which a framework can call the function of a tool."""
+
+import asyncio
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from model import Server, converse, post, says
+from scripted import pay, start
+from shared import run_of
+
+import leasehold
+from leasehold import Run
+from leasehold.testing import Env
+
+pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+
+
+@pytest.fixture
+def env(model_env: Env) -> Env:
+    return model_env
+
+
+def test_function_works_in_a_thread_of_the_framework_while_its_execution_is_open(env: Env) -> None:
+    functions = []
+
+    async def in_own_thread(run: Run) -> str:
+        functions.append(function := pay.for_model)
+        return await asyncio.wrap_future(threads.submit(lambda: asyncio.run(function("ann", 1))))
+
+    with ThreadPoolExecutor() as threads:
+        assert start(env, in_own_thread).result() == "paid"
+    with pytest.raises(leasehold.LeaseholdError, match="only a workflow can call it"):
+        asyncio.run(functions[-1]("ann", 2))
+    assert len(env.calls) == 1
+
+
+@pytest.mark.parametrize("asks_again", [False, True])
+def test_function_that_is_never_awaited_blocks_the_run(env: Env, model: Server, asks_again: bool) -> None:
+    async def forgets(run: Run) -> None:
+        url = run.model_url("bill", "main")
+        await post(url)
+        told = str(pay.for_model("ann", 1))
+        if asks_again:
+            await post(url, messages=[{"role": "tool", "content": told}])
+
+    model.script = [says("pay"), says("Done")]
+    with pytest.raises(AssertionError, match=r"bank.pay.for_model is never awaited"):
+        start(env, forgets).result()
+    assert len(model.requests) == 1
+
+
+def test_timeout_that_the_model_has_read_raises_at_the_end_of_its_block(env: Env, model: Server) -> None:
+    async def agent(run: Run) -> object:
+        url = run.model_url("bill", "main")
+        try:
+            async with run.timeout("limit", 0.2):
+                return await converse(url, pay.options(approval=True).for_model)
+        except leasehold.StepTimeoutError as error:
+            await run.now("after")
+            return error.may_take_effect
+
+    model.script = [says("", ("a", "bank_pay", {"customer": "ann", "cents": 1})), says("Sorry")]
+    assert start(env, agent).result() is True
+    assert env.calls == []
+
+
+def test_conversation_can_have_any_name(env: Env, model: Server) -> None:
+    names = ["water_bill", "water bill", "water/bill", "", "ü" * 500]
+
+    async def asks(run: Run) -> list[str]:
+        return [(await post(run.model_url(name, "main")))["content"] for name in names]
+
+    model.script = [says(str(i)) for i in range(5)]
+    task = start(env, asks)
+    assert task.result() == list("01234")
+    assert '"water_bill.1"' in json.dumps(run_of(task, "/journal"))
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_call_and_question_of_one_reply_take_turns(env: Env, model: Server, order: int) -> None:
+    async def agent(run: Run) -> list[str]:
+        async def ask() -> str:
+            return await run.signal("answer", "answer", str)
+
+        return await converse(run.model_url("bill", "main", local=["ask"]), pay.for_model, ask)
+
+    calls: list[tuple[str, str, object]] = [("a", "bank_pay", {"customer": "ann", "cents": 1}), ("b", "ask", {})]
+    model.script = [says("", *calls[::order]), says("Done")]
+    task = start(env, agent)
+    task.signal("answer", "yes")
+    assert task.result() == [*["paid", "yes"][::order], "Done"]

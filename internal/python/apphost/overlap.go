@@ -1,0 +1,167 @@
+package apphost
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Consecutive new local steps overlap. The work of each is prefetched on its own goroutine. Its request is then served
+// like any other, so the journal has these steps in order of completion, and only one goroutine uses the run.
+//
+// A request that has an effect or waits goes only after all earlier ones, and nothing behind it starts. So a payment
+// cannot overtake a slow guardrail, and no run parks while work is under way.
+
+// maxPrefetches is the default concurrency of workflow.Map.
+const maxPrefetches = 16
+
+type prefetchState = int32
+
+const (
+	running prefetchState = iota
+	ready
+	// postponed work has failed. It is served once no other is running, because its retry may park the run.
+	postponed
+)
+
+// prefetch is the work of a local step that has started before its turn.
+type prefetch struct {
+	cancel context.CancelFunc
+	// state leaves running after the fields below are set.
+	state atomic.Int32
+	took  time.Duration
+	// value and err are the outcome of a doRequest's function.
+	value raw
+	err   error
+}
+
+func prefetchOf(m message) *prefetch {
+	if r, ok := m.(request); ok {
+		return r.head().prefetch
+	}
+	return nil
+}
+
+func isPrefetched(m message) bool { return prefetchOf(m) != nil }
+
+// newTurn starts what may overlap, once no recorded step is expected. It returns the index of the waiting message whose
+// turn it is, or -1.
+func (s *sequence) newTurn() int {
+	var started []protocol.StepID
+	active := 0
+	hasFunction := false
+	for i, m := range s.waiting {
+		if isInstant(m) {
+			return i
+		}
+		r, ok := m.(request)
+		if !ok {
+			break
+		}
+		function, isFunction := r.(*doRequest)
+		if !isPrefetched(r) {
+			if isFunction && hasFunction && function.Group == "" {
+				continue // under asyncio.gather, functions may share a database session, so they take turns
+			}
+			// The second step with one id must meet the check of execution.reply.
+			if active == maxPrefetches || !mayOverlap(r) || slices.Contains(started, r.head().ID) || !s.startPrefetch(r) {
+				break
+			}
+		}
+		switch prefetchOf(r).state.Load() {
+		case ready:
+			return i
+		case running:
+			active++
+		}
+		started = append(started, r.head().ID)
+		hasFunction = hasFunction || isFunction
+	}
+	if active > 0 {
+		return -1
+	}
+	return 0
+}
+
+// isInstant reports whether a request neither waits nor shows anything outside the run.
+func isInstant(m message) bool {
+	switch m.(type) {
+	case *timeoutRequest, *checkRequest, *nowRequest, *patchedRequest:
+		return true
+	}
+	return false
+}
+
+func mayOverlap(r request) bool {
+	switch r := r.(type) {
+	case *modelRequest:
+		return !r.Alone && !r.Unread
+	case *doRequest:
+		return !r.Alone
+	}
+	return false
+}
+
+// startPrefetch starts the work of a local step. It returns false if that must wait for the step's turn.
+func (e *execution) startPrefetch(root context.Context, r request) bool {
+	if !e.app.Overlaps {
+		return false
+	}
+	ctx, cancel, ok := e.engine.Ahead(e.contextOf(root, r), r.head().ID)
+	if !ok {
+		return false
+	}
+	p := &prefetch{cancel: cancel}
+	work := e.workOf(ctx, r, p)
+	if work == nil {
+		cancel()
+		return false
+	}
+	r.head().prefetch = p
+	e.prefetches.Go(func() {
+		began := time.Now()
+		state := postponed
+		defer func() {
+			_ = recover() // a model that panics is called again in the step, where the engine reports it
+			cancel()
+			p.took = time.Since(began)
+			p.state.Store(state)
+			e.requests.wake()
+		}()
+		if work() {
+			state = ready
+		}
+	})
+	return true
+}
+
+// workOf returns the function of a prefetch, which reports whether that is ready, or nil.
+func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() bool {
+	switch r := r.(type) {
+	case *doRequest:
+		return func() bool {
+			p.value, p.err = e.runFunction(ctx, r)
+			// The code may react to the error of a single function by cancelling the other work.
+			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0
+		}
+	case *modelRequest:
+		if conversation, err := e.conversation(ctx, r); err == nil {
+			return conversation.Prefetch(ctx, r.ID, r.Model.Request)
+		}
+	}
+	return nil
+}
+
+// saveFinished journals the finished work of an execution whose app has announced its shutdown. ctx has ended.
+func (e *execution) saveFinished(ctx context.Context) {
+	e.prefetches.Wait()
+	e.sequence.receive(e.requests)
+	for _, m := range e.sequence.waiting {
+		if r, ok := m.(request); ok && isPrefetched(r) && prefetchOf(r).state.Load() == ready && prefetchOf(r).err == nil {
+			_, _ = e.serve(ctx, r) // the next execution repeats what is not stored
+		}
+	}
+}

@@ -1,0 +1,48 @@
+package workflow
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Ahead makes the checks that Do makes before it calls a function, but leaves any verdict to that later Do.
+func (h *hostedRun) Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool) {
+	r := h.run
+	if !h.wouldExecute(id) || r.backend.Ready(r.ctx) != nil || r.mayExecute() != nil {
+		return nil, nil, false
+	}
+	end, bounded := r.withDeadline(ctx, id, false).Deadline()
+	r.deadlines.endCall()
+	var cancel context.CancelFunc
+	if bounded {
+		ctx, cancel = context.WithDeadline(ctx, end)
+	} else {
+		ctx, cancel = context.WithCancel(ctx)
+	}
+	inside := r.withProgress(stepctx.WithEdition(ctx, r.state.Edition), id)
+	r.setRunningStep(id)
+	return inside, func() {
+		r.setRunningStep("")
+		inside.end()
+		cancel()
+	}, true
+}
+
+// wouldExecute reports whether a local step is new, and no skipped step could block the run before it.
+func (h *hostedRun) wouldExecute(id protocol.StepID) bool {
+	r := h.run
+	recorded := r.journal.positions[id] > 0 || r.journal.steps[id].Do != nil
+	if recorded || h.Reached(id) || r.state.DryRun || r.endedError() != nil || len(h.Skipped()) > 0 {
+		return false
+	}
+	if r.state.Edition < 2 || r.localsReached {
+		return true
+	}
+	_, skipped := r.skippedLocal(0, func(s step) bool { return s.Do != nil })
+	return !skipped
+}
+
+func (h *hostedRun) RanAhead(took time.Duration) { h.run.ranAhead = max(took, 1) }
