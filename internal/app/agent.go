@@ -25,7 +25,9 @@ func servesAgent(workflows []workflow.Workflow, cfg *config.Config, linked map[s
 // agentConfig returns the models and tools of the agent workflow and of agent.Complete.
 func agentConfig(cfg *config.Config, factories []tools.Factory, linked map[string]agent.Model, tokens *telemetry.Tokens) (agent.Config, error) {
 	if len(cfg.Models)+len(linked) == 0 {
-		return agent.Config{}, nil
+		// An app can list the tools. An error would only concern agents, so it must not stop this worker.
+		described, _ := cfg.AgentTools(factories)
+		return agent.Config{Tools: described}, nil
 	}
 	if err := cfg.CheckFallbacks(linked); err != nil {
 		return agent.Config{}, err

@@ -30,6 +30,11 @@ func (e *execution) ProtectedFields(tool string) []string {
 	return append(e.ruledFields(tool, func(f rules.Field) bool { return f.Part == "request" }), e.hidden(tool).Request...)
 }
 
+// EncryptedFields implements hosting.Worker.
+func (e *execution) EncryptedFields(tool string) []string {
+	return e.ruledFields(tool, rules.Field.EncryptsRequest)
+}
+
 // ProtectedResult implements hosting.Worker.
 func (e *execution) ProtectedResult(tool string) []string {
 	stored := func(f rules.Field) bool { return f.Part == "result" && f.Action != "mask" }

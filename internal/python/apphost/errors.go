@@ -6,6 +6,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/python/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -81,6 +82,7 @@ type stepError struct {
 
 	Type        string               `json:"type"`
 	Bug         string               `json:"bug"`
+	Code        string               `json:"code"`
 	Tool        string               `json:"tool"`
 	OperationID protocol.OperationID `json:"operation_id"`
 	Status      string               `json:"status"`
@@ -98,6 +100,9 @@ func describe(err error) *stepError {
 	if e, ok := errors.AsType[*functionError](err); ok {
 		out.Type = e.Type
 		out.Bug = e.Bug
+	}
+	if e, ok := errors.AsType[*relay.RejectionError](err); ok {
+		out.Code = e.Code
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		out.Kind = "timeout"

@@ -44,6 +44,8 @@ type execution struct {
 	errors map[int]error
 	// failedInGroup has the failed functions of each run.all.
 	failedInGroup map[protocol.StepID][]protocol.StepID
+	// listed has the tools of run.tools.
+	listed []relay.Tool
 	// conversations has the model URLs by name.
 	conversations map[string]relay.Conversation
 	// failedModel is the Ref of the last request that was served, if that was for a model and has failed.
@@ -140,7 +142,7 @@ func (e *execution) reply(ctx context.Context, r request) error {
 	if err := cmp.Or(e.engine.Ended(), context.Cause(ctx)); err != nil {
 		return err
 	}
-	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value, Pauses: !h.Alone && (err != nil || e.app.Overlaps)}
+	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value, Warning: h.warning, Pauses: !h.Alone && (err != nil || e.app.Overlaps)}
 	e.failedModel = 0
 	if _, isModel := r.(*modelRequest); isModel && err != nil {
 		e.failedModel = h.Ref

@@ -22,6 +22,8 @@ var decoders = map[string]func(line []byte) (message, error){
 	// execution.serve handles the requests.
 	"do":         decodeAs[doRequest],
 	"model":      decodeAs[modelRequest],
+	"tools":      decodeAs[toolsRequest],
+	"arguments":  decodeAs[argumentsRequest],
 	"call":       decodeAs[callRequest],
 	"child":      decodeAs[childRequest],
 	"signal":     decodeAs[signalRequest],
@@ -116,6 +118,8 @@ type header struct {
 
 	// prefetch is set if the work of this local step has started before its turn.
 	prefetch *prefetch
+	// warning goes with the reply.
+	warning string
 }
 
 func (h *header) head() *header    { return h }
@@ -171,6 +175,23 @@ type modelCall struct {
 	relay.Request
 }
 
+// toolsRequest asks for the configured tools that match Name, as a list of relay.Tool. Its ID begins those of its steps.
+type toolsRequest struct {
+	header
+
+	Name string `json:"name"`
+}
+
+func (r *toolsRequest) steps() []protocol.StepID { return relay.ToolSteps(r.ID) }
+
+// argumentsRequest checks a model's arguments for the listed tool Name. The reply is the text of a refusal, or "".
+type argumentsRequest struct {
+	header
+
+	Name string `json:"name"`
+	Text string `json:"text"`
+}
+
 // callRequest calls the tool Name with the request Value. If ID is empty, the worker derives one.
 type callRequest struct {
 	startable
@@ -184,6 +205,8 @@ type callRequest struct {
 	History  []hosting.FieldHistory `json:"history"`
 	// ForModel asks for the outcome as text.
 	ForModel bool `json:"for_model"`
+	// Fixed has the arguments that the model neither sees nor chooses.
+	Fixed []string `json:"fixed"`
 	// Signature is the digest of the function's signature. A call by name has none.
 	Signature string `json:"signature"`
 

@@ -39,11 +39,7 @@ func (e *execution) conversation(ctx context.Context, r *modelRequest) (relay.Co
 	if !ok {
 		return nil, errNoAgent
 	}
-	for _, tool := range r.Model.Functions {
-		if tool != "" && e.worker.ProtectedFields(tool) != nil {
-			e.offersProtected.Store(true)
-		}
-	}
+	e.noteOffers(agent, r)
 	if e.conversations[r.Name] == nil {
 		what := fmt.Sprintf("run.model_url(%q)", r.Name)
 		r.Model.Name = r.Name
@@ -88,5 +84,5 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 			r.timedOut = outcome
 		}
 	}
-	return json.Marshal(agent.Describe(e.run, r.ID, result, outcome))
+	return json.Marshal(agent.Describe(e.run, r.ID, r.Fixed, result, outcome))
 }

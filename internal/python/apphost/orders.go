@@ -22,6 +22,8 @@ type replyOrder struct {
 	Error *stepError      `json:"error,omitempty"`
 	// TimedOut accompanies the text for a model. The app raises it at the end of the timeout's block.
 	TimedOut *stepError `json:"timed_out,omitempty"`
+	// Warning is for the app's log.
+	Warning string `json:"warning,omitempty"`
 	// Pauses says that a reactOrder follows. The worker serves no request before its result.
 	Pauses bool `json:"pauses,omitempty"`
 }

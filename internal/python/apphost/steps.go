@@ -40,6 +40,10 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		return e.do(ctx, r)
 	case *modelRequest:
 		return e.askModel(ctx, r)
+	case *toolsRequest:
+		return e.listTools(ctx, r)
+	case *argumentsRequest:
+		return e.checkArguments(r)
 	case *callRequest:
 		if reply := e.sequence.overtakenReply(r); reply != "" {
 			return e.declineEarlyCall(root, r, reply)

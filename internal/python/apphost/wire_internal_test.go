@@ -30,6 +30,7 @@ func TestPythonTypesHaveTheSameMembers(t *testing.T) {
 		"Raised":       membersOf(raised{}),
 		"StepFailure":  membersOf(stepError{}),
 		"RetryPolicy":  membersOf(retryPolicy{}),
+		"ListedTool":   membersOf(relay.Tool{}),
 		"UndoCall":     membersOf(undo{}),
 		"ModelOptions": membersOf(relay.Options{}),
 		"ModelCall":    membersOf(modelCall{}),

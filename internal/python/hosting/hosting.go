@@ -104,6 +104,8 @@ type Worker interface {
 	Interrupt(cause error)
 	// ProtectedFields returns the JSON Pointers that have a data rule in a tool's requests.
 	ProtectedFields(tool string) []string
+	// EncryptedFields returns those with an `encrypt` rule.
+	EncryptedFields(tool string) []string
 	// ProtectedResult returns those of its results, except the masked ones, which are not stored.
 	ProtectedResult(tool string) []string
 	// AwaitApp pauses a run that should keep its lease while the app is down. It returns false for any other run.

@@ -29,6 +29,9 @@ type Request struct {
 	Beta string `json:"beta"`
 	// Functions maps each function that the request offers to its tool, or to "" if it is local.
 	Functions map[string]string `json:"functions"`
+	// Withheld has, by function, parameters of its tool that the model is not offered. The app lists them all. The agent
+	// gets only those with an `encrypt` rule, and only if the tool has no other such parameter.
+	Withheld map[string][]string `json:"withheld"`
 }
 
 // Conversation is one model URL.
@@ -45,9 +48,41 @@ type Agent interface {
 	// Open begins a conversation. It calls refuse, which must end the execution, for a request that only other code
 	// or settings can cure.
 	Open(run *workflow.Run, options Options, refuse func(reason string)) Conversation
-	// Describe words the outcome of a call for a model.
-	Describe(run *workflow.Run, id workflow.StepID, result json.RawMessage, outcome error) string
+	// Describe words the outcome of a call for a model. It leaves out the fixed arguments, which the workflow has supplied.
+	Describe(run *workflow.Run, id workflow.StepID, fixed []string, result json.RawMessage, outcome error) string
+	// Tools journals the descriptions of the configured tools that a name or a pattern matches. Its first step has one of the
+	// ids of [ToolSteps].
+	Tools(ctx context.Context, run *workflow.Run, id workflow.StepID, name string) ([]Tool, error)
+	// Encrypts reports whether any tool has an `encrypt` rule for its request.
+	Encrypts() bool
 }
+
+// ToolSteps returns the ids with which [Agent.Tools] can begin.
+func ToolSteps(id workflow.StepID) []workflow.StepID {
+	return []workflow.StepID{id + ".tools", id + ".tools.patterns"}
+}
+
+// Tool is a configured tool as a framework offers it.
+type Tool struct {
+	Name        string          `json:"name"`
+	Function    string          `json:"function"`
+	Description string          `json:"description"`
+	Schema      json.RawMessage `json:"schema"`
+	// Check returns what the model reads for arguments that do not fit Schema, or "".
+	Check func(arguments string) string `json:"-"`
+}
+
+// RejectionError is a provider's refusal of a request, with the code by which a framework knows an overflow, for example.
+// Journals store its fields by name.
+type RejectionError struct{ Message, Code string }
+
+func (e *RejectionError) Error() string { return e.Message }
+
+// IsOwnCause keeps a task retry from asking about failed tool calls, which the model has been told of.
+func (*RejectionError) IsOwnCause() {}
+
+// LeaseholdJournalName returns the type's name in journals. It must never change.
+func (*RejectionError) LeaseholdJournalName() string { return "leasehold.RejectionError" }
 
 // AgentKey is the context key of an [Agent].
 type AgentKey struct{}
@@ -58,6 +93,8 @@ type Exchange struct {
 
 	// Reply is a JSON document, or a stream of server-sent events.
 	Reply []byte
+	// ErrorCode is the provider's, if the request has failed.
+	ErrorCode string
 }
 
 // ExchangeKey is the context key of an [*Exchange].

@@ -67,6 +67,9 @@ func (b *backend) Interrupt(cause error) { b.interrupt(cause) }
 // AwaitApp implements hosting.Worker.
 func (*backend) AwaitApp(context.Context) bool { return false }
 
+// EncryptedFields implements hosting.Worker. A check asks no model that could expose a field.
+func (*backend) EncryptedFields(string) []string { return nil }
+
 // ProtectedResult implements hosting.Worker. A check registers no undo that could expose a result.
 func (*backend) ProtectedResult(string) []string { return nil }
 

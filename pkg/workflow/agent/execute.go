@@ -40,6 +40,8 @@ type runningCall struct {
 	result func() (text string, done bool, err error)
 	// withdrawal says why the call was cancelled while it was open, or is empty.
 	withdrawal string
+	// fixed has the arguments that a Python workflow has supplied, which the model must not see.
+	fixed []string
 }
 
 // execute runs the calls of a committed reply, stage by stage, and returns their results in order.
@@ -178,7 +180,7 @@ func (a *agent) callResult(c *runningCall, result json.RawMessage, outcome error
 		text += "\nAn operator found that the call " + verdict + ". The tool had reported this error: " + info.ToolError
 	}
 	if info.AmendedRequest != nil {
-		a.history.amended[c.ID] = a.resultText(info.AmendedRequest)
+		a.history.amended[c.ID] = a.resultText(withoutMembers(info.AmendedRequest, c.fixed))
 		text = "An operator changed the arguments of this call to " + a.history.amended[c.ID] + ". The outcome of the changed call: " + text
 	}
 	return text, isDone(outcome), err

@@ -17,6 +17,17 @@ func object(value json.RawMessage) (members Fields) {
 	return members
 }
 
+func withoutMembers(value json.RawMessage, names []string) json.RawMessage {
+	if len(names) == 0 {
+		return value
+	}
+	members := object(value)
+	for _, name := range names {
+		delete(members, name)
+	}
+	return schemas.Encode(members)
+}
+
 // inAuthorsOrder restores the order of properties, which jsonb loses and in which a model writes its values.
 func inAuthorsOrder(stored, configured json.RawMessage) json.RawMessage {
 	if want, err := protocol.Canonical(configured); err == nil {

@@ -24,9 +24,9 @@ func (r relayAgent) Open(run *workflow.Run, options relay.Options, refuse func(s
 	return &relayer{agent: a, name: options.Name, configured: r.cfg, refuse: refuse}
 }
 
-func (r relayAgent) Describe(run *workflow.Run, id workflow.StepID, result json.RawMessage, outcome error) string {
+func (r relayAgent) Describe(run *workflow.Run, id workflow.StepID, fixed []string, result json.RawMessage, outcome error) string {
 	a := &agent{run: run, history: newHistory(Input{}, nil)}
-	text, _, err := a.callResult(&runningCall{step: id}, result, outcome)
+	text, _, err := a.callResult(&runningCall{step: id, fixed: fixed}, result, outcome)
 	switch {
 	case errors.Is(err, workflow.ErrMayTakeEffect):
 		return "Error: the call was sent, and may still take effect. Do not repeat it: " + plainError(err)
@@ -61,7 +61,7 @@ type relayedReply struct {
 }
 
 func (r *relayer) Prefetch(ctx context.Context, id workflow.StepID, req relay.Request) func() bool {
-	planned, limit, err := r.plan(req)
+	planned, limit, err := r.plan(req, retries{})
 	if err != nil || limit != "" {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Req
 	call := r.prefetched
 	r.prefetched = nil
 	if call == nil {
-		planned, limit, err := r.plan(req)
+		planned, limit, err := r.plan(req, tried)
 		if err != nil {
 			return out, err
 		}
@@ -125,7 +125,7 @@ func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Req
 	}
 	switch {
 	case out.isFinal() || out.Failure == ContextFull:
-		return out, workflow.Fail(rejectedError(fmt.Sprintf("model %q: %s", r.modelName(tried), out.Error)))
+		return out, workflow.Fail(&relay.RejectionError{Message: fmt.Sprintf("model %q: %s", r.modelName(tried), out.Error), Code: r.exchange.ErrorCode})
 	case out.Failure != "":
 		return out, nil
 	}
@@ -139,20 +139,35 @@ func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Req
 		out.Calls[i].Extra = nil
 		out.Calls[i].Problem = ""
 	}
+	if (relayAgent{r.configured}).Encrypts() {
+		hideLocalArguments(&out.Reply)
+	}
 	out.Conversation = r.name
 	out.Raw, err = newRawReply(r.exchange)
 	return out, err
 }
 
+// hideLocalArguments removes from the displayed reply what a local function may pass to an encrypted field.
+func hideLocalArguments(reply *Reply) {
+	var values []string
+	for i, c := range reply.Calls {
+		if c.Kind == "" {
+			values = append(values, looseValues(string(c.Arguments))...)
+			reply.Calls[i].Arguments = nil
+		}
+	}
+	redact(reply, nil, values)
+}
+
 // plan begins a call. limit describes the limit that prevents it, if one does.
-func (r *relayer) plan(req relay.Request) (planned request, limit string, err error) {
+func (r *relayer) plan(req relay.Request, tried retries) (planned request, limit string, err error) {
 	r.exchange = &relay.Exchange{Request: req}
 	planned.InputTokens = estimateRequest(req.Body)
-	return planned, r.reachedLimit(planned.InputTokens), r.prepare(r.exchange)
+	return planned, r.reachedLimit(planned.InputTokens), r.prepare(r.exchange, tried)
 }
 
 // prepare gives the agent the request's functions, and the models that speak its API.
-func (r *relayer) prepare(x *relay.Exchange) error {
+func (r *relayer) prepare(x *relay.Exchange, tried retries) error {
 	own := r.configured.Models[r.in.Model]
 	if own == nil {
 		return fmt.Errorf("model %w", errNoModel(r.in.Model))
@@ -167,7 +182,7 @@ func (r *relayer) prepare(x *relay.Exchange) error {
 		if o.Target != "" {
 			o.Kind = CallTool
 		}
-		if r.tool(o.Target).Encrypts {
+		if r.tool(o.Target).Encrypts && len(x.Withheld[name]) == 0 {
 			return r.refuseEncrypting(o.Target)
 		}
 		r.tools = append(r.tools, o)
@@ -175,7 +190,7 @@ func (r *relayer) prepare(x *relay.Exchange) error {
 	r.cfg.Models = map[string]Model{}
 	for name, model := range r.configured.Models {
 		if infoOf(model).API == x.API {
-			r.cfg.Models[name] = relayedModel{model, r.agent, x}
+			r.cfg.Models[name] = relayedModel{model, r.agent, x, tried.lost < maxMalformed}
 		}
 	}
 	return nil
@@ -183,5 +198,5 @@ func (r *relayer) prepare(x *relay.Exchange) error {
 
 func (r *relayer) refuseEncrypting(tool string) error {
 	return r.refused(fmt.Sprintf("tool %s has an `encrypt` rule for its request, and the stored reply would expose that field. "+
-		"Take it out of the model's tools, and write `await run.call(...)` in the workflow", tool))
+		"Have the workflow supply it, with `for_model_with`", tool))
 }

@@ -21,7 +21,13 @@ type relayedModel struct {
 
 	agent    *agent
 	exchange *relay.Exchange
+	// retriesMalformed says that a reply with a malformed call counts as lost.
+	retriesMalformed bool
 }
+
+// maxMalformed is how often such a reply is requested again. Many frameworks raise on one, and each attempt of the run would
+// replay it. The next is passed on, because other frameworks tell the model its mistake.
+const maxMalformed = 2
 
 func (m relayedModel) Info() ModelInfo { return infoOf(m.Model) }
 
@@ -32,6 +38,9 @@ func (m relayedModel) Complete(ctx context.Context, req Request) (Response, erro
 	}
 	m.exchange.Reply = nil
 	resp, err := m.Model.Complete(context.WithValue(ctx, relay.ExchangeKey{}, m.exchange), req)
+	if resp.FinishReason == "pause_turn" { // the framework continues the turn of a provider's own tool
+		resp.FinishReason = "stop"
+	}
 	switch calls := resp.Message.Calls; {
 	case err != nil:
 	case m.exchange.Reply == nil:
@@ -40,10 +49,31 @@ func (m relayedModel) Complete(ctx context.Context, req Request) (Response, erro
 		err = errors.New("a call was cut off at the output limit; raise the client's limit")
 	case hasDuplicate(calls):
 		err = errors.New("the reply lists a call twice")
-	case slices.ContainsFunc(calls, func(c ToolCall) bool { return m.agent.namedTool(c).Encrypts }):
-		err = errors.New("the reply calls a function that was not offered, with values that a data policy may encrypt")
+	case slices.ContainsFunc(calls, m.exposesField):
+		err = errors.New("the reply calls a function that was not offered in that form, with values that a data policy may encrypt")
+	case m.retriesMalformed && endingOf(resp) == complete && slices.ContainsFunc(calls, m.isMalformed):
+		err = errors.New("the reply calls a function that was not offered, or its arguments are no JSON object")
 	}
 	return resp, err
+}
+
+// exposesField reports whether a call may have the value of an encrypted field.
+func (m relayedModel) exposesField(c ToolCall) bool {
+	if !m.agent.namedTool(c).Encrypts {
+		return false
+	}
+	withheld := m.exchange.Withheld[c.Name]
+	return len(withheld) == 0 || m.isMalformed(c) ||
+		slices.ContainsFunc(withheld, func(name string) bool { return object([]byte(c.Arguments))[name] != nil })
+}
+
+func (m relayedModel) isMalformed(c ToolCall) bool {
+	if c.Extra["custom"] != nil { // OpenAI's custom tools take any text
+		return false
+	}
+	_, offered := m.exchange.Functions[c.Name]
+	// Some servers send null or nothing for a function without parameters.
+	return !offered || c.Arguments != "" && c.Arguments != "null" && object([]byte(c.Arguments)) == nil
 }
 
 func hasDuplicate(calls []ToolCall) bool {

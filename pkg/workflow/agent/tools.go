@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"regexp"
@@ -100,11 +101,23 @@ func (a *agent) describe(ctx context.Context, step, tool string) workflow.Future
 	return describe.Start(ctx, a.run, protocol.StepID(a.stepPrefix+step), protocol.DescribeRequest{Tool: tool})
 }
 
-// listTools leaves the run to another worker if this one lacks a name.
-func (a *agent) listTools(context.Context) ([]*offer, error) {
+// checkNames returns an error that leaves the run to another worker, if this one lacks a model or a tool.
+func (a *agent) checkNames() error {
+	tools := slices.AppendSeq([]string{}, maps.Keys(a.cfg.Tools))
+	if a.in.Model == "" { // a framework asks only for tools
+		v := validator{tools: tools}
+		for _, name := range a.in.Tools {
+			v.requireTool("run.tools", name)
+		}
+		return errors.Join(v.errs...)
+	}
 	models := slices.AppendSeq([]string{}, maps.Keys(a.cfg.Models))
 	slices.Sort(models)
-	if err := a.in.Validate(models, slices.AppendSeq([]string{}, maps.Keys(a.cfg.Tools))); err != nil {
+	return a.in.Validate(models, tools)
+}
+
+func (a *agent) listTools(context.Context) ([]*offer, error) {
+	if err := a.checkNames(); err != nil {
 		return nil, err
 	}
 	offers := []*offer{}

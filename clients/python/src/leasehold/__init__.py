@@ -18,6 +18,7 @@ __all__ = [
     "CallError",
     "ChildError",
     "Client",
+    "ConfiguredTool",
     "Future",
     "LeaseholdError",
     "NotExecutedError",
@@ -49,6 +50,7 @@ def _import_app(module: str) -> _typing.Any:
 
 if _typing.TYPE_CHECKING:
     from ._app.app import App
+    from ._app.configured import ConfiguredTool
     from ._app.current_call import idempotency_key, tenant
     from ._app.definition import Undo
     from ._app.errors import (

@@ -50,13 +50,54 @@ def test_every_outcome_is_text_and_no_reply_is_requested_twice(env: Env, model: 
         (503, {}),
         says("", ("a", "bank_pay", {"customer": "ann", "cents": 1}), finish="length"),
         says("", *[("a", "bank_pay", {"customer": "ann", "cents": 1})] * 2),
+        says("", ("a", "invented", {})),
+        says("", ("a", "bank_pay", "ann")),
     ],
-    ids=["outage", "cut call", "call listed twice"],
+    ids=["outage", "cut call", "call listed twice", "unknown function", "unreadable arguments"],
 )
 def test_bad_reply_goes_to_a_fallback_of_the_same_api(env: Env, model: Server, bad: Reply) -> None:
     model.script = [bad, bad, says("Done")]
     assert start(env, lambda run: converse(run.model_url("bill", "backed"), pay.for_model)).result() == ["Done"]
     assert [request["model"] for request in model.requests] == ["small", "large", "small"]
+
+
+def test_third_malformed_reply_reaches_the_framework(env: Env, model: Server) -> None:
+    model.script = [says("", ("a", "invented", {}))] * 3
+    assert "invented" in str(start(env, lambda run: post(run.model_url("bill", "backed"))).result())
+    assert len(model.requests) == 3
+
+
+def test_paused_turn_reaches_the_framework(env: Env, model: Server) -> None:
+    async def asks(run: Run) -> object:
+        url = run.model_url("bill", "other") + "/v1/messages"
+        return (await asyncio.to_thread(httpx.post, url, json={"messages": []}, trust_env=False, timeout=60)).json()
+
+    paused = {"type": "message", "content": [{"type": "text", "text": "Searching"}], "stop_reason": "pause_turn"}
+    model.script = [(200, paused)]
+    assert start(env, asks).result() == paused
+
+
+def test_overflow_keeps_its_code_on_a_replay(env: Env, model: Server) -> None:
+    async def overflows(run: Run) -> object:
+        with pytest.raises(httpx.HTTPStatusError) as refused:
+            await post(run.model_url("bill", "main"))
+        await run.now("after")
+        return refused.value.response.json()["error"]["code"]
+
+    model.script = [(400, {"error": {"message": "Too much", "code": "context_length_exceeded"}})]
+    assert start(env, overflows).result() == "context_length_exceeded"
+
+
+def test_prompt_does_not_go_to_a_proxy(env: Env, model: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    async def asks(run: Run) -> None:
+        url = run.model_url("bill", "main") + "/chat/completions"
+        await asyncio.to_thread(httpx.post, url, json={"model": "any"}, timeout=60)
+
+    monkeypatch.setenv("http_proxy", f"http://127.0.0.1:{model.server_port}")
+    monkeypatch.setenv("no_proxy", "localhost")
+    model.script = [says("Done")] * 2
+    start(env, asks).result()
+    assert [request["model"] for request in model.requests] == ["large"]
 
 
 @pytest.mark.parametrize("limit", ["max_turns", "max_tokens"])
@@ -178,9 +219,9 @@ def test_check_that_fails_only_once_causes_no_second_call(env: Env, model: Serve
         return "try again" if len(model.requests) == 1 else await pay.for_model("ann", 1)
 
     async def agent(run: Run) -> list[str]:
-        url = run.model_url("bill", "main")
+        url = run.model_url("bill", "main", local=["checked"])
         told = []
-        while (await post(url))["tool_calls"]:
+        while (await post(url, tools=[{"function": {"name": "checked"}}]))["tool_calls"]:
             told.append(await checked())
         return told
 

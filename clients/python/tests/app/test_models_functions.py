@@ -3,11 +3,12 @@
 import asyncio
 import json
 from concurrent.futures import ThreadPoolExecutor
+from urllib.parse import quote
 
 import pytest
 from model import Server, converse, post, says
 from scripted import pay, start
-from shared import run_of
+from shared import run_of, until
 
 import leasehold
 from leasehold import Run
@@ -90,3 +91,36 @@ def test_call_and_question_of_one_reply_take_turns(env: Env, model: Server, orde
     task = start(env, agent)
     task.signal("answer", "yes")
     assert task.result() == [*["paid", "yes"][::order], "Done"]
+
+
+def test_configured_tools_are_listed_once_and_check_their_arguments(env: Env, model: Server) -> None:
+    async def agent(run: Run) -> list[object]:
+        url = run.model_url("bill", "main")
+        [tool], _ = await asyncio.gather(run.tools("bank.*"), run.tools("bank.*"))
+        await post(url, tools=[{"function": {"name": tool.name, "parameters": tool.schema}}])
+        texts = [await tool.call(text) for text in ['{"customer": "ann", "cents": 1}', "{", '{"cents": 1}']]
+        texts.append(await tool.call({"customer": "ann", "cents": -1}))
+        return [tool.name, tool.description, tool.schema["required"], *texts]
+
+    model.script = [says("pay")]
+    told = start(env, agent).result()
+    assert isinstance(told, list)
+    assert told[:4] == ["bank_pay", "Pay a customer.", ["customer", "cents"], "paid"]
+    for text, part in zip(told[4:], ["arguments are not valid", "arguments are not valid", "no effect"], strict=True):
+        assert part in text
+    assert len(env.calls) == 2
+
+
+def test_run_waits_for_a_worker_with_the_listed_tools(env: Env) -> None:
+    task = start(env, lambda run: run.tools("missing.*"))
+    assert "missing.*" in until(lambda: run_of(task).get("cause"))["summary"]
+
+
+def test_model_is_not_told_the_fixed_arguments_of_an_amended_call(env: Env) -> None:
+    task = start(env, lambda _: pay.options(approval=True).for_model_with(customer="secret")(cents=9))
+    waiting = f"/operations?needs_approval=true&tenant={env._tenant}"
+    [call] = until(lambda: task._request(waiting)["items"])
+    change = {"request": {"customer": "secret", "cents": 5}, "request_digest": call["request_digest"], "reason": "less"}
+    task._request(f"/operations/{quote(call['operation_id'], safe='')}/amend", change)
+    task.approve()
+    assert 'this call to {"cents":5}.' in str(task.result())

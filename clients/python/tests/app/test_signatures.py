@@ -1,14 +1,17 @@
 """What the tools do with a request that was written for another signature."""
 
 import contextlib
+import sys
+from typing import Any
 
 import pydantic
 import pytest
 
 import leasehold
+from leasehold._app.app import describe
 from leasehold._app.definition import Definition
 from leasehold._app.tool_server import OtherSignatureError, bind
-from leasehold._app.values import MisfitError
+from leasehold._app.values import MisfitError, result_of
 
 app = leasehold.App()
 
@@ -71,3 +74,23 @@ def test_digest_covers_only_what_can_refuse_a_request() -> None:
 
     digests = [Definition("tool", function).digest for function in (first, other_default, other_type)]
     assert digests[0] == digests[1] != digests[2]
+
+
+LATER_CLASS = """
+@app.tool
+async def charge(order: Order) -> Order: ...
+@charge.lookup
+async def find(order: Order) -> Order: ...
+@app.workflow
+async def checkout(run, order: Order) -> Order: ...
+def load(session: OnlyForTypeCheckers) -> Order: ...
+class Order(BaseModel):
+    cents: int
+"""
+
+
+@pytest.mark.skipif(sys.version_info < (3, 14), reason="an older Python needs quotes")
+def test_annotation_may_name_a_later_class() -> None:
+    module: dict[str, Any] = {"app": leasehold.App(), "BaseModel": pydantic.BaseModel}
+    exec(LATER_CLASS, module)
+    assert describe(module["app"])["tools"][0]["result_fields"] == result_of(module["load"]).type["fields"] == ["cents"]

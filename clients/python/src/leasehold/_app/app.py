@@ -6,6 +6,7 @@ import typing
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Literal, ParamSpec, Protocol, TypeVar, overload
 
+from .annotations import signature_of
 from .definition import Definition
 from .tool import AsyncTool, SyncTool
 from .values import Codec, codec, result_of
@@ -20,7 +21,7 @@ class Workflow:
     def __init__(self, name: str, function: Callable[..., Awaitable[object]]) -> None:
         self.name = name
         self.function = function
-        self.parameters = list(inspect.signature(function).parameters)
+        self.parameters = list(signature_of(function).parameters)
         if not inspect.iscoroutinefunction(function) or len(self.parameters) not in (1, 2):
             raise TypeError(f"workflow {name} must be an `async def` that takes the run, and at most one input")
 
@@ -122,7 +123,7 @@ def _check_lifespan(lifespan: Callable[[Role], object]) -> None:
     if inspect.isasyncgenfunction(lifespan) or inspect.iscoroutinefunction(lifespan):
         raise TypeError("lifespan must yield once, and needs the decorator @contextlib.asynccontextmanager")
     try:
-        inspect.signature(lifespan).bind("tools")
+        signature_of(lifespan).bind("tools")
     except TypeError:
         raise TypeError('lifespan must be a function of one argument, which is "tools" or "workflows"') from None
 

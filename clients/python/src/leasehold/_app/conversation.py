@@ -3,13 +3,15 @@
 import asyncio
 import contextvars
 import hashlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import NoReturn
 
 from . import exact, offers, wire
+from .configured import Catalogue
 from .errors import StepTimeoutError
 from .execution import Execution
+from .notices import warn_once
 from .reaction import ModelClient, let_code_run
 from .request import Origin, Request
 from .steps import UNTYPED
@@ -35,7 +37,7 @@ class Conversation:
         origin: Origin,
         name: str,
         options: wire.ModelOptions,
-        tools: Mapping[str, str],
+        tools: Catalogue,
         local: Sequence[str],
     ) -> None:
         self.execution = execution
@@ -100,6 +102,8 @@ class Conversation:
             self._busy = False
         self.execution.model_runs_steps |= "" in model["functions"].values()
         self.execution.model_calls.conversation = self._name
+        if "warning" in reply:
+            warn_once(reply["warning"])
         return str(reply["value"])
 
     def _read(self, posted: Posted) -> wire.ModelCall:
@@ -111,7 +115,8 @@ class Conversation:
             )
         try:
             body = exact.loads(posted.body)
-            functions = offers.check(body, self._tools, self._local)
+            functions = offers.check(body, self._tools.by_function, self._local)
+            withheld = offers.withheld(body, self._tools.parameters)
         except offers.OfferError as error:
             self.refuse(str(error))
         except (ValueError, AttributeError, TypeError, RecursionError):
@@ -124,4 +129,5 @@ class Conversation:
             "body": body,
             "beta": posted.beta,
             "functions": functions,
+            "withheld": withheld,
         }

@@ -12,6 +12,7 @@ from typing import Annotated, Any
 import pydantic
 
 from . import wire
+from .annotations import signature_of
 from .steps import UNTYPED
 from .values import Codec, result_of
 
@@ -53,7 +54,7 @@ class Definition:
     def __init__(self, name: str, function: Callable[..., object]) -> None:
         self.name = name
         self.function = function
-        self.signature = inspect.signature(function)
+        self.signature = signature_of(function)
         self.blocking = not inspect.iscoroutinefunction(inspect.unwrap(function))
         self.lookup: Callable[..., object] | None = None
         self.undo: Definition | None = None

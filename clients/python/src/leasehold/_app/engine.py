@@ -25,6 +25,7 @@ from .attempt import Invocation
 from .current_call import current_call
 from .loops import Loops
 from .main import listen
+from .relay import bypass_proxies
 from .steps import UNTYPED
 from .tokens import Tokens
 from .tool_server import Binder, ToolServer
@@ -92,6 +93,7 @@ class Engine:
 
         async def serve() -> None:
             loops = Loops()
+            bypass_proxies()
             async with contextlib.AsyncExitStack() as resources:
                 try:
                     await resources.enter_async_context(app._lifespan("workflows"))  # the tools are stubs

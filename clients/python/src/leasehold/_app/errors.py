@@ -54,6 +54,7 @@ class StepError(LeaseholdError):
     """The class name of the exception, if the function of `run.do` raised one."""
     _ref: int | None = None
     _bug = ""
+    _code = ""
 
 
 class StepTimeoutError(StepError, TimeoutError):
@@ -121,6 +122,7 @@ def step_error(reply: wire.Reply) -> StepError:
     error.may_take_effect = failure["may_take_effect"]
     error.type = failure["type"]
     error._bug = failure.get("bug", "")
+    error._code = failure.get("code", "")
     error._ref = reply["ref"]
     return error
 

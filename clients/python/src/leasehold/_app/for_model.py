@@ -37,13 +37,37 @@ def make(
     ]
     signature = inspect.Signature(parameters, return_annotation=str)
 
+    async def perform(execution: Execution, args: tuple[object, ...], kwargs: dict[str, object]) -> str:
+        try:
+            chosen = signature.bind(*args, **{k: v for k, v in kwargs.items() if k not in fixed}).arguments
+            request = request_for({**chosen, **fixed})
+        except (TypeError, PermanentError) as error:
+            return f"Error: the call was not executed: the arguments are not valid: {error}"
+        if fixed and request.message["op"] == "call":
+            request.message["fixed"] = list(fixed)
+        return await exchange(execution, request)
+
+    call = bind(own.name, f"{own.name}.for_model", perform)
+    # Not functools.wraps: through __wrapped__, a framework could find the fixed parameters or the body.
+    call.__name__ = call.__qualname__ = function_name(own.name)
+    call.__doc__ = own.function.__doc__
+    call.__module__ = own.function.__module__
+    call.__annotations__ = {p.name: p.annotation for p in parameters if p.annotation is not p.empty} | {"return": str}
+    call.__dict__["__signature__"] = signature
+    return call
+
+
+def bind(
+    tool: str, what: str, body: Callable[[Execution, tuple[Any, ...], dict[str, Any]], Coroutine[Any, Any, str]]
+) -> ModelFunction:
+    """Return an async function that runs `body` for its caller's execution. `what` names it in a misuse."""
     made_in = current.get()
     made_under = timeout_id.get()
 
     def begin(*args: object, **kwargs: object) -> Coroutine[Any, Any, str]:
         coroutine = perform(args, kwargs)
         if (execution := current.get() or made_in) and execution.is_open():
-            execution.model_calls.add(coroutine, Origin.here(f"{own.name}.for_model"))
+            execution.model_calls.add(coroutine, Origin.here(what))
         return coroutine
 
     async def perform(args: tuple[object, ...], kwargs: dict[str, object]) -> str:
@@ -52,25 +76,13 @@ def make(
             context.run(current.set, made_in)
             context.run(timeout_id.set, made_under)
             return await asyncio.create_task(perform(args, kwargs), context=context)
-        execution = caller_of(own.name)
-        try:
-            chosen = signature.bind(*args, **{k: v for k, v in kwargs.items() if k not in fixed}).arguments
-            request = request_for({**chosen, **fixed})
-        except (TypeError, PermanentError) as error:
-            return f"Error: the call was not executed: the arguments are not valid: {error}"
-        return await _exchange(execution, request)
+        return await body(caller_of(tool), args, kwargs)
 
-    call = _as_coroutine_function(begin)
-    # Not functools.wraps: through __wrapped__, a framework could find the fixed parameters or the body.
-    call.__name__ = call.__qualname__ = perform.__qualname__ = function_name(own.name)
-    call.__doc__ = own.function.__doc__
-    call.__module__ = own.function.__module__
-    call.__annotations__ = {p.name: p.annotation for p in parameters if p.annotation is not p.empty} | {"return": str}
-    call.__dict__["__signature__"] = signature
-    return call
+    perform.__qualname__ = what
+    return _as_coroutine_function(begin)
 
 
-async def _exchange(execution: Execution, request: Request) -> str:
+async def exchange(execution: Execution, request: Request) -> str:
     reply = await execution.exchange(request)
     if "timed_out" in reply:
         error = step_error({**reply, "error": reply["timed_out"]})

@@ -14,6 +14,7 @@ from .app import App, Role, describe
 from .debugger import enable_breakpoints
 from .forks import detach_children
 from .loops import Loops
+from .relay import bypass_proxies
 from .shutdown import limit_cleanup, stop_on_signals
 from .sources import report_imports
 from .tokens import Tokens
@@ -42,6 +43,8 @@ def main() -> int:
         os.dup2(2, 1)  # the module may print
     enable_breakpoints()
     report_imports()
+    if args.command == "workflows":
+        bypass_proxies()
     try:
         app = _load(args.app)
         description = describe(app)
@@ -93,6 +96,8 @@ def listen(address: str) -> socket.socket:
 
 async def _live(role: Role, app: App, tokens: Tokens, open_port: Callable[[], socket.socket]) -> None:
     loops = Loops()
+    if role == "workflows":
+        bypass_proxies()  # again, because the module may have loaded a .env file
     async with app._lifespan(role):
         # The port opens only now. A call that waited on it while the lifespan failed would have an unknown outcome.
         await _serve(role, app, tokens, open_port(), loops)

@@ -1,7 +1,7 @@
 """What a framework's request may offer to the model."""
 
 import json
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 
@@ -10,12 +10,12 @@ class OfferError(Exception):
 
 
 def check(body: dict[str, Any], tools: Mapping[str, str], local: Sequence[str]) -> dict[str, str]:
-    """Map each offered function to its tool, or to "" if it is local. `tools` has the app's, by function name."""
-    entries = list(_flatten([*(body.get("tools") or []), *(body.get("functions") or [])]))
+    """Map each offered function to its tool, or to "" if it is local. `tools` has the known ones, by function."""
+    entries = _entries(body)
     if body.get("mcp_servers") or any(str(entry.get("type")).startswith("mcp") for entry in entries):
         raise OfferError(
             "the provider would call an MCP server, past the ledger. "
-            "Configure it as a tool, and write `await run.call(...)` in a function that is listed in `local`"
+            "Configure it as a tool, and offer the result of `await run.tools(...)`"
         )
     for member in ("background", "conversation"):
         if body.get(member):
@@ -32,6 +32,24 @@ def check(body: dict[str, Any], tools: Mapping[str, str], local: Sequence[str]) 
             f"If all are safe to repeat, write `local={json.dumps([*local, *plain])}`"
         )
     return {name: "" if name in local else tools[name] for name in names}
+
+
+def withheld(body: dict[str, Any], parameters: Mapping[str, Collection[str]]) -> dict[str, list[str]]:
+    """Return the parameters that the request does not offer. `parameters` has those of the app's tools, by function."""
+    found: dict[str, list[str]] = {}
+    for entry in _entries(body):
+        inner = entry.get("function") or entry
+        schema = inner.get("parameters") or inner.get("input_schema") or {}
+        offered = schema.get("properties") or {}
+        own = parameters.get(_name(entry), ())
+        # A wrapper with other parameters could pass any of them on.
+        if own and not schema.get("additionalProperties") and all(name in own for name in offered):
+            found[_name(entry)] = [name for name in own if name not in offered]
+    return found
+
+
+def _entries(body: dict[str, Any]) -> list[dict[str, Any]]:
+    return list(_flatten([*(body.get("tools") or []), *(body.get("functions") or [])]))
 
 
 def _flatten(entries: list[dict[str, Any]]) -> Iterator[dict[str, Any]]:

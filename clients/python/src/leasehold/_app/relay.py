@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import functools
+import os
 import secrets
 import socket
 import sys
@@ -29,9 +30,20 @@ _CLOSE_LIMIT = 2
 _ENDED = "this URL's execution has ended. Call run.model_url in the workflow, and do not keep its client"
 
 
-def _error(text: str) -> Response:
+def _error(text: str, code: str = "") -> Response:
     """Clients of all three APIs read this form, and do not retry its status."""
-    return JSONResponse({"type": "error", "error": {"type": "invalid_request_error", "message": text}}, 400)
+    error = {"type": "invalid_request_error", "message": text, "code": code or None}
+    return JSONResponse({"type": "error", "error": error}, 400)
+
+
+def bypass_proxies() -> None:
+    """Keep prompts for a model URL from a proxy. A client reads these variables when it is made."""
+    if not any(name in os.environ for name in ("http_proxy", "HTTP_PROXY", "all_proxy", "ALL_PROXY")):
+        return
+    for name in [name for name in ("no_proxy", "NO_PROXY") if name in os.environ] or ["no_proxy", "NO_PROXY"]:
+        hosts = os.environ.get(name, "")
+        if hosts != "*" and "127.0.0.1" not in hosts.split(","):
+            os.environ[name] = f"{hosts},127.0.0.1".lstrip(",")
 
 
 @functools.cache
@@ -81,6 +93,7 @@ class Relay:
 
     def open(self, conversation: Conversation) -> str:
         """Return a URL that only its holder can know. The caller keeps the conversation."""
+        bypass_proxies()
         _watch_connections(self.port)
         secret = secrets.token_urlsafe()
         self._conversations[secret] = conversation
@@ -142,5 +155,5 @@ async def _respond(conversation: Conversation, posted: Posted) -> Response:
     try:
         body = await asyncio.Task(conversation.send(posted), context=conversation.context.copy())
     except (StepError, PermanentError) as error:
-        return _error(str(error))
+        return _error(str(error), error._code if isinstance(error, StepError) else "")
     return Response(body, media_type="application/json" if body.startswith("{") else "text/event-stream")

@@ -43,5 +43,5 @@ class Request:
 
     def can_be_withdrawn(self) -> bool:
         """Report whether nothing is left of the request if it is never served. A future would go on."""
-        is_whole_step = self.message["op"] in ("do", "call", "child", "sleep", "signal", "timeout", "now", "publish")
-        return is_whole_step and not self.message.get("start")
+        concerns_future = self.message["op"] in ("get", "join", "first", "cancel", "compensate")
+        return not (concerns_future or self.message.get("start"))

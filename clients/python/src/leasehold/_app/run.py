@@ -11,11 +11,11 @@ import pydantic
 
 from . import steps, wire
 from .app import App, Workflow, find_workflow
+from .configured import Catalogue, ConfiguredTool
 from .conversation import Conversation
 from .definition import Undo, call_message
 from .errors import PermanentError, StepError
 from .execution import Execution, timeout_id
-from .for_model import function_name
 from .relay import Relay
 from .request import Origin, Request
 from .steps import UNTYPED, Future, Step
@@ -231,9 +231,25 @@ class Run:
                 f'Name each conversation after its subject, such as run.model_url(f"{name}-{{item.id}}", ...)',
             )
         options = wire.ModelOptions(model=model, max_turns=max_turns, max_tokens=max_tokens)
-        tools = {function_name(tool): tool for tool in self._app._tools}
-        self._conversations[name] = Conversation(self._execution, origin, name, options, tools, list(local))
+        self._conversations[name] = Conversation(self._execution, origin, name, options, self._catalogue, list(local))
         return self._relay.open(self._conversations[name])
+
+    def tools(self, name: str) -> Step[list[ConfiguredTool]]:
+        """List tools of the worker's configuration, such as those of an MCP server, for an agent framework.
+
+        The list is journaled, so a run keeps its descriptions. Asking again for the same name makes no further step.
+
+        Args:
+            name: A tool, or a pattern such as "github.*".
+
+        Example:
+            tools = {tool.name: tool for tool in await run.tools("github.*")}
+            text = await tools["github_create_issue"].call({"title": "The build fails"})
+        """
+        origin = Origin.here(f"run.tools({name!r})")
+        if not isinstance(name, str) or not _ID.fullmatch(name.removesuffix(".*")):
+            self._execution.refuse(origin, f'{origin.what}: name must be a tool, or a pattern such as "github.*"')
+        return Step(self._execution, origin, lambda: self._catalogue.find(origin, name))
 
     def sleep(self, id: str, duration: float | timedelta) -> Step[None]:
         """Wait for a time without a worker. A replay waits only for the remainder.
@@ -431,6 +447,10 @@ class Run:
         """
         self._execution.admit(Origin.here("run.continue_as_new"))
         raise _Continued(self._workflow.input.encode_request(input, "the input of the next run"))
+
+    @functools.cached_property
+    def _catalogue(self) -> Catalogue:
+        return Catalogue(self._execution, self._app._tools)
 
     def _call_by_name(
         self,

@@ -1,12 +1,12 @@
 import asyncio
 import copy
 import functools
-import inspect
 import typing
 from collections.abc import Awaitable, Callable
 from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
 
 from . import for_model, threads
+from .annotations import signature_of
 from .definition import Definition, Undo, call_message
 from .execution import caller_of
 from .for_model import ModelFunction
@@ -49,7 +49,7 @@ class Tool(Generic[P, T]):
         """
         own = self._definition
         try:
-            inspect.signature(function).bind(**own.signature.parameters)
+            signature_of(function).bind(**own.signature.parameters)
         except TypeError as error:
             raise TypeError(f"the lookup of {own.name} must have the tool's parameters: {error}") from None
         own.lookup = function

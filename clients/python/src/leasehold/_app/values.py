@@ -18,6 +18,7 @@ from pydantic.json_schema import GenerateJsonSchema
 from pydantic_core import core_schema, to_jsonable_python
 
 from . import exact, wire
+from .annotations import return_annotation
 from .errors import ArgumentsError, PermanentError
 from .notices import warn_once
 
@@ -311,7 +312,7 @@ def result_of(function: Callable[..., object]) -> Codec:
     if isinstance(function, type):
         return codec(function)
     function = inspect.unwrap(function)
-    annotation = getattr(function, "__annotations__", {}).get("return", Any)
+    annotation = return_annotation(function)
     if not isinstance(annotation, type):
         # The annotations of the parameters may name types that only a type checker imports.
         alone = types.SimpleNamespace(__annotations__={"return": annotation})

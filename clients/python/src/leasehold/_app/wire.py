@@ -59,6 +59,7 @@ class StepFailure(TypedDict):
     may_take_effect: bool
     type: str
     bug: NotRequired[str]
+    code: NotRequired[str]
     tool: str
     operation_id: str
     status: str
@@ -94,6 +95,14 @@ class ModelCall(ModelOptions):
     body: object
     beta: str
     functions: dict[str, str]
+    withheld: dict[str, list[str]]
+
+
+class ListedTool(TypedDict):
+    name: str
+    function: str
+    description: str
+    schema: dict[str, object]
 
 
 # The handshake
@@ -137,6 +146,7 @@ class Reply(TypedDict):
     value: object
     error: NotRequired[StepFailure]
     timed_out: NotRequired[StepFailure]
+    warning: NotRequired[str]
     pauses: NotRequired[bool]
 
 
@@ -199,6 +209,17 @@ class Model(_Request):
     unread: bool
 
 
+class Tools(_Request):
+    op: Literal["tools"]
+    name: str
+
+
+class Arguments(_Request):
+    op: Literal["arguments"]
+    name: str
+    text: str
+
+
 class Call(_Startable):
     op: Literal["call"]
     name: str
@@ -209,6 +230,7 @@ class Call(_Startable):
     version: int
     history: NotRequired[list[FieldHistory]]
     for_model: NotRequired[bool]
+    fixed: NotRequired[list[str]]
     signature: NotRequired[str]
 
 
@@ -285,7 +307,10 @@ class Cancel(_Request):
 
 
 Startable = Call | Child | Signal | Sleep
-Request = Startable | Do | Model | Timeout | Now | Patched | Publish | Compensate | Check | First | Join | Get | Cancel
+OfAgent = Model | Tools | Arguments
+Request = (
+    Startable | Do | OfAgent | Timeout | Now | Patched | Publish | Compensate | Check | First | Join | Get | Cancel
+)
 
 
 # Notices of the app. They get no Reply.

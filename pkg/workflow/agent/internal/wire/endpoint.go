@@ -80,6 +80,8 @@ type call struct {
 	hasFields bool
 	edition   int
 	resp      *http.Response
+	// exchange is set for a framework's request.
+	exchange *relay.Exchange
 }
 
 func (e *Endpoint) newCall() (*call, error) {
@@ -164,6 +166,7 @@ func (e *Endpoint) Complete(ctx context.Context, api API, req agent.Request) (ag
 	}
 	if x, ok := ctx.Value(relay.ExchangeKey{}).(*relay.Exchange); ok {
 		api = api.relayed(x)
+		c.exchange = x
 		if x.Beta != "" {
 			c.header.Add("Anthropic-Beta", x.Beta)
 		}

@@ -85,6 +85,9 @@ func (c *call) reportedError(r *Reported) *agent.ModelError {
 // classify takes the status 0 for an error that names none.
 func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: rejection.RetryAfter(c.resp.Header, time.Now())}
+	if c.exchange != nil {
+		c.exchange.ErrorCode = c.redact(p.Code)
+	}
 	text := p.Code + " " + p.Type + " " + p.Message
 	switch {
 	case status == http.StatusUnauthorized, status == http.StatusPaymentRequired:

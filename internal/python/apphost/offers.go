@@ -1,0 +1,63 @@
+package apphost
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/python/relay"
+)
+
+const localArgumentsWarning = "a tool has an `encrypt` rule, and a model is offered a local function. Its arguments are not displayed, " +
+	"but the journal has them unencrypted. Have the workflow supply such values, with for_model_with"
+
+// noteOffers applies the data rules to the functions that a model request offers.
+func (e *execution) noteOffers(agent relay.Agent, r *modelRequest) {
+	for function, tool := range r.Model.Functions {
+		switch {
+		case tool == "" && agent.Encrypts():
+			e.offersProtected.Store(true)
+			r.warning = localArgumentsWarning
+		case tool != "" && e.worker.ProtectedFields(tool) != nil:
+			e.offersProtected.Store(true)
+		}
+		if withheld, ok := r.Model.Withheld[function]; ok {
+			r.Model.Withheld[function] = parametersOf(e.worker.EncryptedFields(tool), withheld)
+		}
+	}
+}
+
+// parametersOf returns the parameter that holds each field, or nil unless all are among the given ones.
+func parametersOf(fields, parameters []string) (found []string) {
+	for _, field := range fields {
+		i := slices.IndexFunc(parameters, func(name string) bool { return covers("/"+name, field) })
+		if i < 0 {
+			return nil
+		}
+		found = append(found, parameters[i])
+	}
+	return found
+}
+
+func (e *execution) listTools(ctx context.Context, r *toolsRequest) (raw, error) {
+	agent, ok := ctx.Value(relay.AgentKey{}).(relay.Agent)
+	if !ok {
+		return nil, errNoAgent
+	}
+	tools, err := agent.Tools(ctx, e.run, r.ID, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	e.listed = append(e.listed, tools...)
+	return json.Marshal(tools)
+}
+
+// checkArguments spares a server a call that does not fit its schema. Its error could leave the outcome unknown.
+func (e *execution) checkArguments(r *argumentsRequest) (raw, error) {
+	i := slices.IndexFunc(e.listed, func(t relay.Tool) bool { return t.Name == r.Name })
+	if i < 0 {
+		return nil, fmt.Errorf("this execution has not listed tool %s", r.Name)
+	}
+	return json.Marshal(e.listed[i].Check(r.Text))
+}
