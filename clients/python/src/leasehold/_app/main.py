@@ -69,7 +69,11 @@ def main() -> int:
             parser.error(f"--listen: {error}")
 
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s: %(message)s")
-    asyncio.run(_live(args.command, app, tokens, open_port))
+    try:
+        asyncio.run(_live(args.command, app, tokens, open_port))
+    except Exception as error:  # usually that of the lifespan
+        print(f"the {args.command} of {args.app} have stopped:\n{errors.format_error(error)}", end="", file=sys.stderr)
+        return 1
     return 0
 
 
