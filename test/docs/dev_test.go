@@ -30,6 +30,7 @@ cd ../two
 code=0; timeout 60 leasehold dev --ephemeral --dir . --config leasehold.yaml || code=$?
 test $code = 2
 grep -F CONSOLE leasehold.yaml
+timeout 60 leasehold dev --reload 2>&1 | grep 'needs --app'
 `
 	doctest.Run(t, "```sh\n"+strings.ReplaceAll(commands, "CONSOLE", freeAddress(t))+"```\n", userEnviron(t))
 }

@@ -85,6 +85,7 @@ if grep checked dev.log; then exit 1; fi
 
 start EDITED=1
 await 'misfit: 1 run of buggy'
+if grep 'is not ready' dev.log; then exit 1; fi
 leasehold run list
 kill $dev; wait $dev
 `)
