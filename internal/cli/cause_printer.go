@@ -44,7 +44,7 @@ func (p *causePrinter) isNew(run store.RunView) bool {
 	return p.printed[run.RunID] != last
 }
 
-func (p *causePrinter) print(run store.RunView) {
+func (p *causePrinter) printCause(run store.RunView) {
 	traceback := run.Traceback
 	if run.BlockedDetail != nil {
 		traceback = run.BlockedDetail.Traceback
@@ -75,7 +75,7 @@ func (p *causePrinter) printStuck(ctx context.Context, st ledger) {
 		whole, _ := st.GetRun(ctx, run.RunID) // lists have no tracebacks
 		run.Traceback = whole.Traceback
 		run.BlockedDetail = whole.BlockedDetail
-		p.print(run)
+		p.printCause(run)
 	}
 	if len(found) > maxCauses {
 		p.env.say("and %d more: see `leasehold run list --stuck`", len(found)-maxCauses)
@@ -102,7 +102,7 @@ func (r *causeReporter) TaskResult(ctx context.Context, id protocol.TaskID, wait
 	}
 	if ctx.Err() == nil && r.printer.isNew(run) {
 		r.status.clear()
-		r.printer.print(run)
+		r.printer.printCause(run)
 	}
 	return result, nil
 }

@@ -25,7 +25,7 @@ reloaded() { await '^reloaded mine:app' $((++reloads)); }
 
 start
 for task in rendering charging waiting-{1,2} changing; do submit $task; done
-submit raising --wait >raising.out 2>raising.log & waiter=$!
+submit raising --wait --timeout 4m >raising.out 2>raising.log & waiter=$!
 await 'task raising: .*out of ink'
 await 'mine.py", line .* in raising'
 await 'the lookup of charge raised'

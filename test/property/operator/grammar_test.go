@@ -77,7 +77,7 @@ var changes = []change{
 	{"failover durability", "SetDurability", "it needs a standby; test/e2e/failover has one"},
 	{"migrate up", "", installs},
 	{"migrate roles", "", installs},
-	{"dev", "", installs},
+	{"dev", "HastenRuns", "it has a database of its own; test/python reloads an app on it"},
 }
 
 // otherCommands change no state, or start a process.
