@@ -109,7 +109,7 @@ type ArchiveFault struct {
 // -- name: CheckArchive
 const checkArchiveSQL = `SELECT t.task_id, CASE
       WHEN d.digest <> t.digest THEN 'its rows have the digest ' || d.digest || ' and had ' || t.digest
-      WHEN EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.task_id = t.task_id) THEN 'a run of it is not archived'
+      WHEN EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.task_id = t.task_id) THEN 'one of its runs is not archived'
     END
   FROM (SELECT x.task_id, x.digest FROM leasehold.archived_tasks x WHERE x.task_id > $1 ORDER BY x.task_id LIMIT $2) t
   CROSS JOIN LATERAL (SELECT leasehold.archive_digest(t.task_id) AS digest OFFSET 0) d

@@ -196,24 +196,24 @@ func TestPurgeKeepsOpenWorkAndGivesTheReason(t *testing.T) {
 	}{
 		{"is live", false, b.running().spot("")},
 		{"is live", false, parentOf(func(*held) {})},
-		{"an operation of it is open", false, parentOf(func(child *held) {
+		{"one of its operations is open", false, parentOf(func(child *held) {
 			child.call("x", "", protocol.OperationUnknown)
 			b.cancel(child.lease.RunID)
 		})},
 		{"a run of its family is live", false, b.undone()},
-		{"its effects were to be undone", false, func() spot {
+		{"its compensation is incomplete", false, func() spot {
 			s := b.undone()
 			b.acquire(parse(t, b.compensationRun(s.run)), ttl).must(store.WriteFail, nil)
 			return s
 		}()},
-		{"its effects were to be undone", true, func() spot { s := b.undone(); b.cancel(parse(t, b.compensationRun(s.run))); return s }()},
-		{"contradicts", false, func() spot {
+		{"its compensation is incomplete", true, func() spot { s := b.undone(); b.cancel(parse(t, b.compensationRun(s.run))); return s }()},
+		{"unacknowledged contradiction", false, func() spot {
 			c, s := b.decided()
 			b.cancel(parse(t, s.run))
 			b.complete(result(c, protocol.OperationSucceeded))
 			return s
 		}()},
-		{"a tool may still answer", true, parentOf(func(child *held) { child.effect("x", ""); child.must(store.WriteComplete, nil) })},
+		{"a tool may still respond", true, parentOf(func(child *held) { child.effect("x", ""); child.must(store.WriteComplete, nil) })},
 		{"no rule purges task child/", true, func() spot {
 			s := parentOf(func(child *held) { child.must(store.WriteComplete, nil) })
 			b.plant(s, `UPDATE leasehold.agent_runs SET queue = 'kept' WHERE task_id = 'child/' || @run || '/c'`)

@@ -157,25 +157,25 @@ func TestArchiveKeepsUnfinishedTasksAndGivesTheReason(t *testing.T) {
 	}{
 		{"", over, ""},
 		{"", func() spot { return sent(promiseless) }, ""},
-		{"a run of it, or one that undoes its effects, is live", func() spot { return b.stepped().spot("") }, ""},
-		{"a run of it, or one that undoes its effects, is live", func() spot { _, s := b.retried(); return s }, ""},
-		{"a run of it, or one that undoes its effects, is live", b.undone, ""},
-		{"a run of it ended too short a time ago", over, `UPDATE leasehold.agent_runs SET finished_at = clock_timestamp() WHERE run_id = @run`},
-		{"a run of it ended too short a time ago", over, `UPDATE leasehold.agent_runs SET finished_at = NULL WHERE run_id = @run`},
-		{"its effects were to be undone, and were not", func() spot {
+		{"the task or its compensation has not finished", func() spot { return b.stepped().spot("") }, ""},
+		{"the task or its compensation has not finished", func() spot { _, s := b.retried(); return s }, ""},
+		{"the task or its compensation has not finished", b.undone, ""},
+		{"its retention period has not passed", over, `UPDATE leasehold.agent_runs SET finished_at = clock_timestamp() WHERE run_id = @run`},
+		{"its retention period has not passed", over, `UPDATE leasehold.agent_runs SET finished_at = NULL WHERE run_id = @run`},
+		{"its compensation is incomplete", func() spot {
 			s := b.undone()
 			b.cancel(parse(t, b.compensationRun(s.run)))
 			return s
 		}, ""},
 		{"a run of another task reads its journal", over, `UPDATE leasehold.agent_runs SET resumed_from = @run WHERE run_id = (SELECT min(run_id::text)::uuid FROM leasehold.agent_runs WHERE status = 'running')`},
-		{"a run of it still has a lease, a wait or a place in the queue", over, `INSERT INTO leasehold.run_queue VALUES (@run, 'other', 'default', 0, clock_timestamp(), true)`},
-		{"a run of it still has a lease, a wait or a place in the queue", over, `INSERT INTO leasehold.run_waits VALUES (@run, '{x}', 1)`},
-		{"an operation of it is open or in doubt", func() spot { h, _, s := b.claimed(promiseless, ttl); b.cancel(h.lease.RunID); return s }, ""},
-		{"an operation of it is open or in doubt", func() spot { h, _, s := b.expiredClaim(promiseless); b.cancel(h.lease.RunID); return s }, ""},
-		{"an operation of it is open or in doubt", func() spot { _, _, s := b.forPerson(promiseless, false); return s }, ""},
-		{"a tool may still answer, or still knows the key of an operation", func() spot { return sent(keyed) }, ""},
-		{"a tool may still answer, or still knows the key of an operation", func() spot { return sent(`{"class":"none","max_request_ms":36000000}`) }, ""},
-		{"nobody has looked at an answer that contradicts an operation of it", func() spot {
+		{"one of its runs is still leased, waiting or queued", over, `INSERT INTO leasehold.run_queue VALUES (@run, 'other', 'default', 0, clock_timestamp(), true)`},
+		{"one of its runs is still leased, waiting or queued", over, `INSERT INTO leasehold.run_waits VALUES (@run, '{x}', 1)`},
+		{"one of its operations is open or unknown", func() spot { h, _, s := b.claimed(promiseless, ttl); b.cancel(h.lease.RunID); return s }, ""},
+		{"one of its operations is open or unknown", func() spot { h, _, s := b.expiredClaim(promiseless); b.cancel(h.lease.RunID); return s }, ""},
+		{"one of its operations is open or unknown", func() spot { _, _, s := b.forPerson(promiseless, false); return s }, ""},
+		{"a tool may still respond, or still retains an idempotency key", func() spot { return sent(keyed) }, ""},
+		{"a tool may still respond, or still retains an idempotency key", func() spot { return sent(`{"class":"none","max_request_ms":36000000}`) }, ""},
+		{"one of its operations has an unacknowledged contradiction", func() spot {
 			c, s := b.decided()
 			b.cancel(parse(t, s.run))
 			b.complete(result(c, protocol.OperationSucceeded))

@@ -220,7 +220,7 @@ func TestRejectionAfterASuccessCallbackNeedsManualReview(t *testing.T) {
 		t.Errorf("its neighbour is %s", s)
 	}
 	if got := b.text(`SELECT status || ': ' || attention || ', next ' || coalesce(next_attempt_at::text, 'nobody') FROM leasehold.tool_operations WHERE operation_id = $1`,
-		string(c.Claim.OperationID)); got != "unknown: the tool refused it in its answer and confirmed it by a callback, next nobody" {
+		string(c.Claim.OperationID)); got != "unknown: the tool rejected it in its response and confirmed it by a callback, next nobody" {
 		t.Errorf("it is %s", got)
 	}
 }

@@ -43,10 +43,10 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (SELECT CASE
     WHEN count(*) = 0 THEN 'there is no such task'
-    WHEN bool_or(r.status NOT IN ('succeeded','failed','cancelled')) THEN 'a run of it, or one that undoes its effects, is live'
-    WHEN p_before IS NULL THEN 'no rule of the retention ends'
-    WHEN bool_or((r.finished_at <= p_before) IS NOT TRUE) THEN 'a run of it ended too short a time ago'
-    WHEN bool_or(parent_needs(r)) THEN 'it goes with its parent, which can still resume or compensate it'
+    WHEN bool_or(r.status NOT IN ('succeeded','failed','cancelled')) THEN 'the task or its compensation has not finished'
+    WHEN p_before IS NULL THEN 'no retention rule archives it'
+    WHEN bool_or((r.finished_at <= p_before) IS NOT TRUE) THEN 'its retention period has not passed'
+    WHEN bool_or(parent_needs(r)) THEN 'it is kept with its parent, which can still resume or compensate it'
     ELSE open_work(p_runs, p_at) END
     FROM agent_runs r WHERE r.run_id = ANY (p_runs));
 END $$;
@@ -59,7 +59,7 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
   SELECT CASE
     WHEN t.purged_at IS NOT NULL THEN 'it is purged'
     WHEN EXISTS (SELECT FROM archived_tasks a WHERE a.task_id = p_task) THEN 'it is archived'
-    WHEN t.compensates IS NOT NULL THEN 'it goes with the task whose effects it undoes'
+    WHEN t.compensates IS NOT NULL THEN 'it is kept with the task whose effects it undoes'
     ELSE runs_refusal((archive_members(p_task, NULL)).runs, clock_timestamp()
            - retention_of(r.tenant_id, r.workflow, r.queue, p_tenant, p_workflow, p_queue, p_age_ms), clock_timestamp()) END
   FROM agent_tasks t LEFT JOIN agent_runs r ON r.run_id = t.active_run_id

@@ -179,27 +179,27 @@ BEGIN
     WHEN EXISTS (SELECT FROM agent_tasks u CROSS JOIN LATERAL (SELECT x.status FROM agent_runs x WHERE x.run_id = u.active_run_id OFFSET 0) r
                  WHERE u.compensates = ANY (p_runs) AND undo_is_unfinished(u.compensates) AND (p_at IS NOT NULL OR r.status <> 'cancelled'))
       OR EXISTS (SELECT FROM stopped_compensations s, own_failed_undos(s.run_id) WHERE s.run_id = ANY (p_runs) AND p_at IS NOT NULL)
-      THEN 'its effects were to be undone, and were not'
+      THEN 'its compensation is incomplete'
     WHEN EXISTS (SELECT FROM agent_runs r WHERE r.resumed_from = ANY (p_runs) AND NOT r.run_id = ANY (p_runs))
       THEN 'a run of another task reads its journal'
     WHEN EXISTS (SELECT FROM run_queue q WHERE q.run_id = ANY (p_runs))
       OR EXISTS (SELECT FROM run_waits w WHERE w.run_id = ANY (p_runs))
       OR EXISTS (SELECT FROM run_slots s WHERE s.run_id = ANY (p_runs))
       OR EXISTS (SELECT FROM worker_leases l WHERE l.run_id = ANY (p_runs))
-      THEN 'a run of it still has a lease, a wait or a place in the queue'
+      THEN 'one of its runs is still leased, waiting or queued'
     WHEN EXISTS (SELECT FROM tool_operations o
                  WHERE o.run_id = ANY (p_runs) AND o.status NOT IN ('succeeded','failed_final','cancelled')
                    -- A settled operation keeps its task only while it may be in flight, or a reconciler has reserved it.
                    AND (o.settled_at IS NULL OR in_flight_until(o) > now() OR o.reconcile_until > p_at))
-      THEN 'an operation of it is open or in doubt'
+      THEN 'one of its operations is open or unknown'
     WHEN EXISTS (SELECT FROM tool_operations o WHERE o.run_id = ANY (p_runs) AND evidence_ends_at(o) > p_at)
-      THEN 'a tool may still answer, or still knows the key of an operation'
+      THEN 'a tool may still respond, or still retains an idempotency key'
     -- The id is taken from the contradiction, so that the audit log is not read for every operation.
     WHEN EXISTS (SELECT FROM stored_operations(p_runs) o
                  CROSS JOIN LATERAL (SELECT c.operation_id FROM operation_journal c
                                      WHERE c.operation_id = o.operation_id AND c.kind IS NOT DISTINCT FROM 'contradiction' LIMIT 1) c
                  WHERE unseen_contradictions(c.operation_id) > 0)
-      THEN 'nobody has looked at an answer that contradicts an operation of it'
+      THEN 'one of its operations has an unacknowledged contradiction'
   END;
 END $$;
 

@@ -69,7 +69,7 @@ BEGIN
     WHEN EXISTS (SELECT FROM agent_runs r WHERE r.run_id = ANY (p_runs) AND r.status NOT IN ('succeeded','failed','cancelled'))
       THEN 'a run of its family is live'
     WHEN cardinality(p_tasks) > 0 AND EXISTS (SELECT FROM child_updates u WHERE u.task_id = ANY (p_tasks))
-      THEN 'the end of a task in its family has yet to be passed on'
+      THEN 'a task in its family has ended, and its parent or children have not been updated yet'
     ELSE open_work(p_runs, p_at) END;
 END $$;
 

@@ -16,16 +16,16 @@ LANGUAGE sql STABLE AS $$
     WHEN p.status NOT IN ('prepared','unknown') THEN 'it is being sent, or is final'
     WHEN p.hold IS NOT NULL OR p_held_from <= p_until THEN 'it is held'
     WHEN p_run_live IS NOT TRUE AND (p.status = 'prepared' OR NOT leasehold.outlives_run(p))
-      THEN 'the run is not live: a query or a person decides'
+      THEN 'the run is not live: a query or an operator must resolve the operation'
     WHEN p.status = 'prepared' AND p.approved_until <= p_at THEN 'its approval has expired'
     WHEN p.status = 'prepared' AND leasehold.lacks_rules(p.capabilities, p_required, false) THEN 'it lacks a rule that is in force'
     -- A first send. Claims skip a paused tool as a whole.
     WHEN p.status = 'prepared' THEN NULL
 
     WHEN leasehold.in_flight_until(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
-    WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'the tool has called back that it is done'
+    WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'a callback has reported its success'
     WHEN leasehold.is_paused(p, p_at) THEN 'the tool is paused'
-    WHEN p.settled_at IS NOT NULL THEN 'a person has settled it'
+    WHEN p.settled_at IS NOT NULL THEN 'an operator has settled it'
     WHEN leasehold.none_executed(p.operation_id) THEN leasehold.missed_guard(p, p_required)
     WHEN leasehold.last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
     -- An operator has accepted a duplicate.

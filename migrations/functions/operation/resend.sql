@@ -6,7 +6,7 @@ CREATE OR REPLACE FUNCTION leasehold.cancel_refusal(p leasehold.tool_operations,
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN CASE
-    WHEN p.capabilities ->> 'on_cancel' IS DISTINCT FROM 'cancel' THEN 'the tool did not declare that it is asked to give operations up'
+    WHEN p.capabilities ->> 'on_cancel' IS DISTINCT FROM 'cancel' THEN 'the tool does not declare on_cancel: cancel'
     WHEN EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND r.status IN ('pending','running'))
       THEN 'the run is live and wants the effect'
     -- A request that arrived after its own cancellation would be executed.

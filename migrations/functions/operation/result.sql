@@ -146,7 +146,7 @@ BEGIN
     ELSIF p_results[i].status = 'failed_final' AND called_back(p_results[i].operation_id, 'succeeded') THEN
       -- The tool contradicts itself, so its rejection proves nothing.
       p_results[i].status := 'unknown';
-      p_results[i].attention := 'the tool refused it in its answer and confirmed it by a callback';
+      p_results[i].attention := 'the tool rejected it in its response and confirmed it by a callback';
       p_results[i].next_ms := 0;
     END IF;
   END LOOP;
