@@ -246,6 +246,10 @@ func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 	o, _ = s.Operator.GetOperation(ctx, third)
 	must("resend", olga.AuthorizeResend(ctx, third, o.Revision, true, why))
 	waits := s.Plan("wire", wire, `{"sum":1}`, `{"sum":2}`)
+	// Only the Python and TypeScript clients use this list.
+	if got := s.say("vera", http.MethodGet, "/api/v1/inbox/approvals?tool=wire", "", nil); !strings.Contains(got.body, `"request":{"sum":2}`) {
+		t.Errorf("approvals: %d %s", got.status, got.body)
+	}
 	for i, id := range waits {
 		o, _ = s.Operator.GetOperation(ctx, id)
 		a := store.Approval{OperationID: id, Digest: o.Digest, ValidFor: time.Hour, Actor: why}

@@ -32,7 +32,7 @@ type bulkContinuation struct {
 	RepeatEffects bool `json:"repeat_effects,omitempty" doc:"also continue the runs whose blocked_detail has repeats"`
 }
 
-// continuedRun is a [store.BulkItem] with outcomes of its own. The clients of the other bulk routes know no further one.
+// continuedRun is the result for one blocked run. It is no [store.BulkItem], because released clients do not expect its outcomes there.
 type continuedRun struct {
 	store.BulkItem
 	Outcome string `json:"outcome" enum:"continued,skipped,matched"`

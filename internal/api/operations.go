@@ -117,6 +117,7 @@ func (a *API) operationRoutes() {
 		return answer(list[choice]{Items: out}, err)
 	})
 	a.decisionRoutes()
+	a.approvalRoutes()
 	a.triageRoutes()
 }
 
@@ -197,29 +198,6 @@ func (a *API) decisionRoutes() {
 			External: in.Body.External, GiveUp: in.Body.GiveUp, Actor: by(ctx, in.Body.Reason),
 		}))
 	})
-	type Judged struct {
-		Because
-		Digest string `json:"request_digest" minLength:"1" doc:"digest of the request that you saw"`
-	}
-	register(a, access.Operator, huma.Operation{
-		OperationID: "approve-operation", Method: http.MethodPost, Path: "/operations/{id}/approve", Tags: tags, Errors: errs,
-		Summary: "Approve a held operation",
-	}, func(ctx context.Context, in *struct {
-		OperationID
-		Body struct {
-			Judged
-			ValidFor string `json:"valid_for" doc:"how long the approval lasts, such as 24h; at most 720h"`
-		}
-	},
-	) (*body[done], error) {
-		lasts, err := control.ParseDuration("valid_for", in.Body.ValidFor)
-		if err != nil {
-			return nil, err
-		}
-		return doneResponse(a.Control.ApproveOperation(ctx, store.Approval{
-			OperationID: in.id(), Digest: in.Body.Digest, ValidFor: lasts, Actor: by(ctx, in.Body.Reason),
-		}))
-	})
 	type amendedOperation struct {
 		OperationID protocol.OperationID `json:"operation_id" doc:"the operation that replaces it"`
 	}
@@ -229,7 +207,7 @@ func (a *API) decisionRoutes() {
 	}, func(ctx context.Context, in *struct {
 		OperationID
 		Body struct {
-			Judged
+			Reviewed
 			Request json.RawMessage `json:"request" doc:"the new request; masks that are left in place keep their stored values"`
 		}
 	},
@@ -238,16 +216,6 @@ func (a *API) decisionRoutes() {
 			OperationID: in.id(), Digest: in.Body.Digest, Request: in.Body.Request, Actor: by(ctx, in.Body.Reason),
 		})
 		return answer(amendedOperation{id}, err)
-	})
-	register(a, access.Operator, huma.Operation{
-		OperationID: "deny-operation", Method: http.MethodPost, Path: "/operations/{id}/deny", Tags: tags, Errors: errs,
-		Summary: "Deny and cancel a held operation",
-	}, func(ctx context.Context, in *struct {
-		OperationID
-		Body Judged
-	},
-	) (*body[done], error) {
-		return doneResponse(a.Control.DenyOperation(ctx, store.Approval{OperationID: in.id(), Digest: in.Body.Digest, Actor: by(ctx, in.Body.Reason)}))
 	})
 	register(a, access.Operator, huma.Operation{
 		OperationID: "acknowledge-operation", Method: http.MethodPost, Path: "/operations/{id}/acknowledge", Tags: tags, Errors: errs,

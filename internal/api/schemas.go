@@ -41,6 +41,8 @@ func describeSchemas(api *huma.OpenAPI) error {
 	components["ErrorModel"].Properties["type"] = withEnum(&huma.Schema{
 		Type: huma.TypeString, Format: "uri", Default: "about:blank", Description: "What the error proves. Later releases may add types.",
 	}, problemTypes())
+	components["ErrorModel"].Description = "The body of an error response, as in RFC 9457."
+	components["ErrorDetail"].Description = "A problem with one part of a request."
 	for name, s := range maps.Clone(components) {
 		t := registry.TypeFromRef(schemaPrefix + name)
 		s.Description = cmp.Or(s.Description, docs[t.String()].Doc)

@@ -57,7 +57,8 @@ func addDeclaration(docs map[string]typeDoc, decl *ast.GenDecl) {
 		switch spec := spec.(type) {
 		case *ast.TypeSpec:
 			d := docs[spec.Name.Name]
-			d.Doc, d.Fields = prose(spec.Doc, decl.Doc)+d.Doc, map[string]string{}
+			d.Doc = withoutSubject(spec.Name.Name, prose(spec.Doc, decl.Doc)) + d.Doc
+			d.Fields = map[string]string{}
 			if s, ok := spec.Type.(*ast.StructType); ok {
 				for _, f := range s.Fields.List {
 					for _, name := range f.Names {
@@ -85,11 +86,31 @@ var (
 	lineBreak = regexp.MustCompile(`(\S)\n(\S)`)
 	docLink   = regexp.MustCompile(`\[([\w.]+)\]`)
 	goName    = regexp.MustCompile(`\b[A-Z]\w+`)
+	sentence  = regexp.MustCompile(`.+?(\. |$)`)
+	// goOnly matches a sentence that is meant for the users of a Go package: it names a package or one of
+	// its members, or it says which layer sets a field.
+	goOnly = regexp.MustCompile(`\bPackage \w|\w\.[A-Z]|\b(BrowseRuns|MaxQueried|SignalTask)|The store does not|CLI.* set (it|them|both)|It is set like`)
 )
 
-// prose returns the first comment that exists.
+// withoutSubject turns "T is a task" into "A task". A schema's name can differ from that of its Go type.
+func withoutSubject(name, doc string) string {
+	for _, verb := range []string{" is ", " are ", " "} {
+		if rest, ok := strings.CutPrefix(doc, name+verb); ok {
+			return strings.ToUpper(rest[:1]) + rest[1:]
+		}
+	}
+	return doc
+}
+
+// prose returns the first comment that exists, without the sentences that are only about Go.
 func prose(comments ...*ast.CommentGroup) string {
-	return docLink.ReplaceAllString(lineBreak.ReplaceAllString(strings.TrimSpace(cmp.Or(comments...).Text()), "$1 $2"), "$1")
+	text := docLink.ReplaceAllString(lineBreak.ReplaceAllString(strings.TrimSpace(cmp.Or(comments...).Text()), "$1 $2"), "$1")
+	return strings.TrimSpace(sentence.ReplaceAllStringFunc(text, func(s string) string {
+		if goOnly.MatchString(s) {
+			return ""
+		}
+		return s
+	}))
 }
 
 // addStruct describes a struct in the names of its JSON, and the enums of its fields.

@@ -1,6 +1,9 @@
 package api_test
 
-import "testing"
+import (
+	"regexp"
+	"testing"
+)
 
 func TestDocumentRefusesMisspeltValues(t *testing.T) {
 	t.Parallel()
@@ -28,5 +31,23 @@ func TestDocumentDescribesAMessage(t *testing.T) {
 	t.Parallel()
 	if s := setup(t, nil).doc.Components.Schemas["UserMessage"]; s == nil || s.Value.Properties["interrupt"] == nil {
 		t.Error("the document has no UserMessage with interrupt")
+	}
+}
+
+// The descriptions come from Go comments, and become those of the Python and TypeScript types.
+func TestDescriptionsNameNothingOfGo(t *testing.T) {
+	t.Parallel()
+	schemas := setup(t, nil).doc.Components.Schemas
+	identifier := regexp.MustCompile(`Package \w+|\b[A-Za-z][a-z]+(\.?[A-Z][a-z]+)+\b`)
+	for name, s := range schemas {
+		text := s.Value.Description
+		for _, p := range s.Value.Properties {
+			text += "\n" + p.Value.Description
+		}
+		for _, word := range identifier.FindAllString(text, -1) {
+			if schemas[word] == nil {
+				t.Errorf("the description of %s or of a property names %s, which is no schema", name, word)
+			}
+		}
 	}
 }

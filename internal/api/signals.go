@@ -17,6 +17,7 @@ import (
 // maxStartBytes limits the task of a signal-with-start.
 const maxStartBytes = 1 << 20
 
+// newSignal is a signal to send.
 type newSignal struct {
 	Name     string          `json:"name"`
 	Data     json.RawMessage `json:"data,omitempty" doc:"any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage."`

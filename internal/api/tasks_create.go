@@ -27,7 +27,7 @@ const (
 	maxBatchTasks = 1000
 )
 
-// newTask describes a task in the OpenAPI document. Package taskspec parses it.
+// newTask is a task to create. Package taskspec parses it, so this type only serves the OpenAPI document.
 type newTask struct {
 	TaskID      string          `json:"task_id" minLength:"1" maxLength:"200" doc:"A unique id of your choice. Repeating the same definition returns the existing run."`
 	Tenant      string          `json:"tenant_id,omitempty" doc:"default: default, or the tenant of a token that is limited to one"`

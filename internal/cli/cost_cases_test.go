@@ -158,6 +158,8 @@ var costCases = []string{
 	"GET /api/v1/operations/$ESCAPED/choices",
 	"GET /api/v1/inbox?snoozed=true => $UNKNOWN",
 	"GET /api/v1/inbox/runs",
+	"GET /api/v1/inbox/approvals",
+	"GET /api/v1/inbox/approvals?tool=mail",
 	"GET /api/v1/inbox/count",
 	"GET /api/v1/stuck",
 	"GET /api/v1/stuck?cause=review&workflow=test&queue=default&tenant=default",

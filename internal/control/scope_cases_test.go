@@ -69,6 +69,7 @@ var accessCases = []accessCase{
 	{viewer, byID, "GET /api/v1/operations/$ESCAPED/choices"},
 	{viewer, listing, "GET /api/v1/inbox"},
 	{viewer, listing, "GET /api/v1/inbox/runs"},
+	{viewer, listing, "GET /api/v1/inbox/approvals"},
 	{viewer, listing, "GET /api/v1/inbox/questions"},
 	{viewer, neutral, "GET /api/v1/inbox/count"}, // see TestEveryRouteEnforcesRoleAndTenant
 	{viewer, listing, "GET /api/v1/stuck"},

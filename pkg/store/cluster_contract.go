@@ -30,7 +30,7 @@ const (
 type Contract struct {
 	State  string `json:"gate" enum:"open,no_dispatch,closed"` // open, no_dispatch or closed, as set by an operator
 	Reason string `json:"gate_reason,omitempty"`
-	// Drained reports that [Store.CloseGate] closed the gate and that all earlier transactions have
+	// Drained reports that the gate was closed and that all earlier transactions have
 	// ended. A standby that has replayed this flag has all earlier writes.
 	Drained bool `json:"drained,omitempty"`
 	// Difference says how this server differs from the one recorded in the gate. It is empty if

@@ -213,13 +213,13 @@ type Settlement struct {
 	GiveUp bool
 }
 
-// Queried counts the operations that [Store.QueryDoubts] selected, by outcome.
+// Queried counts the operations that were selected for a query, by outcome. See [Store.QueryDoubts].
 type Queried struct {
 	Brought       int64 `json:"brought"`         // made due now
 	InHand        int64 `json:"in_hand"`         // claimed by a reconciler
 	NotInDoubt    int64 `json:"not_in_doubt"`    // named in ids, but not unknown
 	CannotBeAsked int64 `json:"cannot_be_asked"` // their tool does not support queries
-	Left          int64 `json:"left"`            // beyond MaxQueried
+	Left          int64 `json:"left"`            // beyond the limit of one call. See [MaxQueried].
 }
 
 // Desk holds the facts that determine which actions an operator may take on an operation. Durations

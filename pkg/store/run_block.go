@@ -20,7 +20,7 @@ type BlockedRun struct {
 	Workflow string            `json:"workflow"`
 	Blocked  protocol.Mismatch `json:"blocked"`
 	Since    time.Time         `json:"since"`
-	// BlockedDetail lacks the error and traceback of a bug, which GetRun of the CLI, API and console has.
+	// BlockedDetail lacks the error and traceback of a bug, which the view of a single run has.
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`
 }
 

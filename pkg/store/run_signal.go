@@ -35,14 +35,14 @@ type Signal struct {
 	FromSubmitter bool
 }
 
-// SentSignal is the result of SendSignal.
+// SentSignal is the result of sending a signal.
 type SentSignal struct {
 	RunID protocol.RunID `json:"run_id"`
 	// Duplicate reports that a signal with this name and key was already sent.
 	Duplicate bool `json:"duplicate"`
 	// Purged reports that the run that received the earlier signal has been purged. SignalTask does not set it.
 	Purged bool `json:"purged,omitempty"`
-	// WaitsFor is [CauseQuestion], [CauseApproval] or [CauseReview] if a new message that is not an interrupt
+	// WaitsFor is "question", "approval" or "review" if a new message that is not an interrupt
 	// found its agent waiting for an operator. The CLI and the API set it. The store does not.
 	WaitsFor CauseKind `json:"waits_for,omitempty"`
 }

@@ -46,12 +46,12 @@ type ScheduleView struct {
 	// LastTaskID is the task of the last tick that fired. LastStatus is empty if it has been purged.
 	LastTaskID protocol.TaskID    `json:"last_task_id,omitempty"`
 	LastStatus protocol.RunStatus `json:"last_status,omitempty"`
-	// TriggeredTaskID and TriggeredStatus are the same for the last task of TriggerSchedule.
+	// TriggeredTaskID and TriggeredStatus are the same for the last triggered task.
 	TriggeredTaskID protocol.TaskID    `json:"triggered_task_id,omitempty"`
 	TriggeredStatus protocol.RunStatus `json:"triggered_status,omitempty"`
 	// Fired counts the tasks that ticks have created.
 	Fired int64 `json:"fired"`
-	// Skipped counts the ticks dropped by OverlapSkip or because their task id was taken.
+	// Skipped counts the ticks dropped by the overlap policy "skip" or because their task id was taken.
 	Skipped   int64     `json:"skipped"`
 	CreatedAt time.Time `json:"created_at"`
 }

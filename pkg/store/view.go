@@ -165,7 +165,7 @@ type Proposal struct {
 	Until    time.Time       `json:"until"`
 }
 
-// OperationEvent is a row of operation_journal.
+// OperationEvent is a transition of an operation, or evidence about it.
 type OperationEvent struct {
 	Revision      protocol.Revision `json:"revision"`
 	Kind          string            `json:"kind"`
@@ -181,7 +181,7 @@ type OperationEvent struct {
 	CreatedAt     time.Time         `json:"created_at"`
 }
 
-// LeaseTerm is a row of lease_journal.
+// LeaseTerm is an entry in the history of a run's lease.
 type LeaseTerm struct {
 	Epoch         protocol.Epoch `json:"epoch"`
 	Kind          string         `json:"kind"`

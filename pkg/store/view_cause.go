@@ -38,7 +38,7 @@ type Cause struct {
 	Since   time.Time `json:"since"`
 	// OperationID is the operation concerned, if there is one.
 	OperationID protocol.OperationID `json:"operation_id,omitempty"`
-	// RunID is the stuck descendant, for [CauseChild].
+	// RunID is the stuck descendant, for the kind "child".
 	RunID *protocol.RunID `json:"run_id,omitempty"`
 	// AskedBy names who submitted a task that needs approval.
 	AskedBy string `json:"asked_by,omitempty"`

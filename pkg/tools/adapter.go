@@ -185,8 +185,8 @@ type Capabilities struct {
 	// CallsBack reports whether the remote service sends callbacks. It is derived from
 	// the tool's callback section.
 	CallsBack bool `json:"calls_back,omitempty"`
-	// Polls reports whether the adapter's [Querier] can poll requests that returned
-	// [InProgress]. It is derived from the tool's configuration.
+	// Polls reports whether the adapter can poll requests that are still
+	// in progress. It is derived from the tool's configuration.
 	Polls bool `json:"polls,omitempty"`
 	// OnCancel selects the handling of an unknown operation after its run ends:
 	// "person" (the default) queries and then requires manual review, "complete" keeps

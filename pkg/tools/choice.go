@@ -17,9 +17,10 @@ const (
 	DecideResend Decision = "resend"
 	// DecideSettle marks any effect of the operation as compensated.
 	DecideSettle Decision = "settle"
-	// DecideApprove and DecideDeny release or cancel an operation that needs approval.
+	// DecideApprove releases an operation that needs approval.
 	DecideApprove Decision = "approve"
-	DecideDeny    Decision = "deny"
+	// DecideDeny cancels an operation that needs approval.
+	DecideDeny Decision = "deny"
 	// DecideAmend replaces the request of an unsent operation.
 	DecideAmend Decision = "amend"
 	// DecideAcknowledge marks a contradiction as reviewed.
