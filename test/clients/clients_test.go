@@ -22,7 +22,9 @@ func TestInstalledClientsFollowARefund(t *testing.T) {
 		t.Run(method.Name, func(t *testing.T) {
 			t.Parallel()
 			installed := method.Install(t, repo, repo)
-			clients.StartServer(t, &programs).FollowRefund(installed)
+			server := clients.StartServer(t, &programs)
+			server.FollowRefund(installed)
+			server.ReviewRefunds(installed)
 		})
 	}
 }

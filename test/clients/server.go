@@ -26,6 +26,7 @@ console:
   tokens: |
     shop submitter %s workflows=refund cancel=own
     guide submitter %s workflows=plan tools=refund cancel=own
+    staff operator %s
 tools:
   - {name: refund, kind: http, config: {url: %q, timeout: 10s, capabilities: {class: none, max_request: 30s, approval: true}}}
 `
@@ -40,6 +41,7 @@ type Server struct {
 	programs              *lab.Programs
 	config                string
 	shopToken, guideToken string
+	staffToken            string
 	console               *lab.Process
 }
 
@@ -48,8 +50,9 @@ func StartServer(t *testing.T, programs *lab.Programs) *Server {
 	t.Helper()
 	shopToken, shopDigest := access.NewToken()
 	guideToken, guideDigest := access.NewToken()
-	s := &Server{World: labtest.New(t, programs), Bank: lab.NewTool(t), t: t, programs: programs, shopToken: shopToken, guideToken: guideToken}
-	s.config = s.File(fmt.Sprintf(settings, s.DB.DSN("operator"), s.DB.DSN("worker"), s.DB.DSN("dispatcher"), shopDigest, guideDigest, s.Bank.URL+"/effects"))
+	staffToken, staffDigest := access.NewToken()
+	s := &Server{World: labtest.New(t, programs), Bank: lab.NewTool(t), t: t, programs: programs, shopToken: shopToken, guideToken: guideToken, staffToken: staffToken}
+	s.config = s.File(fmt.Sprintf(settings, s.DB.DSN("operator"), s.DB.DSN("worker"), s.DB.DSN("dispatcher"), shopDigest, guideDigest, staffDigest, s.Bank.URL+"/effects"))
 	s.start("process", "worker").AwaitLog("role started")
 	s.start("process", "dispatcher").AwaitLog("role started")
 	s.console = s.start("console")
@@ -99,5 +102,16 @@ func (s *Server) FollowRefund(installed Installation) {
 		WHERE actor = 'shop' AND action IN ('cancel', 'signal')`)
 	if runs := s.Number(`SELECT count(*) FROM leasehold.agent_runs`); got != want || runs != 3 || len(s.Bank.All()) != 1 {
 		t.Errorf("%d runs, %d refunds and %q; want 3, 1 and %q", runs, len(s.Bank.All()), got, want)
+	}
+}
+
+// ReviewRefunds runs a client's tests of lists and decisions. They approve one refund and deny another.
+func (s *Server) ReviewRefunds(installed Installation) {
+	before := len(s.Bank.All())
+	installed.Start(s.t, installed.review, "SERVER="+s.url(), "LOSSY_SERVER="+lossyProxy(s.t, s.url()), "TOKEN="+s.staffToken).Wait()
+	const want = "approve, deny"
+	got := s.Text(`SELECT string_agg(action, ', ' ORDER BY action) FROM leasehold.audit_log WHERE actor = 'staff' AND operation_id IS NOT NULL`)
+	if refunds := len(s.Bank.All()) - before; got != want || refunds != 1 {
+		s.t.Errorf("%d refunds and %q; want 1 and %q", refunds, got, want)
 	}
 }

@@ -1,7 +1,7 @@
 """Runs the tests of Client on AsyncClient."""
 
 import asyncio
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import AsyncIterator, Awaitable, Callable
 from threading import Thread
 from typing import Any, Self
 
@@ -11,7 +11,9 @@ _loop = asyncio.new_event_loop()
 Thread(target=_loop.run_forever, daemon=True).start()
 
 
-def _block(call: Awaitable[object]) -> object:
+def _block(call: Awaitable[object] | AsyncIterator[object]) -> object:
+    if isinstance(call, AsyncIterator):
+        return iter(lambda: _block(anext(call, None)), None)
     return asyncio.run_coroutine_threadsafe(asyncio.wait_for(call, 120), _loop).result(130)
 
 
@@ -28,7 +30,3 @@ class BlockingAsyncClient:
 
     def __exit__(self, *_: object) -> None:
         self.close()
-
-    def events(self, task_id: str, **options: Any) -> Iterator[object]:
-        events = self._client.events(task_id, **options)
-        return iter(lambda: _block(anext(events, None)), None)

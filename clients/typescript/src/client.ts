@@ -11,9 +11,17 @@ export interface ClientOptions {
   plainHttp?: boolean | undefined;
 }
 
+/** An approval or a denial. It gets status 409 if the request has changed, or the call was decided otherwise or cancelled. */
+export interface Decision {
+  /** That of the request that the approver was shown. */
+  request_digest: string;
+  /** Recorded in the audit log with the token's name. Name your own user in it. */
+  reason: string;
+}
+
 /** A client of one Leasehold console. It sends only requests that are safe to repeat. */
 export class Client {
-  readonly #tasks: string;
+  readonly #api: string;
   readonly #token: string;
   readonly #retryForMs: number;
 
@@ -29,7 +37,7 @@ export class Client {
     // The error of fetch for an invalid header would quote the token.
     if (!token || !/^[!-~]+$/.test(token.trim())) throw new TypeError("token must be an API token");
     if (!(retryForMs >= 0)) throw new TypeError("retryForMs must be zero or more");
-    this.#tasks = `${url.href.replace(/\/$/, "")}/api/v1/tasks`;
+    this.#api = `${url.href.replace(/\/$/, "")}/api/v1`;
     this.#token = token.trim();
     this.#retryForMs = retryForMs;
   }
@@ -37,7 +45,7 @@ export class Client {
   /** Creates a task, unless one with the same id and definition exists. */
   async submit(task: api.NewTask, options: CallOptions = {}): Promise<api.CreatedTask> {
     segment("task_id", task.task_id);
-    return this.#json(this.#call(options), "", task);
+    return this.#json(this.#call(options), "/tasks", task);
   }
 
   /** Returns a task's state without waiting. `cause` says what holds it up. */
@@ -127,6 +135,40 @@ export class Client {
     }
   }
 
+  /** Yields the tasks that have all of the `labels`, newest first. The token needs the role viewer. */
+  tasks(options: CallOptions & { labels?: Record<string, string> | undefined } = {}): AsyncGenerator<api.TaskView, void> {
+    const query = new URLSearchParams();
+    for (const [key, value] of Object.entries(options.labels ?? {})) query.append("label", `${key}=${value}`);
+    return this.#list("/tasks", query, options);
+  }
+
+  /** Yields the calls that wait for approval, with their requests, newest first. The token needs the role viewer. */
+  approvals(options: CallOptions & { tool?: string | undefined } = {}): AsyncGenerator<api.Approval, void> {
+    return this.#list("/inbox/approvals", new URLSearchParams({ tool: options.tool ?? "" }), options);
+  }
+
+  /** Lets a call be sent once, within 24 hours. This is safe to repeat. The token needs the role operator. */
+  async approve(operationId: string, { request_digest, reason }: Decision, options: CallOptions = {}): Promise<void> {
+    const path = `/operations/${segment("operationId", operationId)}/approve`;
+    await this.#json(this.#call(options), path, { request_digest, reason, idempotent: true, valid_for: "24h" });
+  }
+
+  /** Cancels a call that waits for approval. This is safe to repeat. The token needs the role operator. */
+  async deny(operationId: string, { request_digest, reason }: Decision, options: CallOptions = {}): Promise<void> {
+    const path = `/operations/${segment("operationId", operationId)}/deny`;
+    await this.#json(this.#call(options), path, { request_digest, reason, idempotent: true });
+  }
+
+  async *#list<T>(path: string, query: URLSearchParams, options: CallOptions): AsyncGenerator<T, void> {
+    const call = this.#call(options);
+    for (;;) {
+      const page = await this.#json<{ items: T[]; next?: string }>(call, `${path}?${query.toString()}`);
+      yield* page.items;
+      if (!page.next) return;
+      query.set("cursor", page.next);
+    }
+  }
+
   #call(options: CallOptions): Call {
     return new Call(this.#retryForMs, options);
   }
@@ -147,7 +189,7 @@ export class Client {
   }
 
   async #send({ signal }: AbortController, path: string, accept: string, body?: string): Promise<Response> {
-    const response = await fetch(this.#tasks + path, {
+    const response = await fetch(this.#api + path, {
       method: body ? "POST" : "GET",
       headers: { Authorization: `Bearer ${this.#token}`, Accept: accept, "Content-Type": "application/json" },
       redirect: "manual",
@@ -180,7 +222,7 @@ function isLive(status: api.RunStatus): boolean {
 }
 
 function route(taskId: string, rest: string): string {
-  return `/${segment("taskId", taskId)}/${rest}`;
+  return `/tasks/${segment("taskId", taskId)}/${rest}`;
 }
 
 function segment(field: string, text: string): string {

@@ -7,17 +7,31 @@ export type paths = Record<string, never>;
 export type webhooks = Record<string, never>;
 export interface components {
     schemas: {
-        /** @description Because is the request body of an action that needs only a reason. */
+        /** @description A call that waits for an operator to approve or deny it. */
+        Approval: {
+            /** Format: date-time */
+            created_at: string;
+            /** @description `holds` says why the call waits. "approval" is the ordinary reason. With "intent" or "failover" its effect may exist already, and an approval accepts that risk. */
+            holds: string[];
+            operation_id: string;
+            /** @description `request` is masked by the data policy. */
+            request: unknown;
+            /** @description `request_digest` identifies `request`. Keep it with what you show, and send it with the decision. */
+            request_digest: string;
+            task_id: string;
+            tool: string;
+        };
+        /** @description The request body of an action that needs only a reason. */
         Because: {
             /** @description Recorded in the audit log with your name. */
             reason: string;
         };
-        /** @description cancelledTask names the run that was cancelled. */
+        /** @description Names the run that was cancelled. */
         CancelledTask: {
             run_id: string;
         };
         /**
-         * @description CauseKind is a class of reasons why a run is stuck. Later releases may add kinds.
+         * @description A class of reasons why a run is stuck. Later releases may add kinds.
          *     - `review`: an unknown operation needs manual review
          *     - `approval`: an operation needs approval
          *     - `question`: the run has asked an operator
@@ -37,7 +51,7 @@ export interface components {
          * @enum {string}
          */
         CauseKind: "review" | "approval" | "question" | "blocked" | "no_worker" | "no_dispatcher" | "tool_down" | "model_down" | "lost_response" | "retrying" | "paused" | "limit" | "child" | "no_reconciler" | "no_progress" | "overlap";
-        /** @description createdTask is the result of creating one task. */
+        /** @description The result of creating one task. */
         CreatedTask: {
             /** @description the same task was there already, and nothing was created */
             existed: boolean;
@@ -47,6 +61,7 @@ export interface components {
             /** @description the task was created, but no live worker serves its workflow, queue or model */
             warning?: string;
         };
+        /** @description A problem with one part of a request. */
         ErrorDetail: {
             /** @description Where the error occurred, e.g. 'body.items[3].tags' or 'path.thing-id' */
             location?: string;
@@ -55,6 +70,7 @@ export interface components {
             /** @description The value at the given location */
             value?: unknown;
         };
+        /** @description The body of an error response, as in RFC 9457. */
         ErrorModel: {
             /**
              * @description A human-readable explanation specific to this occurrence of the problem.
@@ -90,7 +106,7 @@ export interface components {
          */
         ErrorModelType: "about:blank" | "urn:leasehold:problem:busy" | "urn:leasehold:problem:conflict" | "urn:leasehold:problem:effects-exist" | "urn:leasehold:problem:gate-closed" | "urn:leasehold:problem:intent-mismatch" | "urn:leasehold:problem:invalid" | "urn:leasehold:problem:not-allowed" | "urn:leasehold:problem:not-found" | "urn:leasehold:problem:open-operations" | "urn:leasehold:problem:outcome-unknown" | "urn:leasehold:problem:run-live" | "urn:leasehold:problem:second-person" | "urn:leasehold:problem:task-conflict" | "urn:leasehold:problem:terminal" | "urn:leasehold:problem:unavailable";
         /**
-         * @description FailureCode says why a task has failed. Its other steps may have had effects. Later releases may add codes.
+         * @description Says why a task has failed. Its other steps may have had effects. Later releases may add codes.
          *     - `denied`: an operator has denied a call
          *     - `rejected`: a tool has refused a call
          *     - `call_failed`: a call has ended without an effect for another reason
@@ -103,7 +119,7 @@ export interface components {
          * @enum {string}
          */
         FailureCode: "denied" | "rejected" | "call_failed" | "repeat" | "child_failed" | "timeout" | "deadline_exceeded" | "attempts_exhausted" | "error";
-        /** @description Image has either a `url`, which the provider fetches, or a `media_type` and `data`. */
+        /** @description Has either a `url`, which the provider fetches, or a `media_type` and `data`. */
         Image: {
             /** @description `data` is base64. */
             data?: string;
@@ -111,7 +127,7 @@ export interface components {
             media_type?: string;
             url?: string;
         };
-        /** @description MessageView is a user's message in an agent's transcript. Its text is not escaped. */
+        /** @description A user's message in an agent's transcript. Its text is not escaped. */
         MessageView: {
             /** @description `end` reports that it ends the conversation. */
             end?: boolean;
@@ -131,6 +147,7 @@ export interface components {
              */
             turn: number;
         };
+        /** @description A signal to send. */
         NewSignal: {
             /** @description any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage. */
             data?: unknown;
@@ -144,7 +161,7 @@ export interface components {
             /** @description A task as for create-task, with the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run. */
             start?: unknown;
         };
-        /** @description newTask describes a task in the OpenAPI document. Package taskspec parses it. */
+        /** @description A task to create. */
         NewTask: {
             /** Format: date-time */
             available_at?: string;
@@ -207,7 +224,7 @@ export interface components {
             timeout?: string;
             tool?: string;
         };
-        /** @description PublishedValue is a value that a workflow has published. */
+        /** @description A value that a workflow has published. */
         PublishedValue: {
             /** Format: date-time */
             at: string;
@@ -220,20 +237,20 @@ export interface components {
             version: string;
         };
         /**
-         * @description RunStatus is the state of a run. See RunStatus.CanBecome for its transitions.
+         * @description The state of a run.
          * @enum {string}
          */
         RunStatus: "pending" | "running" | "succeeded" | "failed" | "cancelled";
-        /** @description SentSignal is the result of SendSignal. */
+        /** @description The result of sending a signal. */
         SentSignal: {
             /** @description `duplicate` reports that a signal with this name and key was already sent. */
             duplicate: boolean;
-            /** @description `purged` reports that the run that received the earlier signal has been purged. SignalTask does not set it. */
+            /** @description `purged` reports that the run that received the earlier signal has been purged. */
             purged?: boolean;
             run_id: string;
             waits_for?: components["schemas"]["CauseKind"];
         };
-        /** @description StepState is what a task's stream says about a step. */
+        /** @description What a task's stream says about a step. */
         StepState: {
             kind: components["schemas"]["StepStateKind"];
             status: components["schemas"]["StepStatus"];
@@ -244,13 +261,13 @@ export interface components {
          */
         StepStateKind: "do" | "call" | "sleep" | "signal" | "child" | "select";
         /**
-         * @description StepStatus is the state of a step.
+         * @description The state of a step.
          *     - `not_started`: only a plan knows its steps in advance
          *     - `buffered`: signals that no step has received
          * @enum {string}
          */
         StepStatus: "not_started" | "buffered" | "waiting" | "running" | "retrying" | "unknown" | "succeeded" | "failed" | "cancelled";
-        /** @description TaskEvent is an event of a task's stream. */
+        /** @description An event of a task's stream. */
         TaskEvent: {
             /**
              * Format: date-time
@@ -293,7 +310,7 @@ export interface components {
          * @enum {string}
          */
         TaskEventType: "text" | "discard" | "turn" | "message" | "run" | "value" | "step" | "cause" | "end";
-        /** @description TaskResult is the state of a task's active run. `result` and `failure` are masked. */
+        /** @description The state of a task's active run. `result` and `failure` are masked. */
         TaskResult: {
             cause?: components["schemas"]["CauseKind"];
             /** @description `failed_step` is the step of the call that has failed the task. */
@@ -311,13 +328,41 @@ export interface components {
             status: components["schemas"]["RunStatus"];
             task_id: string;
         };
-        /** @description TaskValue is a task's status, and its latest value of one name if it has one. */
+        /** @description A task's status, and its latest value of one name if it has one. */
         TaskValue: {
             status: components["schemas"]["RunStatus"];
             task_id: string;
             value?: components["schemas"]["PublishedValue"];
         };
-        /** @description TurnCallView is a call that a model requested. */
+        /** @description A task as shown to an operator. */
+        TaskView: {
+            active_run_id: string;
+            /**
+             * Format: date-time
+             * @description `archived_at` is when its runs were archived.
+             */
+            archived_at?: string;
+            /** Format: date-time */
+            created_at: string;
+            /** @description `labels` is nil if the task has none. */
+            labels?: {
+                [key: string]: string;
+            };
+            /**
+             * Format: date-time
+             * @description `purged_at` is when its runs were deleted. Only its id and outcome remain.
+             */
+            purged_at?: string;
+            /** Format: int64 */
+            runs: number;
+            status: components["schemas"]["RunStatus"];
+            task_id: string;
+            tenant_id: string;
+            /** Format: date-time */
+            updated_at: string;
+            workflow: string;
+        };
+        /** @description A call that a model requested. */
         TurnCallView: {
             /** @description `amended_arguments` are what an operator put in the place of `arguments`. */
             amended_arguments?: unknown;
@@ -330,7 +375,7 @@ export interface components {
             /** @description `step_id` names the step that has the result. A refused call has no step. If another call has none, its step is not known and its status has no meaning. */
             step_id?: string;
         };
-        /** @description TurnView is one model call in an agent's transcript. Its texts come from the model and are not escaped. */
+        /** @description One model call in an agent's transcript. Its texts come from the model and are not escaped. */
         TurnView: {
             /**
              * Format: int64
@@ -377,6 +422,7 @@ export interface components {
     headers: never;
     pathItems: never;
 }
+export type Approval = components['schemas']['Approval'];
 export type Because = components['schemas']['Because'];
 export type CancelledTask = components['schemas']['CancelledTask'];
 export type CauseKind = components['schemas']['CauseKind'];
@@ -402,6 +448,7 @@ export type TaskEvent = components['schemas']['TaskEvent'];
 export type TaskEventType = components['schemas']['TaskEventType'];
 export type TaskResult = components['schemas']['TaskResult'];
 export type TaskValue = components['schemas']['TaskValue'];
+export type TaskView = components['schemas']['TaskView'];
 export type TurnCallView = components['schemas']['TurnCallView'];
 export type TurnView = components['schemas']['TurnView'];
 export type UserMessage = components['schemas']['UserMessage'];

@@ -9,12 +9,14 @@ import typing as _typing
 from ._async_client import AsyncClient
 from ._client import Client
 from ._errors import ApiError, LeaseholdError, TaskCancelledError, TaskFailedError, TimedOutError, UnavailableError
+from ._handle import AsyncTaskHandle, TaskHandle
 
 __all__ = [
     "AbsentError",
     "ApiError",
     "App",
     "AsyncClient",
+    "AsyncTaskHandle",
     "CallError",
     "ChildError",
     "Client",
@@ -31,6 +33,7 @@ __all__ = [
     "StepTimeoutError",
     "TaskCancelledError",
     "TaskFailedError",
+    "TaskHandle",
     "TimedOutError",
     "Tool",
     "UnavailableError",
@@ -45,7 +48,8 @@ def _import_app(module: str) -> _typing.Any:
     try:
         return _importlib.import_module(f"._app.{module}", __name__)
     except ModuleNotFoundError as error:
-        raise ImportError(f'{error}. An app needs the extra: pip install "$LEASEHOLD/clients/python[app]"') from None
+        cure = 'install the same wheel or folder again with [app] after its path, as in pip install "PATH[app]"'
+        raise ImportError(f"{error}. An app needs the extra `app`: {cure}") from None
 
 
 if _typing.TYPE_CHECKING:

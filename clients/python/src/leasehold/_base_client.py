@@ -29,7 +29,7 @@ class BaseClient(Generic[_Http]):
             raise ValueError("token must be an API token")
         if not retry_for >= 0:
             raise ValueError("retry_for must be zero or more")
-        self._tasks = server.rstrip("/") + "/api/v1/tasks"
+        self._api = server.rstrip("/") + "/api/v1"
         self._retry_for = retry_for
         self._http: _Http = self._http_class()(
             headers={"Authorization": f"Bearer {token.strip()}", "Content-Type": "application/json"},
@@ -43,7 +43,7 @@ class BaseClient(Generic[_Http]):
     def _build(self, request: Request, limit: float) -> httpx.Request:
         return self._http.build_request(
             "POST" if request.body else "GET",
-            self._tasks + request.path,
+            self._api + request.path,
             content=request.body,
             headers={"Accept": request.accept},
             timeout=limit,

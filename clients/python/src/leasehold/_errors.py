@@ -6,7 +6,15 @@ class LeaseholdError(Exception):
 
 
 class ApiError(LeaseholdError):
-    """The server refused the request. Decide by `type` or `status`, not by the message."""
+    """The server refused the request. Decide by `type` or `status`, not by the message.
+
+    Args:
+        status: The HTTP status.
+        problem: The response's body.
+
+    Attributes:
+        type: The problem's type, such as "urn:leasehold:problem:task-conflict".
+    """
 
     def __init__(self, status: int, problem: ErrorModel) -> None:
         super().__init__(status, problem)
@@ -28,7 +36,14 @@ class TimedOutError(LeaseholdError, TimeoutError):
 
 
 class TaskFailedError(LeaseholdError):
-    """The task has failed."""
+    """The task has failed.
+
+    Args:
+        result: The task's state, with its `failure`.
+
+    Attributes:
+        code: Why it failed, such as "denied" or "timeout".
+    """
 
     def __init__(self, result: TaskResult) -> None:
         super().__init__(result)
@@ -40,7 +55,11 @@ class TaskFailedError(LeaseholdError):
 
 
 class TaskCancelledError(LeaseholdError):
-    """The task was cancelled."""
+    """The task was cancelled.
+
+    Args:
+        result: The task's state.
+    """
 
     def __init__(self, result: TaskResult) -> None:
         super().__init__(result)

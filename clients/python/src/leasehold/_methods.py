@@ -1,25 +1,29 @@
 """The clients' methods, without I/O. Client and AsyncClient send and retry the requests."""
 
 import json
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
-from decimal import Decimal
-from typing import TypeAlias, TypeVar, cast
-from urllib.parse import quote
+from typing import Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar, cast
+from urllib.parse import quote, urlencode
 
 import httpx
 
+from . import _json
 from . import types as api
 from ._errors import ApiError, LeaseholdError, TaskCancelledError, TaskFailedError
 
 _LIVE: tuple[api.RunStatus, ...] = ("pending", "running")
 
+_Dumps: TypeAlias = Callable[[object], str | bytes]
+_Loads: TypeAlias = Callable[[bytes | bytearray], object]
+
 
 @dataclass(frozen=True)
 class Request:
     path: str
-    body: str | None = None
+    body: str | bytes | None = None
     accept: str = "application/json"
+    loads: _Loads = json.loads
 
 
 T = TypeVar("T")
@@ -27,18 +31,33 @@ T = TypeVar("T")
 Method: TypeAlias = Generator[Request, object, T]
 
 
-def submit(task: api.NewTask) -> Method[api.CreatedTask]:
+class StartOptions(TypedDict, total=False):
+    """The fields of NewTask for which `start` has no parameter of its own."""
+
+    available_at: str
+    concurrency_key: str
+    concurrency_limit: int
+    deadline: str
+    labels: dict[str, str]
+    max_attempts: int
+    priority: int
+    queue: str
+    tenant_id: str
+    traceparent: str
+
+
+def submit(task: api.NewTask, dumps: _Dumps = _json.dumps) -> Method[api.CreatedTask]:
     _segment("task_id", task.get("task_id", ""))
-    return cast(api.CreatedTask, (yield _post("", task)))
+    return cast(api.CreatedTask, (yield Request("/tasks", dumps(task))))
 
 
-def status(task_id: str, wait: str = "0s") -> Method[api.TaskResult]:
-    return cast(api.TaskResult, (yield Request(_route(task_id, f"result?wait={wait}"))))
+def status(task_id: str, wait: str = "0s", loads: _Loads = json.loads) -> Method[api.TaskResult]:
+    return cast(api.TaskResult, (yield Request(_route(task_id, f"result?wait={wait}"), loads=loads)))
 
 
-def wait(task_id: str) -> Method[api.TaskResult]:
+def wait(task_id: str, loads: _Loads = json.loads) -> Method[api.TaskResult]:
     while True:
-        result = yield from status(task_id, "20s")
+        result = yield from status(task_id, "20s", loads)
         if result["status"] == "succeeded":
             return result
         if result["status"] == "failed":
@@ -49,25 +68,26 @@ def wait(task_id: str) -> Method[api.TaskResult]:
             raise LeaseholdError(f"unknown status {result['status']}")
 
 
-def value(task_id: str, name: str, after: str | None) -> Method[api.PublishedValue | None]:
+def value(task_id: str, name: str, after: str | None, loads: _Loads = json.loads) -> Method[api.PublishedValue | None]:
     path = _route(task_id, f"values/{_segment('name', name)}?wait=20s&after={quote(after or '')}")
     while True:
-        state = cast(api.TaskValue, (yield Request(path)))
+        state = cast(api.TaskValue, (yield Request(path, loads=loads)))
         if "value" in state and state["value"]["version"] != after:
             return state["value"]
         if state["status"] not in _LIVE:
             return None
 
 
-def signal(task_id: str, signal: api.NewSignal) -> Method[api.SentSignal]:
+def signal(task_id: str, signal: api.NewSignal, dumps: _Dumps = _json.dumps) -> Method[api.SentSignal]:
     if not signal.get("key"):
         raise ValueError("key must be given: it makes the signal safe to repeat")
-    return cast(api.SentSignal, (yield _post(_route(task_id, "signals"), signal)))
+    return cast(api.SentSignal, (yield Request(_route(task_id, "signals"), dumps(signal))))
 
 
 def cancel(task_id: str, reason: str) -> Method[api.CancelledTask]:
+    body = _json.dumps(api.Because(reason=reason))
     try:
-        return cast(api.CancelledTask, (yield _post(_route(task_id, "cancel"), api.Because(reason=reason))))
+        return cast(api.CancelledTask, (yield Request(_route(task_id, "cancel"), body)))
     except ApiError as error:
         if error.type != "urn:leasehold:problem:terminal":
             raise
@@ -75,6 +95,47 @@ def cancel(task_id: str, reason: str) -> Method[api.CancelledTask]:
         if result["status"] != "cancelled":
             raise
         return {"run_id": result["run_id"]}
+
+
+def decide(verb: Literal["approve", "deny"], operation_id: str, request_digest: str, reason: str) -> Method[None]:
+    body = {"request_digest": request_digest, "reason": reason, "idempotent": True}
+    if verb == "approve":
+        body["valid_for"] = "24h"
+    yield Request(f"/operations/{_segment('operation_id', operation_id)}/{verb}", _json.dumps(body))
+
+
+def tasks(labels: Mapping[str, str]) -> "Pages[api.TaskView]":
+    return Pages("/tasks", [("label", f"{key}={text}") for key, text in labels.items()])
+
+
+def approvals(tool: str | None) -> "Pages[api.Approval]":
+    if tool is not None and not isinstance(tool, str):
+        raise TypeError("tool must be the name of a tool")
+    return Pages("/inbox/approvals", [("tool", tool or "")])
+
+
+class _Page(TypedDict, Generic[T]):
+    items: list[T]
+    next: NotRequired[str]
+
+
+class Pages(Generic[T]):
+    """The position in a list. An empty page need not be the last."""
+
+    def __init__(self, path: str, filters: list[tuple[str, str]]) -> None:
+        self._path = path
+        self._filters = filters
+        self._cursor = ""
+        self.ended = False
+
+    def request(self) -> Request:
+        return Request(f"{self._path}?{urlencode([*self._filters, ('cursor', self._cursor)])}")
+
+    def feed(self, response: object) -> list[T]:
+        page = cast(_Page[T], response)
+        self._cursor = page.get("next", "")
+        self.ended = not self._cursor
+        return page["items"]
 
 
 class EventStream:
@@ -108,21 +169,8 @@ class EventStream:
                 return
 
 
-class _Encoder(json.JSONEncoder):
-    def default(self, o: object) -> object:
-        if not isinstance(o, Decimal):
-            return super().default(o)
-        if not o.is_finite():
-            raise ValueError(f"a Decimal must be finite, not {o}")
-        return str(o)
-
-
-def _post(path: str, body: object) -> Request:
-    return Request(path, json.dumps(body, cls=_Encoder, allow_nan=False, ensure_ascii=False))
-
-
 def _route(task_id: str, rest: str) -> str:
-    return f"/{_segment('task_id', task_id)}/{rest}"
+    return f"/tasks/{_segment('task_id', task_id)}/{rest}"
 
 
 def _segment(field: str, text: str) -> str:

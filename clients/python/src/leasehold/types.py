@@ -5,15 +5,30 @@ from __future__ import annotations
 from typing import Any, Literal, NotRequired, TypeAlias, TypedDict
 
 
+class Approval(TypedDict):
+    """A call that waits for an operator to approve or deny it."""
+
+    created_at: str
+    holds: list[str]
+    """`holds` says why the call waits. "approval" is the ordinary reason. With "intent" or "failover" its effect may exist already, and an approval accepts that risk."""
+    operation_id: str
+    request: Any
+    """`request` is masked by the data policy."""
+    request_digest: str
+    """`request_digest` identifies `request`. Keep it with what you show, and send it with the decision."""
+    task_id: str
+    tool: str
+
+
 class Because(TypedDict):
-    """Because is the request body of an action that needs only a reason."""
+    """The request body of an action that needs only a reason."""
 
     reason: str
     """Recorded in the audit log with your name."""
 
 
 class CancelledTask(TypedDict):
-    """cancelledTask names the run that was cancelled."""
+    """Names the run that was cancelled."""
 
     run_id: str
 
@@ -37,7 +52,7 @@ CauseKind: TypeAlias = Literal[
     "overlap",
 ]
 """
-CauseKind is a class of reasons why a run is stuck. Later releases may add kinds.
+A class of reasons why a run is stuck. Later releases may add kinds.
 - `review`: an unknown operation needs manual review
 - `approval`: an operation needs approval
 - `question`: the run has asked an operator
@@ -58,6 +73,8 @@ CauseKind is a class of reasons why a run is stuck. Later releases may add kinds
 
 
 class ErrorDetail(TypedDict):
+    """A problem with one part of a request."""
+
     location: NotRequired[str]
     """Where the error occurred, e.g. 'body.items[3].tags' or 'path.thing-id'"""
     message: NotRequired[str]
@@ -99,7 +116,7 @@ FailureCode: TypeAlias = Literal[
     "error",
 ]
 """
-FailureCode says why a task has failed. Its other steps may have had effects. Later releases may add codes.
+Says why a task has failed. Its other steps may have had effects. Later releases may add codes.
 - `denied`: an operator has denied a call
 - `rejected`: a tool has refused a call
 - `call_failed`: a call has ended without an effect for another reason
@@ -113,7 +130,7 @@ FailureCode says why a task has failed. Its other steps may have had effects. La
 
 
 class Image(TypedDict):
-    """Image has either a `url`, which the provider fetches, or a `media_type` and `data`."""
+    """Has either a `url`, which the provider fetches, or a `media_type` and `data`."""
 
     data: NotRequired[str]
     """`data` is base64."""
@@ -123,7 +140,7 @@ class Image(TypedDict):
 
 
 class MessageView(TypedDict):
-    """MessageView is a user's message in an agent's transcript. Its text is not escaped."""
+    """A user's message in an agent's transcript. Its text is not escaped."""
 
     end: NotRequired[bool]
     """`end` reports that it ends the conversation."""
@@ -139,6 +156,8 @@ class MessageView(TypedDict):
 
 
 class NewSignal(TypedDict):
+    """A signal to send."""
+
     data: NotRequired[Any]
     """any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage."""
     key: NotRequired[str]
@@ -153,7 +172,7 @@ class NewSignal(TypedDict):
 
 
 class NewTask(TypedDict):
-    """newTask describes a task in the OpenAPI document. Package taskspec parses it."""
+    """A task to create."""
 
     available_at: NotRequired[str]
     concurrency_key: NotRequired[str]
@@ -204,7 +223,7 @@ class PlanStep(TypedDict):
 
 
 class PublishedValue(TypedDict):
-    """PublishedValue is a value that a workflow has published."""
+    """A value that a workflow has published."""
 
     at: str
     data: Any
@@ -217,16 +236,16 @@ class PublishedValue(TypedDict):
 
 
 RunStatus: TypeAlias = Literal["pending", "running", "succeeded", "failed", "cancelled"]
-"""RunStatus is the state of a run. See RunStatus.CanBecome for its transitions."""
+"""The state of a run."""
 
 
 class SentSignal(TypedDict):
-    """SentSignal is the result of SendSignal."""
+    """The result of sending a signal."""
 
     duplicate: bool
     """`duplicate` reports that a signal with this name and key was already sent."""
     purged: NotRequired[bool]
-    """`purged` reports that the run that received the earlier signal has been purged. SignalTask does not set it."""
+    """`purged` reports that the run that received the earlier signal has been purged."""
     run_id: str
     waits_for: NotRequired[CauseKind]
 
@@ -239,7 +258,7 @@ StepStatus: TypeAlias = Literal[
     "not_started", "buffered", "waiting", "running", "retrying", "unknown", "succeeded", "failed", "cancelled"
 ]
 """
-StepStatus is the state of a step.
+The state of a step.
 - `not_started`: only a plan knows its steps in advance
 - `buffered`: signals that no step has received
 """
@@ -262,7 +281,7 @@ TaskEventType: TypeAlias = Literal["text", "discard", "turn", "message", "run", 
 
 
 class TaskResult(TypedDict):
-    """TaskResult is the state of a task's active run. `result` and `failure` are masked."""
+    """The state of a task's active run. `result` and `failure` are masked."""
 
     cause: NotRequired[CauseKind]
     failed_step: NotRequired[str]
@@ -282,15 +301,34 @@ class TaskResult(TypedDict):
 
 
 class TaskValue(TypedDict):
-    """TaskValue is a task's status, and its latest value of one name if it has one."""
+    """A task's status, and its latest value of one name if it has one."""
 
     status: RunStatus
     task_id: str
     value: NotRequired[PublishedValue]
 
 
+class TaskView(TypedDict):
+    """A task as shown to an operator."""
+
+    active_run_id: str
+    archived_at: NotRequired[str]
+    """`archived_at` is when its runs were archived."""
+    created_at: str
+    labels: NotRequired[dict[str, str]]
+    """`labels` is nil if the task has none."""
+    purged_at: NotRequired[str]
+    """`purged_at` is when its runs were deleted. Only its id and outcome remain."""
+    runs: int
+    status: RunStatus
+    task_id: str
+    tenant_id: str
+    updated_at: str
+    workflow: str
+
+
 class TurnCallView(TypedDict):
-    """TurnCallView is a call that a model requested."""
+    """A call that a model requested."""
 
     amended_arguments: NotRequired[Any]
     """`amended_arguments` are what an operator put in the place of `arguments`."""
@@ -305,7 +343,7 @@ class TurnCallView(TypedDict):
 
 
 class TurnView(TypedDict):
-    """TurnView is one model call in an agent's transcript. Its texts come from the model and are not escaped."""
+    """One model call in an agent's transcript. Its texts come from the model and are not escaped."""
 
     cached_tokens: NotRequired[int]
     """`cached_tokens` are part of `input_tokens`, and `reasoning_tokens` of `output_tokens`."""
@@ -340,6 +378,8 @@ class UserMessage(TypedDict):
 
 
 class ErrorModel(TypedDict):
+    """The body of an error response, as in RFC 9457."""
+
     detail: NotRequired[str]
     """A human-readable explanation specific to this occurrence of the problem."""
     errors: NotRequired[list[ErrorDetail] | None]
@@ -360,14 +400,14 @@ class Plan(TypedDict):
 
 
 class StepState(TypedDict):
-    """StepState is what a task's stream says about a step."""
+    """What a task's stream says about a step."""
 
     kind: StepStateKind
     status: StepStatus
 
 
 class TaskEvent(TypedDict):
-    """TaskEvent is an event of a task's stream."""
+    """An event of a task's stream."""
 
     at: NotRequired[str]
     """`at` is when a turn, message or value was stored."""
@@ -392,7 +432,7 @@ class TaskEvent(TypedDict):
 
 
 class CreatedTask(TypedDict):
-    """createdTask is the result of creating one task."""
+    """The result of creating one task."""
 
     existed: bool
     """the same task was there already, and nothing was created"""

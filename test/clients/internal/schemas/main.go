@@ -15,11 +15,14 @@ import (
 	"github.com/leasehold/leasehold/internal/control"
 )
 
-// routes are those that the clients use.
+// routes are those whose requests and responses the clients expose.
 var routes = []string{
 	"post /tasks", "post /tasks/{id}/signals", "post /tasks/{id}/cancel",
 	"get /tasks/{id}/result", "get /tasks/{id}/stream", "get /tasks/{id}/values/{name}",
 }
+
+// listed are the items of the lists that the clients read. Their pages are no part of the clients' API.
+const listed = `["#/components/schemas/TaskView", "#/components/schemas/Approval"]`
 
 var reference = regexp.MustCompile(`"#/components/schemas/([^"]+)"`)
 
@@ -64,6 +67,7 @@ func run() error {
 		}
 		doc.collect(operation, used)
 	}
+	doc.collect(json.RawMessage(listed), used)
 	if err := addPlan(used); err != nil {
 		return fmt.Errorf("describe a plan: %w", err)
 	}

@@ -35,6 +35,10 @@ class Workflow:
         return result_of(self.function)
 
 
+declared: dict[object, Workflow] = {}
+"""The workflows of all apps by function, for the client. A function with several names keeps its first."""
+
+
 class _ToolDecorator(Protocol):
     @overload
     def __call__(self, function: Callable[P, Coroutine[Any, Any, T]], /) -> AsyncTool[P, T]: ...  # type: ignore[overload-overlap]
@@ -88,6 +92,7 @@ class App:
             return functools.partial(self.workflow, name=name)
         name = _check_name("workflow", name, function, [*self._workflows, "plan", "agent", "compensation"])
         self._workflows[name] = Workflow(name, function)
+        declared.setdefault(function, self._workflows[name])
         return function
 
     @overload

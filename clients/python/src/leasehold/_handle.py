@@ -1,0 +1,206 @@
+"""Handles of the tasks of Python workflows."""
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast, overload
+
+from . import types as api
+
+if TYPE_CHECKING:
+    from ._async_client import AsyncClient
+    from ._client import Client
+
+T_co = TypeVar("T_co", covariant=True)
+V = TypeVar("V")
+
+
+class _Handle:
+    def __init__(self, workflow: Callable[..., object], id: str) -> None:
+        if not callable(workflow):
+            raise TypeError("workflow must be a function with @app.workflow. To give a name, use submit")
+        # This needs the extra `app`, which whoever has a workflow's function has installed.
+        from ._typed import TypedTask
+
+        self.id = id
+        self._methods = TypedTask(workflow, id)
+
+
+class TaskHandle(_Handle, Generic[T_co]):
+    """A task with a typed result. Get one from `Client.start` or `Client.handle`.
+
+    Attributes:
+        id: The task's id.
+    """
+
+    def __init__(self, client: "Client", workflow: Callable[..., object], id: str) -> None:
+        super().__init__(workflow, id)
+        self._client = client
+
+    def result(self, *, timeout: float | None = None) -> T_co:
+        """Wait until the task has succeeded.
+
+        Args:
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            What the workflow returned, as the type of its annotation.
+
+        Raises:
+            TaskFailedError: The task has failed.
+            TaskCancelledError: The task was cancelled.
+            LeaseholdError: It has succeeded, but its result is masked, purged or of another type.
+        """
+        return cast(T_co, self._client._run(self._methods.result(), timeout))
+
+    def status(self, *, timeout: float | None = None) -> api.TaskResult:
+        """Read the task's state without waiting.
+
+        Args:
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The `status`, and the `cause` if the task is held up.
+        """
+        return self._client.status(self.id, timeout=timeout)
+
+    def signal(self, name: str, data: object = None, *, key: str, timeout: float | None = None) -> api.SentSignal:
+        """Send a signal. It is buffered until the workflow waits for it.
+
+        Args:
+            name: The name in the workflow's `run.signal`.
+            data: A value of the type that the workflow expects.
+            key: Signals with the same name and key are delivered once. Take it from your own data.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The run that got the signal, and whether it was a `duplicate`.
+
+        Raises:
+            ApiError: The task does not exist (404), or it has ended or got other data under this key (409).
+        """
+        return self._client._run(self._methods.signal(name, data, key), timeout)
+
+    @overload
+    def value(self, name: str, type: type[V], *, timeout: float | None = None) -> V | None: ...
+    @overload
+    def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any: ...
+    def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any:
+        """Wait for a published value.
+
+        Args:
+            name: The name in the workflow's `run.publish`.
+            type: The value's type. Without one, it is plain JSON.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The latest value, or None if the task ends without one.
+
+        Raises:
+            LeaseholdError: The value is masked, or of another type.
+        """
+        return self._client._run(self._methods.value(name, type), timeout)
+
+    def cancel(self, reason: str, *, timeout: float | None = None) -> api.CancelledTask:
+        """Cancel the task and start its undos, unless it is cancelled already.
+
+        Args:
+            reason: Recorded in the audit log.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The cancelled run.
+
+        Raises:
+            ApiError: The task has succeeded or failed, or the token may not cancel it.
+        """
+        return self._client.cancel(self.id, reason, timeout=timeout)
+
+
+class AsyncTaskHandle(_Handle, Generic[T_co]):
+    """A task with a typed result. Get one from `AsyncClient.start` or `AsyncClient.handle`.
+
+    Attributes:
+        id: The task's id.
+    """
+
+    def __init__(self, client: "AsyncClient", workflow: Callable[..., object], id: str) -> None:
+        super().__init__(workflow, id)
+        self._client = client
+
+    async def result(self, *, timeout: float | None = None) -> T_co:
+        """Wait until the task has succeeded.
+
+        Args:
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            What the workflow returned, as the type of its annotation.
+
+        Raises:
+            TaskFailedError: The task has failed.
+            TaskCancelledError: The task was cancelled.
+            LeaseholdError: It has succeeded, but its result is masked, purged or of another type.
+        """
+        return cast(T_co, await self._client._run(self._methods.result(), timeout))
+
+    async def status(self, *, timeout: float | None = None) -> api.TaskResult:
+        """Read the task's state without waiting.
+
+        Args:
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The `status`, and the `cause` if the task is held up.
+        """
+        return await self._client.status(self.id, timeout=timeout)
+
+    async def signal(self, name: str, data: object = None, *, key: str, timeout: float | None = None) -> api.SentSignal:
+        """Send a signal. It is buffered until the workflow waits for it.
+
+        Args:
+            name: The name in the workflow's `run.signal`.
+            data: A value of the type that the workflow expects.
+            key: Signals with the same name and key are delivered once. Take it from your own data.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The run that got the signal, and whether it was a `duplicate`.
+
+        Raises:
+            ApiError: The task does not exist (404), or it has ended or got other data under this key (409).
+        """
+        return await self._client._run(self._methods.signal(name, data, key), timeout)
+
+    @overload
+    async def value(self, name: str, type: type[V], *, timeout: float | None = None) -> V | None: ...
+    @overload
+    async def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any: ...
+    async def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any:
+        """Wait for a published value.
+
+        Args:
+            name: The name in the workflow's `run.publish`.
+            type: The value's type. Without one, it is plain JSON.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The latest value, or None if the task ends without one.
+
+        Raises:
+            LeaseholdError: The value is masked, or of another type.
+        """
+        return await self._client._run(self._methods.value(name, type), timeout)
+
+    async def cancel(self, reason: str, *, timeout: float | None = None) -> api.CancelledTask:
+        """Cancel the task and start its undos, unless it is cancelled already.
+
+        Args:
+            reason: Recorded in the audit log.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The cancelled run.
+
+        Raises:
+            ApiError: The task has succeeded or failed, or the token may not cancel it.
+        """
+        return await self._client.cancel(self.id, reason, timeout=timeout)

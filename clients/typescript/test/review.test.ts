@@ -1,0 +1,43 @@
+// test/clients runs this after client.test.ts, with an operator's token.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { Client, type Approval } from "leasehold";
+
+const { SERVER = "", LOSSY_SERVER = "", TOKEN = "" } = process.env;
+const client = new Client(SERVER, TOKEN);
+const lossy = new Client(LOSSY_SERVER, TOKEN);
+const limit = { timeoutMs: 60_000 };
+
+async function hold(id: string): Promise<Approval> {
+  const step = { id: "pay", tool: "refund", request: { id } };
+  await client.submit({ task_id: id, workflow: "plan", input: { steps: [step] } });
+  for await (const event of client.events(id, limit)) if (event.cause === "approval") break;
+  assert.ok((await client.approvals({ tool: "other" }).next()).done);
+  const first = await client.approvals({ tool: "refund" }).next();
+  assert.ok(!first.done);
+  assert.deepEqual(first.value.request, { id });
+  return first.value;
+}
+
+await test("an approval survives a lost response", async () => {
+  const { operation_id, request_digest } = await hold("approved");
+  await assert.rejects(lossy.approve(operation_id, { request_digest: "another", reason: "checked" }), { status: 409 });
+  await lossy.approve(operation_id, { request_digest, reason: "checked" });
+  await client.wait("approved", limit);
+});
+
+await test("a denial survives a lost response", async () => {
+  const { operation_id, request_digest } = await hold("denied");
+  await lossy.deny(operation_id, { request_digest, reason: "no receipt" });
+  await assert.rejects(client.wait("denied", limit), { code: "denied" });
+});
+
+await test("tasks are listed across pages", async () => {
+  const ids = Array.from({ length: 51 }, (_, n) => `listed-${String(n)}`);
+  const labels = { batch: "a" };
+  for (const task_id of ids) await client.submit({ task_id, workflow: "refund", queue: "idle", labels });
+  const listed = [];
+  for await (const task of client.tasks({ labels })) listed.unshift(task.task_id);
+  assert.deepEqual(listed, ids);
+});
