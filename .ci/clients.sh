@@ -2,7 +2,7 @@
 # Tools for the Python and TypeScript clients. They are installed on first use.
 #
 #   .ci/clients.sh types   generate the types from the OpenAPI document and the plan parser
-#   .ci/clients.sh lint    check that those are current; run ruff, mypy, ESLint and tsc
+#   .ci/clients.sh lint    check that those are current; run ruff, mypy, pyright, ESLint and tsc
 set -euo pipefail
 cd "$(dirname "$0")/../clients"
 [[ ${1:-} == types || ${1:-} == lint ]] || { echo "usage: $0 types|lint" >&2 && exit 2; }
@@ -35,14 +35,16 @@ for file in python/src/leasehold/types.py typescript/src/types.ts; do
 done
 if [[ $1 == lint ]]; then
 	(cd python && ruff check && ruff format --diff && mypy) || failed=1
+	(cd python && pyright --pythonpath "$venv/bin/python") || failed=1
 	# Any other Python has the same rules.
 	mapfile -t others < <(find ../{bench,deploy,examples,test} -name '*.py' -not -path '*/node_modules/*' -not -path '*venv/*')
 	ruff check --config python/pyproject.toml "${others[@]}" || failed=1
 	ruff format --diff --config python/pyproject.toml "${others[@]}" || failed=1
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/python || failed=1
+	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/fastapi-shop ../test/docs/testdata/shop_failures.py || failed=1
 	# The other examples, and the test client of the MCP endpoint, import agent frameworks. Their environment
 	# lacks some dependencies of our package, which is checked above.
-	mapfile -t agents < <(find ../examples -name '*.py' -not -path '../examples/python/*' -not -path '*venv/*')
+	mapfile -t agents < <(find ../examples -name '*.py' -not -path '../examples/python/*' -not -path '../examples/fastapi-shop/*' -not -path '*venv/*')
 	frameworks=$(../.ci/venv.sh ../test/e2e/mcpendpoint/testdata/requirements.txt --no-deps)
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml --python-executable "$frameworks/bin/python" --follow-imports silent \
 		"${agents[@]}" ../test/e2e/mcpendpoint/testdata/client.py || failed=1

@@ -22,12 +22,14 @@ func TestPythonGuideRunsAsWritten(t *testing.T) {
 	doctest.Run(t, guide, append(userEnviron(t), "PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE="))
 }
 
+// buildWheel packs $PROGRAM into a wheel, and sets WHEEL.
+const buildWheel = "```sh\n" + `VERSION=1a2b3c-dirty "$LEASEHOLD/.ci/wheel.sh" "$PROGRAM" ` + runtime.GOOS + "_" + runtime.GOARCH + ` dist
+WHEEL=$(echo dist/*.whl)` + "\n```\n"
+
 func TestReadmeQuickStartRunsFromTheWheel(t *testing.T) {
 	t.Parallel()
-	const build = "```sh\n" + `VERSION=1a2b3c-dirty "$LEASEHOLD/.ci/wheel.sh" "$PROGRAM" ` + runtime.GOOS + "_" + runtime.GOARCH + ` dist
-WHEEL=$(echo dist/*.whl)` + "\n```\n"
 	const usedTheWheel = "```sh\ntest \"$(command -v leasehold)\" -ef venv/bin/leasehold\n```\n"
 	program := filepath.Join(programs.Folder(t, "leasehold"), "leasehold")
-	doctest.Run(t, build+doctest.Section(t, "../../README.md", "Quick start")+usedTheWheel,
+	doctest.Run(t, buildWheel+doctest.Section(t, "../../README.md", "Quick start")+usedTheWheel,
 		append(userEnviron(t), "PROGRAM="+program, "PIP_COMPILE=false"))
 }
