@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tracing"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -24,6 +25,9 @@ func (e *execution) Host() hosting.Worker {
 
 // Interrupt implements hosting.Worker.
 func (e *execution) Interrupt(cause error) { e.cancel(cause) }
+
+// TraceParent implements hosting.Worker.
+func (e *execution) TraceParent() string { return tracing.TraceParent(e.ctx) }
 
 // ProtectedFields implements hosting.Worker.
 func (e *execution) ProtectedFields(tool string) []string {

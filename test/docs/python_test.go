@@ -11,6 +11,25 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
+// testCrawl runs the guide's second app against a server whose first response is an error.
+const testCrawl = "```python file=test_crawl.py\n" + `import http.server, threading
+from crawl import crawl, crawler
+
+class Flaky(http.server.BaseHTTPRequestHandler):
+    statuses = [503, 200, 200]
+    def do_GET(self):
+        self.send_response(self.statuses.pop(0))
+        self.end_headers()
+        self.wfile.write(self.path.encode())
+
+def test_crawl(leasehold_env):
+    server = http.server.HTTPServer(("127.0.0.1", 0), Flaky)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    leasehold_env.use(crawler.app, speed=100)
+    urls = [f"http://127.0.0.1:{server.server_port}/{path}" for path in ("a", "bc")]
+    assert leasehold_env.start(crawl, urls).result() == [2, 3]
+` + "```\n```sh\npytest -q test_crawl.py\n```\n"
+
 func TestPythonGuideRunsAsWritten(t *testing.T) {
 	t.Parallel()
 	guide := doctest.Read(t, "../../docs/guides/python.md")
@@ -19,7 +38,7 @@ func TestPythonGuideRunsAsWritten(t *testing.T) {
 			t.Errorf("the guide's %s differs from the example's", name)
 		}
 	}
-	doctest.Run(t, guide, append(userEnviron(t), "PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE="))
+	doctest.Run(t, guide+testCrawl, append(userEnviron(t), "PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE="))
 }
 
 // buildWheel packs $PROGRAM into a wheel, and sets WHEEL.

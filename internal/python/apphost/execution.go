@@ -13,7 +13,6 @@ import (
 	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/internal/python/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/tracing"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -69,7 +68,7 @@ func execute(
 	defer context.AfterFunc(ctx, conn.close)() // a write to a frozen app must not outlast the lease
 
 	engine.Begin(app.Input, app.Result)
-	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: tracing.TraceParent(ctx)})
+	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: worker.TraceParent()})
 	result, err := e.serveAll(ctx)
 	if _, stops := errors.AsType[hosting.UnavailableError](context.Cause(ctx)); stops {
 		e.saveFinished(ctx)

@@ -168,7 +168,8 @@ func (s *sequence) take(expired bool) message {
 		}
 	}
 	if len(s.expected) == 0 {
-		if turn = s.newTurn(); turn < 0 {
+		turn = s.newTurn()
+		if turn < 0 {
 			return nil
 		}
 	}

@@ -108,6 +108,8 @@ type Worker interface {
 	EncryptedFields(tool string) []string
 	// ProtectedResult returns those of its results, except the masked ones, which are not stored.
 	ProtectedResult(tool string) []string
+	// TraceParent returns the W3C traceparent of the execution, or "" if it is not traced.
+	TraceParent() string
 	// AwaitApp pauses a run that should keep its lease while the app is down. It returns false for any other run.
 	AwaitApp(ctx context.Context) bool
 }

@@ -67,6 +67,9 @@ func (b *backend) Interrupt(cause error) { b.interrupt(cause) }
 // AwaitApp implements hosting.Worker.
 func (*backend) AwaitApp(context.Context) bool { return false }
 
+// TraceParent implements hosting.Worker. A check is not traced.
+func (*backend) TraceParent() string { return "" }
+
 // EncryptedFields implements hosting.Worker. A check asks no model that could expose a field.
 func (*backend) EncryptedFields(string) []string { return nil }
 

@@ -20,7 +20,8 @@ func (r relayAgent) Tools(ctx context.Context, run *workflow.Run, id workflow.St
 		o.Kind = "" // checkArguments then encrypts nothing, which is left to the call
 		check := func(arguments string) string {
 			var c Call
-			if _, _ = a.checkArguments("", o, arguments, &c); c.Problem == "" {
+			_, _ = a.checkArguments("", o, arguments, &c) // only encrypting can fail
+			if c.Problem == "" {
 				return ""
 			}
 			return notExecuted + c.Problem

@@ -104,7 +104,7 @@ class Interpreter:
                 return self.run.signal(s.id, s.id, str, question="Which value?")
             case "child":
                 return self.run.child(s.id, interpret, Program(self.task, s.body))
-        tool = {"put": put, "post": post}[s.tool].options(undo=s.undo, approval=s.approval)
+        tool = {"put": put, "post": post}[s.tool].options(undo=s.undo and (s.anonymous or revert), approval=s.approval)
         if s.anonymous:
             return tool(self.task, s.id, self.nonce)
         return self.run.call(s.id, tool, self.task, s.id, self.nonce)

@@ -274,14 +274,22 @@ def test_generated_conversation_sends_each_accepted_call_once(env: Env, model: S
     wanted: list[int] = []
     for _ in range(rng.randint(2, 5)):
         cut = says("", ("a", "bank_pay", {"cents": 999}), finish="length")
-        model.script += rng.choice([[], [(503, {})], [cut]])
+        model.script += rng.choice([[], [(503, {})], [cut], [says("", ("a", "invented", {}))]])
         # A negative amount is rejected, and once_within stops a repeat of any other.
         amounts = [rng.randint(-2, 6) for _ in range(rng.randint(1, 3))]
         model.script.append(says("", *((str(i), "bank_pay", {"cents": cents}) for i, cents in enumerate(amounts))))
         wanted += amounts
     model.script.append(says("Done"))
     replies = len(model.script)
-    start(env, lambda run: converse(run.model_url("bill", "backed"), pay.for_model_with(customer="ann"))).result()
+
+    async def agent(run: Run) -> None:
+        async def bank_pay(cents: int) -> str:
+            [listed] = await run.tools("bank.pay")
+            return await listed.call({"customer": "ann", "cents": cents})
+
+        await converse(run.model_url("bill", "backed"), bank_pay if seed % 2 else pay.for_model_with(customer="ann"))
+
+    start(env, agent).result()
     sent = [request["cents"] for _, request in env.calls]
     assert sent == [cents for i, cents in enumerate(wanted) if cents < 0 or cents not in wanted[:i]]
     assert len(model.requests) == replies
