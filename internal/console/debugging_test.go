@@ -110,6 +110,8 @@ func TestFailedRunStartsWithTheExceptionBehindIt(t *testing.T) {
 	s.expect("vera", "/runs/"+runOf(t, id), "Leases and history mail: ValueError: bad", "mail failed: not found", "Steps")
 	s.failRuns(errors.New("out of stock"))
 	s.expect("vera", "/runs/"+runOf(t, id), "Leases and history out of stock")
+	s.hideFields()
+	s.expect("vera", "/runs/"+runOf(t, id), "A data policy hides its error", "!out of stock")
 }
 
 func TestRunListHidesChildren(t *testing.T) {
