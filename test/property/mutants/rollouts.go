@@ -35,7 +35,7 @@ func rollouts() []mutant {
 		},
 		{
 			"rollout: signature", "a Python app of another release drops a field",
-			[]edit{{file: "pkg/tools/httptool/python.go", old: `s.python && req.Signature != ""`, new: "false"}},
+			[]edit{{file: "pkg/tools/httptool/python.go", old: `req.Signature != ""`, new: "false"}},
 			test{"./pkg/tools/httptool", "TestPythonCallAndLookupPassTheCallersSignature"},
 		},
 		{
