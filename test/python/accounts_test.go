@@ -50,7 +50,9 @@ func TestRunPageShowsAToolsException(t *testing.T) {
 	s := startAccounts(t)
 	pages, err := console.New(console.Options{
 		Control: control.New(s.Operator, control.Options{}),
-		Who:     func(*http.Request) (access.Person, bool) { return access.Person{Name: "vera", Role: access.Viewer}, true },
+		Who: func(*http.Request) (access.Person, bool) {
+			return access.Person{Name: "vera", Role: access.Viewer}, true
+		},
 	})
 	s.must(err)
 	const card = "4242-4242"
