@@ -59,6 +59,7 @@ def test_bug_in_a_retried_step_undoes_nothing(env: Env) -> None:
     with pytest.raises(AssertionError, match="bug: AttributeError"):
         env.start(reads_rate).result()
     assert sent(env) == ["pay ann"]
+    assert len(errors) <= 97
 
 
 @dataclasses.dataclass
