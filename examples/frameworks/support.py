@@ -1,9 +1,28 @@
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+
 import leasehold
-from pydantic_ai import Agent, ModelMessage
+from openai import DefaultAsyncHttpxClient
+from pydantic import BaseModel
+from pydantic_ai import Agent, ModelMessagesTypeAdapter
 from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.providers.openai import OpenAIProvider
 
-app = leasehold.App()
+http = DefaultAsyncHttpxClient()
+
+
+@asynccontextmanager
+async def lifespan(role: str) -> AsyncIterator[None]:
+    async with http:
+        yield
+
+
+app = leasehold.App(lifespan=lifespan)
+
+
+class Chat(BaseModel):
+    customer: str
+    turns: list[str] = []  # each has its messages as JSON
 
 
 @app.tool
@@ -15,14 +34,15 @@ def refund(customer: str, order: int) -> str:
 
 
 @app.workflow
-async def chat(run: leasehold.Run, customer: str) -> None:
-    tools = [refund.for_model_with(customer=customer)]
-    history: list[ModelMessage] = []
-    number = 1
-    while text := await run.signal(f"message-{number}", "say", str):
-        provider = OpenAIProvider(base_url=run.model_url(f"reply-{number}", "main"), api_key="unused")
-        agent = Agent(OpenAIChatModel("main", provider=provider), instructions="Help the customer.", tools=tools)
-        result = await agent.run(text, message_history=history)
-        history = result.all_messages()
-        await run.publish(f"answer-{number}", "answer", result.output)
-        number += 1
+async def chat(run: leasehold.Run, state: Chat) -> None:
+    text = await run.signal("message", "say", str)
+    if not text:
+        return
+    provider = OpenAIProvider(base_url=run.model_url("reply", "main"), api_key="unused", http_client=http)
+    tools = [refund.for_model_with(customer=state.customer)]
+    agent = Agent(OpenAIChatModel("main", provider=provider), instructions="Help the customer.", tools=tools)
+    history = [message for turn in state.turns for message in ModelMessagesTypeAdapter.validate_json(turn)]
+    result = await agent.run(text, message_history=history)
+    await run.publish("answer", "answer", result.output)
+    turns = [*state.turns, result.new_messages_json().decode()]
+    run.continue_as_new(Chat(customer=state.customer, turns=turns[-20:]))
