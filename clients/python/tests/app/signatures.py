@@ -10,6 +10,7 @@ import leasehold
 async def double(run: leasehold.Run, number: int) -> int:
     assert_type(await pay("ann"), str)
     assert_type(mail("ann"), str)
+    assert_type(await pay.__wrapped__("ann"), str)
     assert_type(await run.call("a", mail, to="ann"), str)
     assert_type(await run.call("b", "crm.note", {}, result=int), int)
     assert_type(await run.do("c", len, "text"), int)

@@ -2,7 +2,7 @@ import asyncio
 import copy
 import functools
 import typing
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
 
 from . import for_model, threads
@@ -155,12 +155,16 @@ class Tool(Generic[P, T]):
 class AsyncTool(Tool[P, T]):
     """The tool of an `async def`."""
 
+    __wrapped__: Callable[P, Coroutine[Any, Any, T]]
+
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> Step[T]:
         return step(caller_of(self._definition.name), self._request("", args, kwargs))
 
 
 class SyncTool(Tool[P, T]):
     """The tool of a plain `def`. A call blocks its thread."""
+
+    __wrapped__: Callable[P, T]
 
     def __call__(self, /, *args: P.args, **kwargs: P.kwargs) -> T:
         execution = caller_of(self._definition.name)
