@@ -12,6 +12,7 @@ from leasehold._app.tool import AsyncTool, SyncTool
 # Users get these from the package, so the arguments of their constructors are private.
 NOT_CONSTRUCTED = (
     leasehold.AsyncTaskHandle,
+    leasehold.ConfiguredTool,
     leasehold.Future,
     leasehold.Run,
     leasehold.Step,
