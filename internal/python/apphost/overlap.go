@@ -25,6 +25,9 @@ const (
 	ready
 	// postponed work has failed. It is served once no other is running, because its retry may park the run.
 	postponed
+	// held work is a reply that calls a tool. It is journaled after the work beside it, for which that call would wait anyway.
+	// Otherwise a replay would get the reply at once, and its call could arrive before a guardrail's repeated request.
+	held
 )
 
 // prefetch is the work of a local step that has started before its turn.
@@ -36,6 +39,9 @@ type prefetch struct {
 	// value and err are the outcome of a doRequest's function.
 	value raw
 	err   error
+
+	// beside has the work that was open when this was first found held. Only the run's goroutine uses it.
+	beside []*prefetch
 }
 
 func prefetchOf(m message) *prefetch {
@@ -46,6 +52,8 @@ func prefetchOf(m message) *prefetch {
 }
 
 func isPrefetched(m message) bool { return prefetchOf(m) != nil }
+
+func isHeld(m message) bool { return isPrefetched(m) && prefetchOf(m).state.Load() == held }
 
 // newTurn starts what may overlap, once no recorded step is expected. It returns the index of the waiting message whose
 // turn it is, or -1.
@@ -80,10 +88,33 @@ func (s *sequence) newTurn() int {
 		started = append(started, r.head().ID)
 		hasFunction = hasFunction || isFunction
 	}
-	if active > 0 {
-		return -1
+	if i := s.releasedReply(); i >= 0 || active > 0 {
+		return i
 	}
-	return 0
+	return slices.IndexFunc(s.waiting, func(m message) bool { return !isHeld(m) })
+}
+
+// releasedReply returns the index of a held reply that waits for no other work, or -1.
+func (s *sequence) releasedReply() int {
+	var open []*prefetch
+	var replies []int
+	for i, m := range s.waiting {
+		if isHeld(m) {
+			replies = append(replies, i)
+		} else if isPrefetched(m) {
+			open = append(open, prefetchOf(m))
+		}
+	}
+	for _, i := range replies {
+		p := prefetchOf(s.waiting[i])
+		if p.beside == nil {
+			p.beside = open
+		}
+		if !slices.ContainsFunc(p.beside, func(other *prefetch) bool { return slices.Contains(open, other) }) {
+			return i
+		}
+	}
+	return -1
 }
 
 // isInstant reports whether a request neither waits nor shows anything outside the run.
@@ -131,21 +162,23 @@ func (e *execution) startPrefetch(root context.Context, r request) bool {
 			p.state.Store(state)
 			e.requests.wake()
 		}()
-		if work() {
+		if final, callsTool := work(); final && callsTool {
+			state = held
+		} else if final {
 			state = ready
 		}
 	})
 	return true
 }
 
-// workOf returns the function of a prefetch, which reports whether that is ready, or nil.
-func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() bool {
+// workOf returns the function of a prefetch, or nil. Its results are as for relay.Conversation.Prefetch.
+func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() (final, callsTool bool) {
 	switch r := r.(type) {
 	case *doRequest:
-		return func() bool {
+		return func() (bool, bool) {
 			p.value, p.err = e.runFunction(ctx, r)
 			// The code may react to the error of a single function by cancelling the other work.
-			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0
+			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0, false
 		}
 	case *modelRequest:
 		if conversation, err := e.conversation(ctx, r); err == nil {

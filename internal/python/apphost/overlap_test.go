@@ -43,6 +43,22 @@ func TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause(t *testing.T) {
 	s.wantCalls()
 }
 
+func TestReplyThatCallsAToolFollowsTheStepsBesideIt(t *testing.T) {
+	s := setup(t)
+	offersPay := strings.Replace(askModel(2), `"body":{`, `"functions":{"pay":"pay"},"body":{"tools":[{"type":"function","function":{"name":"pay"}}],`, 1)
+	app := s.overlapping().play(`
+		> {"op":"do","ref":1,"id":"guard"}
+		< {"op":"execute","ref":1}
+	`).play(offersPay)
+	for ref := 3; ref < 8; ref++ { // the model answers request 2 meanwhile
+		app.play(askModel(ref)).play(fmt.Sprintf(`< {"op":"reply","ref":%d}`, ref) + reacts)
+	}
+	app.play(`
+		> {"op":"result","ref":1}
+		< {"op":"reply","ref":1}` + reacts + `
+		< {"op":"reply","ref":2,"value":"~pay"}`)
+}
+
 func TestOverlappingStepsReplayInOrderOfCompletion(t *testing.T) {
 	s := setup(t)
 	s.overlapping().play(`

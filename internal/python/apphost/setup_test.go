@@ -37,7 +37,8 @@ var operator = store.Actor{Name: "test", Reason: "a test"}
 // plays the app through a peer, and the dispatcher through complete.
 //
 // The worker has the tools "pay", "refund", "login" (whose "password" has a data rule) and "once" (with once_within),
-// the model "main", which always says "Hello", and the Go workflow "double", which fails for a negative input.
+// the model "main", which says "Hello" and calls "pay" if that is offered,
+// and the Go workflow "double", which fails for a negative input.
 type scene struct {
 	*ledgertest.Scene
 
@@ -101,7 +102,13 @@ func workerConfig() worker.Config {
 
 func agentConfig(t *testing.T) agent.Config {
 	t.Helper()
-	server := modeltest.Start(func(modeltest.Request) modeltest.Reply { return modeltest.Reply{Text: "Hello"} })
+	server := modeltest.Start(func(r modeltest.Request) modeltest.Reply {
+		reply := modeltest.Reply{Text: "Hello"}
+		if len(r.Tools) > 0 {
+			reply.Calls = append(reply.Calls, modeltest.Call("pay", "{}"))
+		}
+		return reply
+	})
 	t.Cleanup(server.Close)
 	model, err := openai.New(openai.Config{BaseURL: server.BaseURL, Model: "scripted"})
 	must(t, err)

@@ -39,8 +39,9 @@ type Conversation interface {
 	// Send returns the body of a checked and journaled reply. It waits through outages and at its limits.
 	Send(ctx context.Context, id workflow.StepID, req Request) ([]byte, error)
 	// Prefetch returns a function that makes the first model call of the next Send, or nil if that call is not allowed.
-	// The function does not use the run, so another goroutine may call it. It reports whether Send needs no further call.
-	Prefetch(ctx context.Context, id workflow.StepID, req Request) func() bool
+	// The function does not use the run, so another goroutine may call it. It reports whether Send needs no further call,
+	// and whether the reply calls a tool.
+	Prefetch(ctx context.Context, id workflow.StepID, req Request) func() (final, callsTool bool)
 }
 
 // Agent is what the built-in agent lends to frameworks.

@@ -60,15 +60,16 @@ type relayedReply struct {
 	Raw *rawReply `json:"raw,omitempty"`
 }
 
-func (r *relayer) Prefetch(ctx context.Context, id workflow.StepID, req relay.Request) func() bool {
+func (r *relayer) Prefetch(ctx context.Context, id workflow.StepID, req relay.Request) func() (final, callsTool bool) {
 	planned, limit, err := r.plan(req, retries{})
 	if err != nil || limit != "" {
 		return nil
 	}
-	return func() bool {
+	return func() (bool, bool) {
 		r.prefetched = new(r.makeCall(ctx, id, planned, retries{}))
 		end := endingOf(r.prefetched.resp)
-		return r.prefetched.failure == nil && end != broken && end != filtered
+		callsTool := slices.ContainsFunc(r.prefetched.resp.Message.Calls, func(c ToolCall) bool { return req.Functions[c.Name] != "" })
+		return r.prefetched.failure == nil && end != broken && end != filtered, callsTool
 	}
 }
 
