@@ -37,7 +37,7 @@ their tool's query. It needs the tools' credentials and the data keys. Without
   not found          held, and not found by the tool's query
   may have happened  held, and not looked up: look for it at the service
   may be undone      this effect's undo can be neither listed nor queried
-  may have succeeded the task has failed since, after a timeout or a race
+  may have succeeded the task has failed since, after a timeout, race or failed step
   may be signalled   the task waits for a signal that may have been lost
   catching up        a release would leave this task out
   unauditable        the tool has no list or is not configured here

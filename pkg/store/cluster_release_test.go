@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -117,7 +118,7 @@ func TestReleaseDoesNotUndoARunThatHasRacedSinceTheLoss(t *testing.T) {
 	t.Parallel()
 	const selection = `{"select":{"winner":"go"}}`
 	for _, tt := range []struct {
-		name, entry               string
+		name, entry, failure      string
 		inChild, beforeLoss, sent bool
 	}{
 		{name: "a selection", entry: selection},
@@ -126,6 +127,9 @@ func TestReleaseDoesNotUndoARunThatHasRacedSinceTheLoss(t *testing.T) {
 		{name: "a handled timeout", entry: `{"note":{"expired":{"step_id":"slow","depth":1}}}`},
 		{name: "a returned timeout", entry: `{"note":{"final":true,"overdue":true}}`},
 		{name: "a signal that was not there", entry: `{"note":{"empty":true}}`},
+		{name: "a handled error of a read", entry: `{"note":{"error":{"message":"down"}}}`},
+		{name: "a returned error of a read", entry: `{"do":1}`, failure: `{"failed_steps":["read"]}`},
+		{name: "a returned error of a call", entry: `{"do":1}`, failure: `{"failed_steps":["pay"]}`, sent: true},
 		{name: "a selection before the loss", entry: selection, beforeLoss: true, sent: true},
 		{name: "no race", entry: `{"do":1}`, sent: true},
 	} {
@@ -145,7 +149,7 @@ func TestReleaseDoesNotUndoARunThatHasRacedSinceTheLoss(t *testing.T) {
 			if tt.beforeLoss {
 				b.loseHistory()
 			}
-			h.must(store.WriteFail, nil)
+			h.record(store.WriteFail, "", cmp.Or(tt.failure, "{}"))
 			b.relay()
 			undo := b.acquire(parse(t, b.text(`SELECT run_id::text FROM leasehold.agent_runs WHERE workflow = 'compensation'`)), ttl).plan("undo", "refund", classNone)
 			events, err := b.recovery().PossibleEvents(b.ctx, []byte("null"))

@@ -45,7 +45,7 @@ func LagAdvice(l dbquery.Lag) string {
 	case "undone":
 		return "the service has its undo, so it had failed: deny its held call, or if that has happened, cancel the task and record the call"
 	case "timed_out":
-		return "it has failed after a timeout or a race, but may have succeeded in the lost period: deny its undo if its later steps have happened, and otherwise approve it"
+		return "it has failed after a timeout, race or failed step, but may have succeeded in the lost period: deny its undo if its later steps have happened, and otherwise approve it"
 	case "keyed":
 		return "the release sends its call with its key, and the next audit looks up what follows"
 	case "ordered":

@@ -33,7 +33,7 @@ const (
 	MayHaveHappened = "may have happened"  // the operation is held, and only an operator can look it up
 	auditUndo       = "may be undone"      // the operation's undo can be neither listed nor queried
 	auditSignal     = "may be signalled"   // the task waits for a signal
-	auditSuccess    = "may have succeeded" // the task has failed since the loss, after a timeout or a race
+	auditSuccess    = "may have succeeded" // the task has failed since the loss, after a timeout, race or failed step
 	auditLagging    = "catching up"        // a release leaves the task out
 )
 

@@ -69,7 +69,7 @@ func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
 		case e.Kind == "signal":
 			a.found = append(a.found, &Difference{Verdict: auditSignal, Task: e.Task, Detail: "it waits for " + e.Subject})
 		case e.Kind == "success":
-			a.found = append(a.found, &Difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has failed since the loss, after a timeout or a race"})
+			a.found = append(a.found, &Difference{Verdict: auditSuccess, Task: e.Task, Detail: "it has failed since the loss, after a timeout, race or failed step"})
 		case !a.listed[e.Subject]:
 			if err := a.lookUpUndo(ctx, e, waitUntil); err != nil {
 				return err

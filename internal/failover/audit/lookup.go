@@ -227,7 +227,7 @@ func (l *lookup) query(ctx context.Context) error {
 	case outcome.Kind != tools.Absent:
 		l.unsure("its query has failed", true)
 	case !l.call.Fixed:
-		l.unsure("its id is not found, but the workflow or model may have used another", false)
+		l.unsure("its id is not found, but the workflow or model may have used another id or taken another branch", false)
 	case l.call.SettleLeft > 0:
 		l.finding.again = time.Now().Add(l.call.SettleLeft)
 		l.unsure(auditAgainAt(l.finding.again), true)

@@ -36,7 +36,7 @@ $$ SELECT a.name FROM run_waits w, unnest(w.operations) AS a(name) WHERE w.run_i
 -- possible_events lists what the lost history may have done to a task without making one of its held calls:
 --   undo     it undid the effect of an operation by the tool subject; undo has what a query needs, if the id is certain
 --   signal   it received the signal subject
---   success  it succeeded, where a timeout or a race has now failed it
+--   success  it succeeded, where a timeout, race or failed step has now failed it
 -- p_senders describes the caller's tools.
 CREATE OR REPLACE FUNCTION leasehold.possible_events(p_senders jsonb)
 RETURNS TABLE (kind text, root_task text, task_id text, subject text, operation_id text, undo jsonb)

@@ -36,14 +36,32 @@ BEGIN
       AND (j.payload ? 'select' OR j.payload -> 'cancel' ? 'steps' OR j.payload -> 'note' ?| '{expired,overdue,empty}'));
 END $$;
 
--- may_have_succeeded reports whether a run that has failed since the loss may have had better timing in the lost history.
+-- step_failed_since_loss reports whether a local step of a task's family has failed since the loss. A read that meets an
+-- outage during the recovery may have worked in the lost history. A handled error is a note, and a returned one is listed
+-- with the failure of its attempt.
+CREATE OR REPLACE FUNCTION leasehold.step_failed_since_loss(p_task text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_since timestamptz := (SELECT l.acknowledged_at FROM lost_history l);
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM family_runs(p_task) f, LATERAL (
+      SELECT jsonb_array_elements_text(CASE
+          WHEN j.kind IN ('fail','retry') AND jsonb_typeof(j.payload -> 'failed_steps') = 'array' THEN j.payload -> 'failed_steps'
+          WHEN j.payload -> 'note' ? 'error' THEN jsonb_build_array(j.step_id) END)
+      FROM all_run_journal j WHERE j.run_id = f.run_id AND j.created_at >= v_since
+      EXCEPT SELECT o.step_id FROM all_operations o WHERE o.run_id = f.run_id
+      EXCEPT SELECT j.step_id FROM all_run_journal j WHERE j.run_id = f.run_id AND j.payload ? 'child') s);
+END $$;
+
+-- may_have_succeeded reports whether a run that has failed since the loss may have had better luck in the lost history.
 -- Its undos could then take back what its caller was given. Even a rejected call does not exclude that after a race,
 -- because the lost history may not have made that call. A plan has only one path, so only a timeout changes its outcome.
 CREATE OR REPLACE FUNCTION leasehold.may_have_succeeded(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN timed_out_since_loss(p_run) OR (
-    SELECT raced_since_loss(r.task_id) FROM agent_runs r, lost_history l
+    SELECT raced_since_loss(r.task_id) OR step_failed_since_loss(r.task_id) FROM agent_runs r, lost_history l
     WHERE r.run_id = p_run AND r.status = 'failed' AND r.finished_at >= l.acknowledged_at AND r.workflow <> 'plan') IS TRUE;
 END $$;
 

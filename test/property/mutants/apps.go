@@ -46,6 +46,11 @@ func apps() []mutant {
 			test{"./internal/python/apphost", "TestTimeoutThatAnOlderReleaseHasPassedDoesNotRaise"},
 		},
 		{
+			"app: failed read", "a release undoes a run whose read has failed only in the recovery",
+			[]edit{{file: "migrations/functions/cluster/lost_release.sql", old: " OR step_failed_since_loss(r.task_id)", new: ""}},
+			test{"./pkg/store", "TestReleaseDoesNotUndoARunThatHasRacedSinceTheLoss"},
+		},
+		{
 			"app: hang-up", "a function starts after its caller has hung up",
 			[]edit{{file: server + "attempt.py", old: "if self._has_hung_up():", new: "if False:"}},
 			stalls,
