@@ -57,9 +57,10 @@ type stepPayload struct {
 	}
 
 	// The worker writes these when an attempt fails or the run parks.
-	Error     string
-	Events    []string
-	Questions []protocol.Question
+	Error       string
+	FailedSteps []protocol.StepID `json:"failed_steps"`
+	Events      []string
+	Questions   []protocol.Question
 
 	// The query adds these.
 	Operation store.OperationView
@@ -131,6 +132,7 @@ func (b *stepBuilder) add(e store.JournalEntry) {
 	case "complete", "cancel":
 		b.addEnd(e, store.StepCancelled)
 	case "fail":
+		b.addLastAttempts(e, p.FailedSteps)
 		b.addEnd(e, store.StepFailed)
 	case "now":
 		b.finish(e.CreatedAt, p.AvailableAt)

@@ -62,6 +62,17 @@ func (b *stepBuilder) addBackoff(id protocol.StepID, sleep stepSleep, until time
 	return found
 }
 
+// addLastAttempts ends the retried steps whose error has failed the run. Such an error has no entry of its own.
+func (b *stepBuilder) addLastAttempts(e store.JournalEntry, failed []protocol.StepID) {
+	for _, id := range failed {
+		if attempt, retried := b.retries[id]; retried {
+			st := b.byID[attempt.step]
+			st.Attempts = attempt.number
+			st.end(store.StepFailed, e.CreatedAt)
+		}
+	}
+}
+
 // addAttempt records an error that the workflow returned. The journal does not name its step.
 func (b *stepBuilder) addAttempt(e store.JournalEntry, message string) {
 	if e.RunID != b.run.RunID {

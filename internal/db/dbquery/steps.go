@@ -27,6 +27,7 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
               'conversation', d.reply -> 'conversation', 'limit', d.reply -> 'limit',
               'calls_tools', d.reply ? 'conversation' AND d.reply @> '{"calls": [{"kind": "tool"}]}')
             FROM (SELECT j.payload -> 'do' OFFSET 0) d(reply)))
+        WHEN j.kind = 'fail' THEN jsonb_build_object('failed_steps', j.payload -> 'failed_steps')
         WHEN j.kind IN ('step','note','retry','park') AND jsonb_typeof(j.payload) = 'object' THEN j.payload - 'do' END AS payload
     FROM (SELECT x.revision, x.kind, x.step_id, x.created_at, x.payload FROM leasehold.all_run_journal x WHERE x.run_id = l.run_id) j
     UNION ALL

@@ -49,9 +49,12 @@ def test_step_is_retried_without_an_attempt_of_the_run(env: Env) -> None:
 @pytest.mark.parametrize(("error", "left"), [(OSError("down"), 2), (leasehold.PermanentError("down"), 4)])
 def test_last_or_permanent_error_fails_the_run(env: Env, error: Exception, left: int) -> None:
     errors[:] = [error] * 5
+    task = env.start(reads_rate)
     with pytest.raises(leasehold.TaskFailedError, match="down"):
-        env.start(reads_rate).result()
+        task.result()
     assert len(errors) == left
+    retried = [(s["status"], s["attempts"]) for s in run_of(task, "/steps")["items"] if s.get("attempts", 1) > 1]
+    assert retried == ([("failed", 3)] if left == 2 else [])
 
 
 def test_bug_in_a_retried_step_undoes_nothing(env: Env) -> None:
