@@ -35,11 +35,20 @@ func (r *callRequest) hasToolOf(id protocol.StepID) bool {
 	return strings.HasPrefix(string(id), r.Name+":")
 }
 
+// endedUnregistered reports whether a recorded call like r has ended without an operation, as under a timeout that had
+// already passed. Only its id has its request. If r skipped that id, it would get the outcome of the next equal call.
+func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
+	if n.engine.Registered(id) || n.given[id] {
+		return false
+	}
+	return strings.HasPrefix(string(id), r.Name+":"+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
+}
+
 // name gives a recorded call its id, even if the data rules have changed since. That holds also if a changed
 // call has taken the id, so that the run blocks instead of sending the recorded request again.
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
-		if r.hasToolOf(id) && n.engine.Requested(id, r.Name, r.Value, r.History) {
+		if r.hasToolOf(id) && (n.engine.Requested(id, r.Name, r.Value, r.History) || n.endedUnregistered(id, r)) {
 			n.unmatched = slices.Delete(n.unmatched, i, i+1)
 			n.given[id] = true
 			return id

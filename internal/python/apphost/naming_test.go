@@ -47,3 +47,17 @@ func TestChangedCallBlocksTheRun(t *testing.T) {
 	s.awaitBlocked(`"requested":.*pay:015abd7f5c:1`)
 	s.wantCalls("pay:015abd7f5c:1")
 }
+
+func TestCallThatEndedWithoutAnOperationKeepsItsIDOnAReplay(t *testing.T) {
+	const calls = `
+		> {"op":"timeout","ref":1,"id":"limit","ms":0,"alone":true}
+		< {"op":"reply","ref":1}
+		> {"op":"call","ref":2,"name":"pay","value":{},"timeout":"limit","alone":true}
+		< {"op":"reply","ref":2,"id":"~:1$","error":{"kind":"timeout"}}
+		> {"op":"call","ref":3,"name":"pay","value":{},"alone":true}`
+	const paid = `< {"op":"reply","ref":3,"id":"~:2$","value":"paid"}`
+	s := setup(t)
+	app := s.execution().play(calls)
+	s.succeed("pay", `"paid"`)
+	app.play(paid).replay().play(calls).play(paid)
+}
