@@ -144,7 +144,11 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 		for _, s := range steps {
 			next.Steps = append(next.Steps, s.id)
 		}
-		if err := r.Sleep(stepctx.WithBackoff(ctx, next), backoffID, pause); err != nil {
+		left := pause
+		if ended := r.hosted[id].AttemptsEnded; attempt <= len(ended) {
+			left = max(time.Until(ended[attempt-1].Add(pause)), 0)
+		}
+		if err := r.Sleep(stepctx.WithBackoff(ctx, next), backoffID, left); err != nil {
 			return err
 		}
 		pause *= 2

@@ -3,6 +3,7 @@ package apphost
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/python/hosting"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -21,11 +22,16 @@ func (e *execution) do(ctx context.Context, r *doRequest) (raw, error) {
 }
 
 func (e *execution) recordFunction(ctx context.Context, r *doRequest) (raw, error) {
-	e.engine.Declare(r.ID, hosting.Step{Result: r.Result})
+	declared := hosting.Step{Result: r.Result}
+	for _, a := range r.prefetched {
+		declared.AttemptsEnded = append(declared.AttemptsEnded, a.ended)
+	}
+	e.engine.Declare(r.ID, declared)
 	function := func(ctx context.Context) (raw, error) {
-		if first := r.prefetch; first != nil {
-			r.prefetch = nil
-			return first.value, first.err
+		if len(r.prefetched) > 0 {
+			a := r.prefetched[0]
+			r.prefetched = r.prefetched[1:]
+			return a.value, a.err
 		}
 		return e.runFunction(ctx, r)
 	}
@@ -34,6 +40,34 @@ func (e *execution) recordFunction(ctx context.Context, r *doRequest) (raw, erro
 		return workflow.Do(ctx, e.run, r.ID, function)
 	}
 	return workflow.Step(ctx, e.run, r.ID, workflow.Policy{Attempts: r.Retry.Attempts, Backoff: r.Retry.Backoff.duration()}, function)
+}
+
+// attempt is the outcome of one run of a step's function.
+type attempt struct {
+	value raw
+	err   error
+	ended time.Time
+}
+
+// maxPrefetchPause is the longest backoff for which a run.all keeps its worker's slot. A longer one parks the run.
+const maxPrefetchPause = 30 * time.Second
+
+// prefetchFunction runs a function before its turn, and returns its last error. In a run.all it also makes the retries,
+// with the pauses of workflow.Policy. The pauses of all the steps would otherwise add up.
+func (e *execution) prefetchFunction(ctx context.Context, r *doRequest) error {
+	first := r.Retry.Backoff.duration()
+	for pause := first; ; pause = min(2*pause, 100*first) {
+		value, err := e.runFunction(ctx, r)
+		r.prefetched = append(r.prefetched, attempt{value, err, time.Now()})
+		if err == nil || r.permanent || r.Group == "" || r.attempts >= r.Retry.Attempts || pause > maxPrefetchPause {
+			return err
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return err
+		}
+	}
 }
 
 // runFunction has the app run the function of a step once.
@@ -50,6 +84,7 @@ func (e *execution) runFunction(ctx context.Context, r *doRequest) (raw, error) 
 	case err != nil:
 		return nil, err
 	case result.Raised != nil:
+		r.permanent = result.Raised.Permanent
 		return nil, result.Raised.ofFunction()
 	}
 	return result.Value, nil

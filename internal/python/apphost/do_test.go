@@ -14,3 +14,17 @@ func TestLateResultDoesNotAnswerTheNextAttempt(t *testing.T) {
 	`).replay().play(request + `
 		< {"op":"reply","ref":1,"id":"load","value":"fresh"}`)
 }
+
+func TestPauseOfAnOverlappingRetryIsNotRepeatedInItsTurn(t *testing.T) {
+	s := setup(t)
+	s.overlapping().play(`
+		> {"op":"do","ref":1,"id":"a","group":"a","retry":{"attempts":2,"backoff_ms":50}}
+		< {"op":"execute","attempt":0}
+		> {"op":"result","ref":1,"raised":{"type":"OSError"}}
+		< {"op":"execute","attempt":1}
+		> {"op":"result","ref":1,"attempt":1,"value":"A"}
+		< {"op":"reply","ref":1,"value":"A"}`)
+	if !s.hasRecord(`"sleep": {"ms": 0,`) {
+		t.Error("the journal lacks a backoff of no length")
+	}
+}

@@ -151,6 +151,10 @@ type doRequest struct {
 
 	// attempts is how often this execution has started the function.
 	attempts int
+	// permanent is set once the function has raised an error that no retry follows.
+	permanent bool
+	// prefetched has the attempts that ran before the step's turn, and that the engine has yet to get.
+	prefetched []attempt
 }
 
 // retryPolicy has the fields of a workflow.Policy. It is zero for a step without retries.

@@ -36,9 +36,8 @@ type prefetch struct {
 	// state leaves running after the fields below are set.
 	state atomic.Int32
 	took  time.Duration
-	// value and err are the outcome of a doRequest's function.
-	value raw
-	err   error
+	// err is the last error of a doRequest's function.
+	err error
 
 	// beside has the work that was open when this was first found held. Only the run's goroutine uses it.
 	beside []*prefetch
@@ -176,7 +175,7 @@ func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() (
 	switch r := r.(type) {
 	case *doRequest:
 		return func() (bool, bool) {
-			p.value, p.err = e.runFunction(ctx, r)
+			p.err = e.prefetchFunction(ctx, r)
 			// The code may react to the error of a single function by cancelling the other work.
 			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0, false
 		}

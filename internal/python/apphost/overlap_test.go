@@ -32,10 +32,12 @@ func TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause(t *testing.T) {
 		< {"op":"execute","ref":1}
 	`).play(askModel(2)).play(`
 		< {"op":"reply","ref":2,"value":"~Hello"}
-		> {"op":"now","ref":3,"id":"now"}
+		> {"op":"do","ref":3,"id":"other","group":"other"}
 		> {"op":"call","ref":4,"name":"pay","value":{},"start":true}
 		> {"op":"do","ref":5,"id":"behind","group":"behind"}` + reacts + `
-		< {"op":"reply","ref":3}` + reacts + `
+		< {"op":"execute","ref":3}
+		> {"op":"withdraw","ref":3}
+		< {"op":"stop","ref":3}
 		> {"op":"result","ref":1}
 		< {"op":"reply","ref":1,"pauses":true}
 		> {"op":"withdraw","ref":4}` + reacts + `

@@ -41,6 +41,8 @@ type Step struct {
 	Result Type
 	// Signature and UndoSignature are set for the call of a decorated function. They are the digests that the workflow knows.
 	Signature, UndoSignature string
+	// AttemptsEnded is set for a local step whose first attempts ran ahead. The pause after each counts from its end.
+	AttemptsEnded []time.Time
 	// Input is set for a child.
 	Input Type
 	// History is set for a call or child.

@@ -105,6 +105,21 @@ def test_sixteen_functions_of_all_run_at_once(env: Env) -> None:
     assert (len(counts), max(counts)) == (40, 16)
 
 
+def test_retries_of_all_overlap(env: Env) -> None:
+    reads: list[str] = []
+    together = threading.Barrier(3, timeout=10)
+
+    def read(id: str) -> str:
+        reads.append(id)
+        if reads.count(id) < 3:
+            raise OSError
+        together.wait()
+        return id
+
+    task = start(env, lambda run: run.all(*(run.do(id, read, id).retry(backoff=0.1) for id in "abc")))
+    assert task.result() == list("abc")
+
+
 def test_functions_under_gather_take_turns(env: Env) -> None:
     session = asyncio.Lock()
 

@@ -35,7 +35,7 @@ def test_tool_can_be_offered_without_its_encrypted_field(model_env: Env, model: 
     task = start(model_env, agent)
     assert task.result() == "paid"
     assert len(model.requests) == 2
-    assert "secret" not in str(run_of(task, "/journal"))
+    assert "secret" not in str(run_of(task, "/steps"))
 
 
 @pytest.mark.parametrize("parameter", ["customer", "renamed"])
@@ -54,7 +54,7 @@ def test_arguments_of_a_local_function_are_not_shown(
     task = start(model_env, lambda run: converse(run.model_url("bill", "main", local=["settle"]), settle))
     assert task.result() == ["paid", "Done"]
     assert model_env._engine
-    paths = [f"/tasks/{task.id}/stream", *(f"/runs/{run_of(task)['run_id']}/{part}" for part in ("journal", "steps"))]
+    paths = [f"/tasks/{task.id}/stream", f"/runs/{run_of(task)['run_id']}/steps"]
     shown = "".join(model_env._engine._http.get(path).raise_for_status().text for path in paths)
     assert "settle" in shown
     assert "secret" not in shown

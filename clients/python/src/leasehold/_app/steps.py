@@ -53,7 +53,7 @@ class Step(Coroutine[Any, Any, T_co]):
         The error of the last attempt fails the run, unless the workflow handles it.
 
         Args:
-            attempts: How often the function runs at most. A restart does not reset the count.
+            attempts: How often the function runs at most. A restart repeats only attempts that were not journaled.
             backoff: The pause after the first attempt, in seconds if it is a number. It doubles, up to 100 times that.
             timeout: The limit of each attempt. An `async def` is then cancelled. A plain `def` goes on in its
                 thread, and its result is dropped.
