@@ -4,9 +4,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/python/hosting"
@@ -23,12 +23,14 @@ type naming struct {
 	worker hosting.Worker
 	// unmatched has the recorded calls whose request has not come, oldest first.
 	unmatched []protocol.StepID
-	given     map[protocol.StepID]bool
+	// counts has, for each tool and digest, the occurrence up to which all ids are given or registered.
+	counts map[string]int
+	given  map[protocol.StepID]bool
 }
 
 func newNaming(engine hosting.Engine, worker hosting.Worker, recorded []protocol.StepID) naming {
 	derived := slices.DeleteFunc(slices.Clone(recorded), func(id protocol.StepID) bool { return !derivedID.MatchString(string(id)) })
-	return naming{engine, worker, derived, map[protocol.StepID]bool{}}
+	return naming{engine, worker, derived, map[string]int{}, map[protocol.StepID]bool{}}
 }
 
 func (r *callRequest) hasToolOf(id protocol.StepID) bool {
@@ -49,15 +51,18 @@ func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
 		if r.hasToolOf(id) && (n.engine.Requested(id, r.Name, r.Value, r.History) || n.endedUnregistered(id, r)) {
-			n.unmatched = slices.Delete(n.unmatched, i, i+1)
+			// The match is usually the first, so moving those before it is cheaper than slices.Delete.
+			copy(n.unmatched[1:], n.unmatched[:i])
+			n.unmatched = n.unmatched[1:]
 			n.given[id] = true
 			return id
 		}
 	}
-	digest := digestWithout(r.Value, n.worker.ProtectedFields(r.Name))
-	for count := 1; ; count++ {
+	prefix := r.Name + ":" + digestWithout(r.Value, n.worker.ProtectedFields(r.Name)) + ":"
+	for {
+		n.counts[prefix]++
 		// A recorded call that differs only in a protected field may have yet to arrive.
-		if id := protocol.StepID(fmt.Sprintf("%s:%s:%d", r.Name, digest, count)); !n.given[id] && !n.engine.Registered(id) {
+		if id := protocol.StepID(prefix + strconv.Itoa(n.counts[prefix])); !n.given[id] && !n.engine.Registered(id) {
 			n.given[id] = true
 			return id
 		}
@@ -67,6 +72,10 @@ func (n *naming) name(r *callRequest) protocol.StepID {
 // takeBack frees the id of a call that was not made.
 func (n *naming) takeBack(id protocol.StepID) {
 	delete(n.given, id)
+	prefix := strings.TrimRight(string(id), "0123456789")
+	if count, err := strconv.Atoi(string(id[len(prefix):])); err == nil && count > 0 {
+		n.counts[prefix] = min(n.counts[prefix], count-1)
+	}
 	if n.engine.Registered(id) && !slices.Contains(n.unmatched, id) {
 		n.unmatched = slices.Insert(n.unmatched, 0, id)
 	}
