@@ -14,7 +14,8 @@ const earlyCongestion = 10
 // has been unsent for ParkAfter.
 //
 // A shorter delay is normal at full throughput, which parking would lower. It counts only if
-// the worker is stalled, or a rate limit sets the throughput.
+// the worker is stalled, or a rate limit sets the throughput. Without a rate limit, no delay counts in a queue
+// that the calls of parked runs leave fast.
 type congestion struct {
 	parkAfter time.Duration
 	slots     int
@@ -23,6 +24,16 @@ type congestion struct {
 	markers map[string]protocol.OperationID
 	// stalled is set if calls finish so slowly that one for each slot would take longer than ParkAfter.
 	stalled bool
+	// wasFast reports whether a tool's calls finished fast until a moment ago. Its stall may then be a short one.
+	wasFast func(tool string) bool
+	outflow outflow
+}
+
+func newCongestion(p *parkPolicy) *congestion {
+	return &congestion{
+		parkAfter: p.parkAfter, slots: p.slots, wasFast: p.wasFast,
+		outflow: outflow{parkAfter: p.parkAfter, slots: p.slots, queues: map[string]*sampledQueue{}},
+	}
 }
 
 // recordPace takes the number of calls that finished in the last period.
@@ -31,7 +42,7 @@ func (c *congestion) recordPace(finished int64, period time.Duration) {
 }
 
 // delayed returns the calls whose runs should park. calls must include the markers that still wait.
-func (c *congestion) delayed(calls []dbquery.WaitingCall) (ids []protocol.OperationID) {
+func (c *congestion) delayed(calls []dbquery.WaitingCall) (delayed []dbquery.WaitingCall) {
 	longest := map[string]time.Duration{}
 	for _, call := range calls {
 		if call.Queue != "" {
@@ -39,16 +50,19 @@ func (c *congestion) delayed(calls []dbquery.WaitingCall) (ids []protocol.Operat
 		}
 	}
 	for _, call := range calls {
+		if !call.RateLimited && c.outflow.isFast(call.Queue) {
+			continue
+		}
 		patience := c.parkAfter
-		if c.stalled || call.RateLimited {
+		if c.stalled && !c.wasFast(call.Tool()) || call.RateLimited {
 			patience /= earlyCongestion
 		}
 		if call.Held || max(call.Unsent, longest[call.Queue]) >= patience {
-			ids = append(ids, call.ID)
+			delayed = append(delayed, call)
 		}
 	}
 	c.renewMarkers(calls)
-	return ids
+	return delayed
 }
 
 // renewMarkers replaces each marker that has left its queue with the newest call, which will stay longest.

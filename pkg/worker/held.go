@@ -20,14 +20,14 @@ const heldCheck = 200 * time.Millisecond
 // other runs need their slots. It returns when ctx ends.
 func (w *Worker) parkHeld(ctx context.Context) {
 	var found time.Time
-	queues := congestion{parkAfter: w.cfg.ParkAfter, slots: w.cfg.Slots}
+	queues := newCongestion(w.parkPolicy)
 	counted := time.Now()
 	for pause := heldCheck; w.store.load != nil && loops.Sleep(ctx, pause); {
 		if period := time.Since(counted); period >= heldCheck {
 			queues.recordPace(w.parkPolicy.finished.Swap(0), period)
 			counted = time.Now()
 		}
-		if w.parkPolicy.backlog.Load() && w.markHeld(ctx, w.waiter.takeUnchecked(pause), &queues) {
+		if w.parkPolicy.backlog.Load() && w.markHeld(ctx, w.waiter.takeUnchecked(pause), queues) {
 			found = time.Now()
 		}
 		// Held calls come in crowds.
@@ -39,26 +39,30 @@ func (w *Worker) parkHeld(ctx context.Context) {
 }
 
 // markHeld reports whether any of the operations is held or delayed. After an error, the runs park at ParkAfter.
-func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*wait, queues *congestion) (found bool) {
+func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*wait, queues *congestion) bool {
 	if len(waits) == 0 {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(waits)), maps.Values(queues.markers))
-	calls, err := dbquery.WaitingCalls(ctx, w.store.load, ids)
+	samples := queues.outflow.due()
+	calls, err := dbquery.WaitingCalls(ctx, w.store.load, append(ids, samples...))
 	if err != nil {
 		w.log.DebugContext(ctx, "failed to check for held operations", "error", err)
 		return false
 	}
-	for _, id := range queues.delayed(calls) {
-		if wt, ok := waits[id]; ok {
+	queues.outflow.recordRead(samples, calls)
+	parked := map[*wait]bool{}
+	for _, call := range queues.delayed(calls) {
+		if wt, ok := waits[call.ID]; ok && !parked[wt] {
+			parked[wt] = true
+			queues.outflow.recordPark(call)
 			wt.held.Store(true)
 			signal(wt.changed)
-			found = true
 		}
 	}
-	return found
+	return len(parked) > 0
 }
 
 // takeUnchecked returns some open operations of each wait that has lasted for age, and again at growing intervals.

@@ -39,6 +39,7 @@ type toolLatency struct {
 	service, total time.Duration
 	// nextPark is the earliest time of the next early park.
 	nextPark time.Time
+	finished flow
 }
 
 func newParkPolicy(cfg Config) *parkPolicy {
@@ -61,9 +62,18 @@ func (p *parkPolicy) observe(ops []store.Operation) {
 			l.service += (service - l.service) / 16
 			l.total += (total - l.total) / 16
 		} else {
-			p.tools[op.Tool] = &toolLatency{service: service, total: total}
+			p.tools[op.Tool] = &toolLatency{service: service, total: total, finished: flow{parkAfter: p.parkAfter, slots: p.slots}}
 		}
+		p.tools[op.Tool].finished.add(1)
 	}
+}
+
+// wasFast reports whether a tool's calls have recently finished at a fast rate.
+func (p *parkPolicy) wasFast(tool string) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	l := p.tools[tool]
+	return l != nil && l.finished.isFast()
 }
 
 // shouldPark reports whether to park a run that has waited this long for tool, which may be empty.

@@ -86,6 +86,9 @@ type WaitingCall struct {
 	RateLimited bool
 }
 
+// Tool returns the tool of the call's queue, whose name starts with eight digits of a priority. It is empty without a queue.
+func (c WaitingCall) Tool() string { return c.Queue[min(8, len(c.Queue)):] }
+
 // -- name: WaitingCalls
 const waitingCallsSQL = `SELECT id, held, queue, unsent, rate_limited FROM leasehold.waiting_calls($1)`
 

@@ -1,0 +1,28 @@
+package worker
+
+import (
+	"math"
+	"time"
+)
+
+// flow is a moving average of the rate of some calls. The rate is fast from one call for each slot in ParkAfter:
+// such calls free the slots sooner than the parks at ParkAfter would.
+type flow struct {
+	parkAfter time.Duration
+	slots     int
+	// level was the rate at the time of the last add, as a multiple of the fast one.
+	level float64
+	at    time.Time
+}
+
+// add counts calls. The level is capped, so that any flow stops being fast within half of ParkAfter without calls.
+func (f *flow) add(calls int) {
+	f.level = min(f.current()+2*float64(calls)/float64(f.slots), math.E)
+	f.at = time.Now()
+}
+
+func (f *flow) isFast() bool { return f.current() >= 1 }
+
+func (f *flow) current() float64 {
+	return f.level * math.Exp(-2*time.Since(f.at).Seconds()/f.parkAfter.Seconds())
+}
