@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from starlette.responses import Response
 
 from .leftovers import Leftovers
+from .loops import Mailbox
 from .outcomes import Outcomes
 from .values import Codec
 
@@ -53,14 +54,28 @@ class Attempt:
         """Call back once the function has ended. If it has failed, also wait for the threads that it was awaiting."""
         self.ended.add_done_callback(lambda _: self._leftovers.after_threads(callback) if self._failed else callback())
 
-    async def response(self) -> Response:
+    async def response(self, network: Mailbox) -> Response:
         """Return the response before the caller gives up, whatever the function does."""
-        ended = asyncio.wrap_future(self.ended)
-        await asyncio.wait([ended], timeout=self._start_by - time.monotonic())
+        await self._wait(network, self._start_by - time.monotonic())
         self._refuse(lambda: self._outcomes.not_started(_LATE))
         if not self.ended.done():
-            await asyncio.wait([ended], timeout=max(0, self._deadline - time.monotonic()) + _UNWIND)
+            await self._wait(network, max(0, self._deadline - time.monotonic()) + _UNWIND)
         return self.ended.result() if self.ended.done() else self._outcomes.still_running()
+
+    async def _wait(self, network: Mailbox, seconds: float) -> None:
+        """Wait for `ended`, or that long. Through the mailbox, calls that end together wake the network's loop once."""
+        woken = network.loop.create_future()
+
+        def wake() -> None:
+            if not woken.done():
+                woken.set_result(None)
+
+        self.ended.add_done_callback(lambda _: network.put(wake))
+        timer = network.loop.call_later(seconds, wake)
+        try:
+            await woken
+        finally:
+            timer.cancel()
 
     async def run(self, prepare: Callable[[], Invocation | Response]) -> None:
         """`prepare` decodes the request, or returns a refusal."""

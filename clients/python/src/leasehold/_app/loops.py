@@ -23,10 +23,28 @@ class Mailbox:
         self.loop = loop
         self._calls: collections.deque[Callable[[], object]] = collections.deque()
         self._context = contextvars.Context()
+        self._wake_is_due = False
         self._woken = False
 
     def put(self, call: Callable[[], object]) -> None:
         self._calls.append(call)
+        self._wake()
+
+    def put_after_turn(self, call: Callable[[], object]) -> None:
+        """Like put, but wake the other loop only after this turn of the network's loop, which must be the caller's.
+
+        The other thread would otherwise take the GIL for each message of a burst.
+        """
+        self._calls.append(call)
+        if not self._wake_is_due:
+            self._wake_is_due = True
+            asyncio.get_running_loop().call_soon(self._wake_after_turn)
+
+    def _wake_after_turn(self) -> None:
+        self._wake_is_due = False
+        self._wake()
+
+    def _wake(self) -> None:
         if not self._woken:
             self._woken = True
             with contextlib.suppress(RuntimeError):  # the loop is closed

@@ -9,7 +9,6 @@ import time
 import urllib.parse
 from collections.abc import Callable
 
-from starlette.datastructures import Headers
 from starlette.requests import ClientDisconnect, Request
 from starlette.responses import Response
 from starlette.routing import Route
@@ -63,9 +62,9 @@ class ToolServer:
     async def serve(self, listener: socket.socket) -> None:
         """Serve until the loops stop, and then until each running call has ended or reached its limit."""
         routes = [
-            Route("/readyz", self._ready),
             Route("/tools/{name}", functools.partial(self._handle, False), methods=["POST"]),
             Route("/tools/{name}/lookup", functools.partial(self._handle, True), methods=["POST"]),
+            Route("/readyz", self._ready),
             Route("/{other:path}", self._misdirected, methods=["POST"]),
         ]
         await asgi.serve(routes, listener, self._loops.stopping)
@@ -81,15 +80,17 @@ class ToolServer:
 
     async def _handle(self, lookup: bool, request: Request) -> Response:
         arrived = time.monotonic() - self._loops.stalls.read_delay()
-        if not self._tokens.accept(request.headers.get("Authorization", "").removeprefix("Bearer ")):
+        # Starlette would search the list for each name. As there, the first of a repeated header counts.
+        headers = {key.decode("latin-1"): value.decode("latin-1") for key, value in reversed(request.scope["headers"])}
+        if not self._tokens.accept(headers.get("authorization", "").removeprefix("Bearer ")):
             return fail(401, "not_executed", "the token is wrong")
         name = request.path_params["name"]
-        operation = request.headers.get("X-Operation-Id", "")
-        limit = request.headers.get("Leasehold-Limit-Ms", "60000" if lookup else "")
+        operation = headers.get("x-operation-id", "")
+        limit = headers.get("leasehold-limit-ms", "60000" if lookup else "")
         if not operation or not limit.isdecimal():
             return fail(403, "not_executed", "the tool's entry needs `preset: python` and its headers")
-        call = Call(operation, request.headers.get("Traceparent"))
-        outcomes = Outcomes(name, lookup, operation, int(limit) / 1000, "Leasehold-Traceback" in request.headers)
+        call = Call(operation, headers.get("traceparent"))
+        outcomes = Outcomes(name, lookup, operation, int(limit) / 1000, "leasehold-traceback" in headers)
         try:
             async with asyncio.timeout(outcomes.limit):
                 body = await _read(request)
@@ -103,9 +104,9 @@ class ToolServer:
         if not lookup:
             self._running.add(operation)
             attempt.when_stopped(lambda: self._running.discard(operation))
-        prepare = functools.partial(self._prepare, name, lookup, request.headers, body)
-        self._loops.code.put(functools.partial(self._start, call, attempt, prepare))
-        response = await attempt.response()
+        prepare = functools.partial(self._prepare, name, lookup, headers, body)
+        self._loops.code.put_after_turn(functools.partial(self._start, call, attempt, prepare))
+        response = await attempt.response(self._loops.network)
         if call.tenant_was_read:
             response.headers["Leasehold-Per-Tenant"] = "1"
         return response
@@ -120,10 +121,10 @@ class ToolServer:
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    def _prepare(self, name: str, lookup: bool, headers: Headers, body: bytearray) -> Invocation | Response:
+    def _prepare(self, name: str, lookup: bool, headers: dict[str, str], body: bytearray) -> Invocation | Response:
         """Decode a request, which runs the user's validators."""
         try:
-            invocation = self._bind(name, lookup, exact.loads(body), headers.get("Leasehold-Signature", ""))
+            invocation = self._bind(name, lookup, exact.loads(body), headers.get("leasehold-signature", ""))
         except OtherSignatureError as error:  # with 409, other calls of the tool go on
             return fail(409, "not_executed", str(error))
         except (MisfitError, ValueError, RecursionError) as error:
@@ -132,9 +133,9 @@ class ToolServer:
             missing = f"the app has no {'lookup of' if lookup else 'tool'}"
             _log.warning("%s %r", missing, name)  # a data policy may hide the response from operators
             return fail(503, "not_executed", f"{missing} {name}")
-        if lost := _lost_fields(headers.get("Leasehold-Protected-Result", ""), invocation.result):
+        if lost := _lost_fields(headers.get("leasehold-protected-result", ""), invocation.result):
             return fail(409, "not_executed", f"the entry has a data rule for {lost}, which the result of {name} lacks")
-        if invocation.blocking and not lookup and "Leasehold-Needs-Cancel" in headers:
+        if invocation.blocking and not lookup and "leasehold-needs-cancel" in headers:
             return refuse(
                 f"tool {name} is a plain def, which nothing can stop before a resend. "
                 "Make it an `async def`, or remove `capabilities.attempts` from its entry"
