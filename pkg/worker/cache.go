@@ -4,6 +4,7 @@ import (
 	"container/list"
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -13,19 +14,21 @@ import (
 // cacheIdle is how long a parked execution is kept.
 const cacheIdle = 5 * time.Minute
 
-// maxHosted bounds the cached executions of an app, whose memory the worker cannot estimate.
-const maxHosted = 100
+// minAppRoom is how many executions of an app may be cached even if the app reports no room for them.
+const minAppRoom = 100
 
 // cache keeps the executions of parked runs, so that a run that returns to this worker needs no
 // read and no replay. It evicts the oldest. Losing an entry only costs a replay.
 type cache struct {
 	limit int64
+	// appRoom is the app's latest report of how many executions it can keep. The worker cannot estimate their memory there.
+	appRoom atomic.Int64
 
 	mu      sync.Mutex // guards the fields below
 	entries map[protocol.RunID]*list.Element
 	order   list.List // of *cached, oldest first
 	size    int64
-	hosted  int
+	hosted  int64
 	closed  bool
 }
 
@@ -65,18 +68,32 @@ func (c *cache) add(s *session, e *execution) *cached {
 	if old, ok := c.entries[s.lease.RunID]; ok {
 		close(c.unlink(old).evicted)
 	}
-	for c.size+entry.size > c.limit {
+	for c.size+entry.charge() > c.limit {
 		close(c.unlink(c.order.Front()).evicted)
 	}
 	if e.hosted {
 		c.hosted++
 	}
-	if c.hosted > maxHosted {
+	for c.hosted > c.maxHosted() {
 		close(c.unlink(c.oldestHosted()).evicted)
 	}
 	c.entries[s.lease.RunID] = c.order.PushBack(entry)
-	c.size += entry.size
+	c.size += entry.charge()
 	return entry
+}
+
+// maxHosted bounds the number of an app's executions. Their fixed overhead has an allowance of its own, as large as
+// the limit. A thousand idle chats would otherwise fill the default cache before their first message.
+func (c *cache) maxHosted() int64 {
+	return min(max(c.appRoom.Load(), minAppRoom), c.limit/executionOverhead)
+}
+
+// charge is the part of an entry's size that counts against the limit.
+func (entry *cached) charge() int64 {
+	if entry.execution.hosted {
+		return entry.size - executionOverhead
+	}
+	return entry.size
 }
 
 // oldestHosted finds an entry of an app, of which there must be one. The caller holds c.mu.
@@ -92,7 +109,7 @@ func (c *cache) oldestHosted() *list.Element {
 func (c *cache) unlink(el *list.Element) *cached {
 	entry, _ := c.order.Remove(el).(*cached)
 	delete(c.entries, entry.lease.RunID)
-	c.size -= entry.size
+	c.size -= entry.charge()
 	if entry.execution.hosted {
 		c.hosted--
 	}

@@ -38,6 +38,7 @@ type Config struct {
 	ParkAfter time.Duration
 	// CacheBytes bounds the estimated memory of parked executions that are kept to save a replay.
 	// Zero disables the cache.
+	// The fixed overhead of an app's executions may take as much again.
 	CacheBytes int
 	// DrainTimeout is how long running steps may continue after the context of Run has ended.
 	DrainTimeout time.Duration

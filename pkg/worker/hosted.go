@@ -29,6 +29,11 @@ func (e *execution) Interrupt(cause error) { e.cancel(cause) }
 // TraceParent implements hosting.Worker.
 func (e *execution) TraceParent() string { return tracing.TraceParent(e.ctx) }
 
+// SetAppRoom implements hosting.Worker.
+func (e *execution) SetAppRoom(executions int64) {
+	e.session.Load().worker.cache.appRoom.Store(executions)
+}
+
 // ProtectedFields implements hosting.Worker.
 func (e *execution) ProtectedFields(tool string) []string {
 	return append(e.ruledFields(tool, func(f rules.Field) bool { return f.Part == "request" }), e.hidden(tool).Request...)

@@ -44,6 +44,7 @@ func (w appWorkflow) RunHosted(ctx context.Context, run *workflow.Run, engine ho
 	for {
 		conn, welcome, err := w.connect(ctx)
 		if err == nil {
+			worker.SetAppRoom(welcome.Room)
 			return execute(ctx, run, engine, worker, conn, welcome)
 		}
 		if !worker.AwaitApp(ctx) {
@@ -70,7 +71,7 @@ func (w appWorkflow) connect(ctx context.Context) (*connection, welcome, error) 
 	}
 	conn := newConnection(socket)
 	keep := context.AfterFunc(ctx, conn.close)
-	response, err := conn.greet(hello{Protocol: protocolVersion, Token: token, Workflow: w.Name()})
+	response, err := conn.greet(hello{Protocol: protocolVersion, Token: token, Workflow: w.Name(), ReadsRoom: true})
 	switch {
 	case !keep() || err != nil:
 		err = errors.New("does not respond as a server of workflows")

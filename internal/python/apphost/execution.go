@@ -194,6 +194,8 @@ func (e *execution) read() {
 			e.orders.deliver(m)
 		case *progressMessage:
 			e.orders.report(m)
+		case *roomMessage:
+			e.worker.SetAppRoom(m.Room)
 		case *shutdownMessage:
 			e.worker.Interrupt(m.cause())
 		case *misuseMessage:

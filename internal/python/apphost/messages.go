@@ -51,6 +51,7 @@ var decoders = map[string]func(line []byte) (message, error){
 	// execution.read handles these at once, even while a request is being served.
 	"result":   decodeAs[resultMessage],
 	"progress": decodeAs[progressMessage],
+	"room":     decodeAs[roomMessage],
 	"shutdown": decodeAs[shutdownMessage],
 	"misuse":   decodeAs[misuseMessage],
 }
@@ -380,6 +381,13 @@ type progressMessage struct {
 	orderKey
 
 	Text string `json:"text"`
+}
+
+// roomMessage reports a change of welcome.Room.
+type roomMessage struct {
+	unrecorded
+
+	Room int64 `json:"room"`
 }
 
 // shutdownMessage announces that the app stops, so the run is parked without using an attempt.

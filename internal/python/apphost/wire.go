@@ -32,6 +32,8 @@ type hello struct {
 	Protocol int    `json:"protocol"`
 	Token    string `json:"token"`
 	Workflow string `json:"workflow"`
+	// ReadsRoom allows a roomMessage, which an older worker would take for an invalid request.
+	ReadsRoom bool `json:"reads_room"`
 }
 
 type welcome struct {
@@ -42,6 +44,8 @@ type welcome struct {
 	Replay bool `json:"replay"`
 	// Overlaps says that the app withdraws cancelled requests, so its local steps may overlap. An older package omits it.
 	Overlaps bool `json:"overlaps"`
+	// Room is how many parked executions the app has memory and descriptors for. An older package omits it.
+	Room int64 `json:"room"`
 }
 
 type connection struct {

@@ -104,6 +104,8 @@ type Worker interface {
 	// Interrupt ends the execution and its context, even while its run is parked. Any goroutine may
 	// call it. Unless the cause is an error of this package, the lease is left to expire.
 	Interrupt(cause error)
+	// SetAppRoom says how many parked executions the app can keep. It applies from the next park. Any goroutine may call it.
+	SetAppRoom(executions int64)
 	// ProtectedFields returns the JSON Pointers that have a data rule in a tool's requests.
 	ProtectedFields(tool string) []string
 	// EncryptedFields returns those with an `encrypt` rule.

@@ -61,6 +61,9 @@ func (b *backend) WriterShape(child protocol.TaskID) (fields []string, err error
 // Host lets the engine run the workflow of an app.
 func (b *backend) Host() hosting.Worker { return b }
 
+// SetAppRoom implements hosting.Worker. A check keeps no execution.
+func (*backend) SetAppRoom(int64) {}
+
 // Interrupt implements hosting.Worker.
 func (b *backend) Interrupt(cause error) { b.interrupt(cause) }
 

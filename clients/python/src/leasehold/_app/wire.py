@@ -114,6 +114,7 @@ class Hello(TypedDict):
     protocol: object
     token: object
     workflow: object
+    reads_room: object
 
 
 class Welcome(TypedDict):
@@ -121,6 +122,7 @@ class Welcome(TypedDict):
     result: ValueType
     replay: bool
     overlaps: bool
+    room: int
 
 
 class Refuse(TypedDict):
@@ -360,6 +362,11 @@ class Progress(TypedDict):
     text: str
 
 
+class Room(TypedDict):
+    op: Literal["room"]
+    room: int
+
+
 class Shutdown(TypedDict):
     op: Literal["shutdown"]
     stalled: NotRequired[bool]
@@ -370,7 +377,7 @@ class Misuse(TypedDict):
     misuse: Mismatch
 
 
-Notice = Return | Continue | Raise | Restart | Withdraw | Result | Progress | Shutdown | Misuse
+Notice = Return | Continue | Raise | Restart | Withdraw | Result | Progress | Room | Shutdown | Misuse
 
 
 def encode(message: Welcome | Refuse | Notice) -> bytes:
@@ -386,7 +393,12 @@ def decode_hello(line: bytearray) -> Hello | None:
     members = _decode(line)
     if members is None:
         return None
-    return Hello(protocol=members.get("protocol"), token=members.get("token"), workflow=members.get("workflow"))
+    return Hello(
+        protocol=members.get("protocol"),
+        token=members.get("token"),
+        workflow=members.get("workflow"),
+        reads_room=members.get("reads_room"),
+    )
 
 
 def decode_order(line: bytearray) -> Order | None:

@@ -12,7 +12,9 @@ from . import traces, wire
 from .app import App, Workflow
 from .execution import Execution
 from .loops import Loops
+from .reading import SharedBufferProtocol
 from .relay import Relay
+from .room import Room
 from .run import Run, call_workflow
 from .tokens import Tokens
 
@@ -36,6 +38,7 @@ class WorkflowServer:
         self.replay = False
         self.speed = 1.0
         self.relay = Relay()
+        self.room = Room()
         self.connections: dict[Execution, _Connection] = {}
         self._blockers: weakref.WeakSet[Execution] = weakref.WeakSet()
         """The executions that have stalled the loop."""
@@ -107,7 +110,7 @@ class WorkflowServer:
                 connection.hand_back()
 
 
-class _Connection(asyncio.Protocol):
+class _Connection(SharedBufferProtocol):
     """The connection of one execution. It lives on the network's thread."""
 
     def __init__(self, server: WorkflowServer) -> None:
@@ -151,7 +154,7 @@ class _Connection(asyncio.Protocol):
     def _receive(self, line: bytearray) -> None:
         if self._execution and (order := wire.decode_order(line)) is not None:
             receive = functools.partial(self._server.received, self._execution, self._workflow, order)
-            self._server.loops.code.put(receive)
+            self._server.loops.code.put_after_turn(receive)
         elif not self._execution and (hello := wire.decode_hello(line)):
             self._greet(hello)
         else:
@@ -166,14 +169,28 @@ class _Connection(asyncio.Protocol):
             return
         self._timer.cancel()
         loops = server.loops
-        self._execution = Execution(
-            loops.code.loop, lambda line: loops.network.put(lambda: self._write(line)), server.speed
-        )
+        send = self._write_with_room if hello["reads_room"] else self._write
+        self._execution = Execution(loops.code.loop, lambda line: loops.network.put(lambda: send(line)), server.speed)
         server.connections[self._execution] = self
+        server.room.update(len(server.connections))
+        self._room_changes = server.room.changes
         welcome = wire.Welcome(
-            input=self._workflow.input.type, result=self._workflow.result.type, replay=server.replay, overlaps=True
+            input=self._workflow.input.type,
+            result=self._workflow.result.type,
+            replay=server.replay,
+            overlaps=True,
+            room=server.room.executions,
         )
         self._write(wire.encode(welcome))
+
+    def _write_with_room(self, line: bytes) -> None:
+        """Report a change of the room before a message, because executions also grow without a new connection."""
+        room = self._server.room
+        room.update(len(self._server.connections))
+        if self._room_changes != room.changes:
+            self._room_changes = room.changes
+            self._write(wire.encode({"op": "room", "room": room.executions}))
+        self._write(line)
 
     def _write(self, line: bytes) -> None:
         if not self._ended and not self._transport.is_closing():
