@@ -81,6 +81,7 @@ type experiment struct {
 func experiments() []experiment {
 	return slices.Concat([]experiment{
 		callerExperiment(), clientExperiment(), configuredExperiment(), bystanderExperiment(), rateLimitExperiment(),
+		stallExperiment(), smallChatExperiment(), evictedChatExperiment(),
 		idleExperiment(500), idleExperiment(5000), wakeExperiment(100), wakeExperiment(1000),
 	}, growthExperiments(), []experiment{
 		stepExperiment(), plainExperiment(), latencyExperiment(), replicaExperiment(), childExperiment(),

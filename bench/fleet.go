@@ -41,13 +41,16 @@ const fleetTokens = 4
 type fleet struct {
 	*database
 
-	opts      options
-	bin, dir  string
-	remote    *remote
-	console   string
-	http      *http.Client
-	operator  *store.Store
-	processes map[string]*exec.Cmd
+	opts     options
+	release  string
+	bin, dir string
+	// appAddress is set if the worker has a Python app.
+	appAddress string
+	remote     *remote
+	console    string
+	http       *http.Client
+	operator   *store.Store
+	processes  map[string]*exec.Cmd
 }
 
 func token(n int) string { return fmt.Sprintf("lsh_%052d", n%fleetTokens) }
@@ -123,6 +126,10 @@ func (f *fleet) start(ctx context.Context, name string) error {
 	if name == "console" {
 		cmd = f.command(ctx, "leasehold", "operator", "console")
 	}
+	return f.startProcess(name, cmd)
+}
+
+func (f *fleet) startProcess(name string, cmd *exec.Cmd) error {
 	log, err := os.OpenFile(filepath.Join(f.dir, "log"), os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err

@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -19,6 +20,9 @@ type remote struct {
 	replies atomic.Int64
 	// lastRequest is the size of the latest one.
 	lastRequest atomic.Int64
+	// calls counts the tool's requests. It answers none while frozen is locked.
+	calls  atomic.Int64
+	frozen sync.RWMutex
 }
 
 // script is an agent's prompt. In each of its first Turns, the model makes Calls calls. Each reply takes Delay.
@@ -35,14 +39,14 @@ func (s script) prompt() string {
 
 func startRemote() *remote {
 	r, mux := &remote{}, http.NewServeMux()
-	mux.HandleFunc("/tool", answerAsTool)
-	mux.HandleFunc("/tool/", answerAsTool)
+	mux.HandleFunc("/tool", r.answerAsTool)
+	mux.HandleFunc("/tool/", r.answerAsTool)
 	mux.HandleFunc("/model/", r.answerAsModel)
 	r.Server = httptest.NewServer(mux)
 	return r
 }
 
-func answerAsTool(w http.ResponseWriter, r *http.Request) {
+func (m *remote) answerAsTool(w http.ResponseWriter, r *http.Request) {
 	var req struct {
 		Delay time.Duration
 		Bytes int
@@ -51,16 +55,20 @@ func answerAsTool(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
+	m.frozen.RLock()
+	m.calls.Add(1)
+	m.frozen.RUnlock()
 	time.Sleep(req.Delay)
 	w.Header().Set("Content-Type", "application/json")
 	fmt.Fprintf(w, `{"text":"%s"}`, strings.Repeat("x", req.Bytes))
 }
 
-// answerAsModel streams a chat completion.
+// answerAsModel streams a chat completion. A request without streaming gets a fixed text.
 func (m *remote) answerAsModel(w http.ResponseWriter, r *http.Request) {
 	var (
 		req struct {
 			Messages []struct{ Role, Content string }
+			Stream   bool
 		}
 		s    script
 		turn int
@@ -80,6 +88,12 @@ func (m *remote) answerAsModel(w http.ResponseWriter, r *http.Request) {
 	}
 	m.lastRequest.Store(r.ContentLength)
 	m.replies.Add(1)
+	if !req.Stream {
+		w.Header().Set("Content-Type", "application/json")
+		fmt.Fprint(w, `{"id":"1","object":"chat.completion","created":1,"model":"scripted",
+			"choices":[{"index":0,"finish_reason":"stop","message":{"role":"assistant","content":"It is on its way."}}]}`)
+		return
+	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	send := func(delta, finish string) {
 		fmt.Fprintf(w, "data: {\"choices\":[{\"index\":0,\"delta\":%s,\"finish_reason\":%s}]}\n\n", delta, finish)

@@ -150,13 +150,14 @@ func (b *bench) build(ctx context.Context, chosen []experiment) {
 		b.note("building the programs, and those of %s", previousRelease)
 		b.releases, b.releasesErr = buildReleases(ctx, buildScript)
 	}
-	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.has(doReleaseFigure) || e.has(callReleaseFigure) }) {
+	ofRelease := []string{doReleaseFigure, callReleaseFigure, pythonDoReleaseFigure, pythonCallReleaseFigure}
+	if slices.ContainsFunc(chosen, func(e experiment) bool { return slices.ContainsFunc(ofRelease, e.has) }) {
 		b.note("building the benchmark of %s", previousRelease)
 		b.releaseSteps, b.releaseStepsErr = buildReleases(ctx, buildStepsScript)
 	}
 	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.Name == pythonName }) {
 		b.note("installing the Python packages")
-		b.python, b.pythonErr = installPython(ctx)
+		b.python, b.pythonErr = installPython(ctx, "current", benchRequirements)
 	}
 }
 

@@ -18,10 +18,12 @@ import (
 )
 
 const (
-	pythonName         = "python"
-	pythonDoFigure     = "python_do_vs_dbos"
-	pythonCallFigure   = "python_call_vs_dbos"
-	pythonReplayFigure = "python_replay_100_turns"
+	pythonName              = "python"
+	pythonDoFigure          = "python_do_vs_dbos"
+	pythonCallFigure        = "python_call_vs_dbos"
+	pythonDoReleaseFigure   = "python_do_vs_release"
+	pythonCallReleaseFigure = "python_call_vs_release"
+	pythonReplayFigure      = "python_replay_100_turns"
 	// pythonToolSlots is the default of a tool's entry.
 	pythonToolSlots = 20
 )
@@ -36,9 +38,14 @@ func pythonExperiment() experiment {
 				What: "256 clients that each create one Python run of 5 `run.do` steps and wait for it",
 			},
 			{
-				Name: pythonCallFigure, Unit: "steps/s", Baseline: dbos,
+				Name: pythonCallFigure, Unit: "steps/s", Baseline: dbos, Goal: ratioAtLeast(1),
 				What: "the same with 5 calls of a Python echo tool, against local steps",
 			},
+			{
+				Name: pythonDoReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				What: "the same `run.do` steps, against the release's own benchmark and packages",
+			},
+			{Name: pythonCallReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1.25), What: "the same for the calls"},
 			{
 				Name: pythonReplayFigure, Unit: "ms", Baseline: "the run's first execution, with a model that answers at once",
 				What: "time to resume an evicted Python run by replaying 100 streamed model turns to httpx",
@@ -52,10 +59,8 @@ func runPython(ctx context.Context, b *bench, r *recorder) error {
 	if b.pythonErr != nil {
 		return b.pythonErr
 	}
-	if r.exp.has(pythonDoFigure) || r.exp.has(pythonCallFigure) {
-		if err := runPythonSteps(ctx, b, r); err != nil {
-			return err
-		}
+	if err := runPythonSteps(ctx, b, r); err != nil {
+		return err
 	}
 	if r.exp.has(pythonReplayFigure) {
 		return runPythonReplay(ctx, b, r)
@@ -64,42 +69,69 @@ func runPython(ctx context.Context, b *bench, r *recorder) error {
 }
 
 func runPythonSteps(ctx context.Context, b *bench, r *recorder) error {
-	var do, call side
-	if r.exp.has(pythonDoFigure) {
+	var do, call, dbos, releasedDo, releasedCall side
+	if r.exp.has(pythonDoFigure) || r.exp.has(pythonDoReleaseFigure) {
 		do = b.pythonSide(doSteps, "do_steps")
 	}
-	if r.exp.has(pythonCallFigure) {
+	if r.exp.has(pythonCallFigure) || r.exp.has(pythonCallReleaseFigure) {
 		call = b.pythonSide(callSteps, "call_steps")
 	}
-	dbos := b.fastest(ctx, b.dbosPythonSides())
-	got, err := b.compare(ctx, do, dbos, call)
+	if r.exp.has(pythonDoFigure) || r.exp.has(pythonCallFigure) {
+		dbos = b.fastest(ctx, b.dbosPythonSides())
+	}
+	if r.exp.has(pythonDoReleaseFigure) {
+		releasedDo = b.releasedPythonSide(doSteps, "do_steps")
+	}
+	if r.exp.has(pythonCallReleaseFigure) {
+		releasedCall = b.releasedPythonSide(callSteps, "call_steps")
+	}
+	got, err := b.compare(ctx, releasedDo, do, dbos, call, releasedCall)
 	if err != nil {
 		return err
 	}
-	r.ratioWithSetting(pythonDoFigure, got[0].rates(), got[1].rates(), dbos.name)
-	r.ratioWithSetting(pythonCallFigure, got[2].rates(), got[1].rates(), dbos.name)
+	r.ratioWithSetting(pythonDoFigure, got[1].rates(), got[2].rates(), dbos.name)
+	r.ratioWithSetting(pythonCallFigure, got[3].rates(), got[2].rates(), dbos.name)
+	r.ratio(pythonDoReleaseFigure, got[1].rates(), got[0].rates())
+	r.ratio(pythonCallReleaseFigure, got[3].rates(), got[4].rates())
 	return nil
 }
 
-// python is the environment of both sides.
+func (b *bench) releasedPythonSide(kind stepKind, flow string) side {
+	return side{"Python " + string(kind) + " steps, " + previousRelease, func(ctx context.Context) (sample, error) {
+		released, err := installPython(ctx, previousRelease, benchRequirements)
+		if err := firstOf(b.releaseStepsErr, err); err != nil {
+			return sample{}, err
+		}
+		return b.releaseSide(kind, flow, released.root, released.venv).run(ctx)
+	}}
+}
+
+// python is a release's source and an environment for it.
 type python struct{ root, venv string }
 
-func installPython(ctx context.Context) (python, error) {
+const benchRequirements = "bench/python/requirements.txt"
+
+// installPython installs a requirements file of the working tree, or of the previous release once that is extracted.
+func installPython(ctx context.Context, release, requirements string) (python, error) {
 	root, err := repositoryRoot(ctx)
 	if err != nil {
 		return python{}, err
 	}
+	source := root
+	if release == previousRelease {
+		source = filepath.Join(root, releasesFolder, release, "source")
+	}
 	ctx, cancel := context.WithTimeout(ctx, experimentLimit)
 	defer cancel()
 	var stderr bytes.Buffer
-	install := exec.CommandContext(ctx, filepath.Join(root, ".ci/venv.sh"), filepath.Join(root, "bench/python/requirements.txt"), "--no-deps")
+	install := exec.CommandContext(ctx, filepath.Join(root, ".ci/venv.sh"), filepath.Join(source, requirements), "--no-deps")
 	install.Stderr = &stderr
 	install.WaitDelay = time.Second
 	venv, err := install.Output()
 	if err != nil {
 		return python{}, fmt.Errorf("install the Python packages: %w: %s", err, tail(stderr.Bytes()))
 	}
-	return python{root, string(bytes.TrimSpace(venv))}, nil
+	return python{source, string(bytes.TrimSpace(venv))}, nil
 }
 
 // pythonCommand inherits no variables, because some would connect DBOS to its hosted service.
@@ -161,18 +193,26 @@ func (b *bench) withPythonApp(name string, measure func(context.Context, *roles,
 
 // serveApp starts the server of the app's workflows or tools, and returns its address once it listens.
 func (b *bench) serveApp(ctx context.Context, loops *roles, server, tokenFile string) (string, error) {
-	port, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	address, err := freeAddress(ctx)
 	if err != nil {
-		return "", err
-	}
-	address := port.Addr().String()
-	if err := port.Close(); err != nil {
 		return "", err
 	}
 	loops.start(ctx, func(ctx context.Context) error {
 		return b.pythonCommand(ctx, "-m", "leasehold", server, "leasehold_steps:app", "--listen", address, "--token-file", tokenFile).Run()
 	})
-	return address, until(ctx, time.Minute, "the app's "+server, func() (bool, error) {
+	return address, awaitListener(ctx, address)
+}
+
+func freeAddress(ctx context.Context) (string, error) {
+	port, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	if err != nil {
+		return "", err
+	}
+	return port.Addr().String(), port.Close()
+}
+
+func awaitListener(ctx context.Context, address string) error {
+	return until(ctx, 3*time.Minute, "the app", func() (bool, error) {
 		if conn, err := new(net.Dialer).DialContext(ctx, "tcp", address); err == nil {
 			return true, conn.Close()
 		}

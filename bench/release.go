@@ -15,11 +15,15 @@ const previousRelease = "52cfb18e"
 // previousProtocol is the manual's name for that release.
 const previousProtocol = "protocol 5"
 
-// extractScript puts the commit $2 into the folder $source.
+const releasesFolder = "bin/bench-releases"
+
+// extractScript puts the commit $2 into the folder $source, and keeps its Python code in $1/$2/source.
 const extractScript = `
 source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
-git archive "$2" | tar -x -C "$source"`
+git archive "$2" | tar -x -C "$source"
+mkdir -p "$1/$2/source"
+git archive "$2" bench/python clients/python/src examples/frameworks test/python/testdata/frameworks/requirements | tar -x -C "$1/$2/source"`
 
 // buildScript builds the programs of the working tree into $1/current, and those of the commit $2 into $1/$2.
 const buildScript = `
@@ -46,7 +50,7 @@ func buildReleases(ctx context.Context, script string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	dir := filepath.Join(root, "bin", "bench-releases")
+	dir := filepath.Join(root, releasesFolder)
 	build := exec.CommandContext(ctx, "bash", "-eo", "pipefail", "-c", extractScript+script, "build", dir, previousRelease)
 	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -68,7 +72,7 @@ func withPrograms(e experiment, measure func(context.Context, *fleet) (measures,
 		}
 		sideOf := func(release string) side {
 			return side{release, func(ctx context.Context) (sample, error) {
-				f := &fleet{opts: b.opts, bin: filepath.Join(b.releases, release)}
+				f := &fleet{opts: b.opts, release: release, bin: filepath.Join(b.releases, release)}
 				defer f.close()
 				if err := f.open(ctx, b.server, e.Configure); err != nil {
 					return sample{}, err
