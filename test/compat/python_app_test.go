@@ -47,13 +47,14 @@ type pythonApp struct {
 }
 
 // appServer is one of an app's two processes.
-type appServer struct{ part, address, tokenFile string }
+type appServer struct{ part, address, tokenFile, app, venv string }
 
 // addPythonApp configures the app, with the tool entries that the release prints. It starts no process.
 func (s site) addPythonApp(t *testing.T) pythonApp {
 	t.Helper()
+	venv := pythontest.Venv(t, current.Root, pythontest.ClientRequirements)
 	server := func(part string) appServer {
-		return appServer{part, pythontest.ReserveAddress(t), s.old.File("the-token-of-the-" + part)}
+		return appServer{part, pythontest.ReserveAddress(t), s.old.File("the-token-of-the-" + part), travelApp, venv}
 	}
 	a := pythonApp{s, t, server("workflows"), server("tools"), filepath.Join(s.dir, "reads.log")}
 	check(t, os.WriteFile(a.reads, nil, 0o600))
@@ -78,8 +79,8 @@ func (a pythonApp) start(source *tree) (processes []*lab.Process) {
 	environ := append(pythonEnviron(a.t, source), "SERVICE="+a.tool.URL+"/effects", "READS="+a.reads)
 	servers := []appServer{a.workflows, a.tools}
 	for _, s := range servers {
-		processes = append(processes, a.new.StartCommand(source.name+" "+s.part, environ, pythonPath(a.t),
-			"-m", "leasehold", s.part, travelApp, "--listen", s.address, "--token-file", s.tokenFile))
+		processes = append(processes, a.new.StartCommand(source.name+" "+s.part, environ, filepath.Join(s.venv, "bin/python3"),
+			"-m", "leasehold", s.part, s.app, "--listen", s.address, "--token-file", s.tokenFile))
 	}
 	for _, s := range servers {
 		a.new.poll("the app serves its "+s.part, func() bool { return pythontest.Listens(a.t.Context(), s.address) })
