@@ -3,6 +3,7 @@
 package python_test
 
 import (
+	"crypto/rand"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,7 +29,11 @@ func billingTurns(r modeltest.Request) []modeltest.Reply {
 	case prompt == "structured":
 		return []modeltest.Reply{pays("rent"), summarizes(r)}
 	case prompt == "subagents":
-		return []modeltest.Reply{modeltest.Calls(modeltest.Call("delegate", `{"bill":"rent"}`), modeltest.Call("delegate", `{"bill":"water"}`))}
+		return []modeltest.Reply{delegates("rent", "water bill", "nothing"), delegates("nothing")}
+	case prompt == "nothing":
+		return nil
+	case prompt == "configured":
+		return []modeltest.Reply{modeltest.Calls(modeltest.Call("giro_transfer", `{"task":"configured","name":"rent"}`))}
 	case strings.Contains(prompt, "handoff"):
 		return handoffTurns(r)
 	default: // a sub-agent
@@ -54,6 +59,20 @@ func pays(bills ...string) (reply modeltest.Reply) {
 	for _, bill := range bills {
 		reply.Calls = append(reply.Calls, modeltest.Call("bank_pay", fmt.Sprintf(`{"bill":{"name":%q,"due":"2030-01-31"}}`, bill)))
 	}
+	return reply
+}
+
+func delegates(bills ...string) (reply modeltest.Reply) {
+	for _, bill := range bills {
+		reply.Calls = append(reply.Calls, modeltest.Call("delegate", fmt.Sprintf(`{"bill":%q}`, bill)))
+	}
+	return reply
+}
+
+// withCallID gives new ids to a reply with one call.
+func withCallID(reply modeltest.Reply) modeltest.Reply {
+	reply.ID = rand.Text()
+	reply.Calls[0].ID = reply.ID
 	return reply
 }
 

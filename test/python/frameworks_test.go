@@ -70,7 +70,8 @@ type billingOutcome struct {
 func (f framework) features() map[string]billingOutcome {
 	features := map[string]billingOutcome{
 		"structured": {"Summary(paid=1)", []string{"rent"}},
-		"subagents":  {billingAnswer, []string{"rent", "water"}},
+		"subagents":  {billingAnswer, []string{"rent", "water bill"}},
+		"configured": {billingAnswer, []string{"rent"}},
 	}
 	if f.handsOff {
 		features["handoff"] = billingOutcome{billingAnswer, []string{"rent"}}
@@ -80,10 +81,7 @@ func (f framework) features() map[string]billingOutcome {
 
 func (s *billingSite) startFeatures() {
 	for task := range s.features() {
-		run := s.Submit(store.NewTask{TaskID: protocol.TaskID(task), Workflow: "feature"})
-		s.awaitHealthy(task+" has its answer", func() bool {
-			return s.Number(`SELECT count(*) FROM leasehold.run_journal WHERE run_id = $1 AND payload::text LIKE '%"end"%'`, run.String()) > 0
-		})
+		s.awaitSignalWait(s.Submit(store.NewTask{TaskID: protocol.TaskID(task), Workflow: "feature"}), "end")
 	}
 }
 
@@ -92,6 +90,12 @@ func (s *billingSite) finishFeatures() {
 	for task, want := range s.features() {
 		s.cli("run", "signal", task, "end")
 		s.expectOutcome(task, want)
+	}
+	request := string(s.model.latest("configured").Body)
+	for _, text := range []string{"Transfer the amount of a bill.", `"note"`, "receipt of rent"} {
+		if !strings.Contains(request, text) {
+			s.t.Errorf("the request with the MCP tool lacks %s: %s", text, request)
+		}
 	}
 }
 
@@ -117,10 +121,7 @@ func (s *billingSite) deployAndDeny() {
 	s.decide(s.Operator.DenyOperation)
 }
 
-func (s *billingSite) outlastClients() {
-	began := time.Now()
-	s.awaitHealthy("the clients' timeout has passed", func() bool { return time.Since(began) > clientTimeout+time.Second })
-}
+func (s *billingSite) outlastClients() { s.stayHealthy(clientTimeout + time.Second) }
 
 func (s *billingSite) expectOutcome(task string, want billingOutcome) {
 	s.t.Helper()

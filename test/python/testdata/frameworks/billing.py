@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import importlib
 import os
+from collections import Counter
 from datetime import date
 
 import leasehold
@@ -75,11 +76,18 @@ async def handoff(run: Run) -> str:
 
 
 async def subagents(run: Run) -> str:
+    counts = Counter()
+
     async def delegate(bill: str) -> str:
         """Have a clerk pay a bill."""
-        return await framework.ask(run.model_url(f"clerk-{bill}", "main"), tools_of(run), bill)
+        counts[bill] += 1
+        return await framework.ask(run.model_url(f"clerk-{bill}-{counts[bill]}", "main"), tools_of(run), bill)
 
     return await framework.ask(run.model_url("bills", "main", local=["delegate"]), [delegate], run.task_id)
 
 
-FEATURES = {function.__name__: function for function in (structured, handoff, subagents)}
+async def configured(run: Run) -> str:
+    return await framework.ask_configured(run.model_url("bills", "main"), await run.tools("giro.*"), run.task_id)
+
+
+FEATURES = {function.__name__: function for function in (structured, handoff, subagents, configured)}

@@ -3,6 +3,8 @@ from google.adk.agents import Agent
 from google.adk.agents.run_config import RunConfig, StreamingMode
 from google.adk.models.lite_llm import LiteLlm
 from google.adk.runners import InMemoryRunner
+from google.adk.tools import BaseTool
+from google.genai.types import FunctionDeclaration
 
 from .settings import TIMEOUT, Summary, instructions
 
@@ -37,3 +39,18 @@ async def summarize(url, tools, prompt):
 async def hand_off(url, tools, prompt):
     clerk = build(url, tools)
     return await answer(Agent(name="triage", model=clerk.model, sub_agents=[clerk]), prompt)
+
+
+def adapt(t):
+    class Adapted(BaseTool):
+        def _get_declaration(self):
+            return FunctionDeclaration(name=t.name, description=t.description, parameters_json_schema=t.schema)
+
+        async def run_async(self, *, args, tool_context):
+            return await t.call(args)
+
+    return Adapted(name=t.name, description=t.description)
+
+
+async def ask_configured(url, tools, prompt):
+    return await ask(url, [adapt(t) for t in tools], prompt)

@@ -23,3 +23,17 @@ async def stream(url, tools, prompt):
 
 async def summarize(url, tools, prompt):
     return (await build(url, tools, prompt, output_format=Summary).until_done()).parsed_output
+
+
+def adapt(t):
+    async def call(**arguments):
+        return await t.call(arguments)
+
+    return beta_async_tool(call, name=t.name, description=t.description, input_schema=t.schema)
+
+
+async def ask_configured(url, tools, prompt):
+    client = AsyncAnthropic(base_url=url, api_key="unused", timeout=TIMEOUT)
+    options = {"messages": [{"role": "user", "content": prompt}], "max_tokens": 4096}
+    runner = client.beta.messages.tool_runner(model="main", tools=[adapt(t) for t in tools], thread=False, **options)
+    return (await runner.until_done()).content[0].text

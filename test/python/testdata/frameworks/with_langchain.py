@@ -1,4 +1,5 @@
 from langchain.agents import create_agent
+from langchain_core.tools import StructuredTool
 from langchain_openai import ChatOpenAI
 
 from .settings import TIMEOUT, Summary, instructions
@@ -24,3 +25,14 @@ async def stream(url, tools, prompt):
 
 async def summarize(url, tools, prompt):
     return (await build(url, tools, response_format=Summary).ainvoke({"messages": [prompt]}))["structured_response"]
+
+
+def adapt(t):
+    async def call(**arguments):
+        return await t.call(arguments)
+
+    return StructuredTool(name=t.name, description=t.description, args_schema=t.schema, coroutine=call)
+
+
+async def ask_configured(url, tools, prompt):
+    return await ask(url, [adapt(t) for t in tools], prompt)

@@ -1,4 +1,4 @@
-from agents import Agent, ModelSettings, OpenAIResponsesModel, Runner, function_tool
+from agents import Agent, FunctionTool, ModelSettings, OpenAIResponsesModel, Runner, function_tool
 from openai import AsyncOpenAI
 
 from .settings import TIMEOUT, Summary, instructions
@@ -33,3 +33,11 @@ async def summarize(url, tools, prompt):
 async def hand_off(url, tools, prompt):
     clerk = build(url, tools)
     return (await Runner.run(clerk.clone(name="triage", tools=[], handoffs=[clerk]), prompt)).final_output
+
+
+def adapt(t):
+    return FunctionTool(t.name, t.description, t.schema, lambda _, text: t.call(text), strict_json_schema=False)
+
+
+async def ask_configured(url, tools, prompt):
+    return (await Runner.run(build(url, []).clone(tools=[adapt(t) for t in tools]), prompt)).final_output

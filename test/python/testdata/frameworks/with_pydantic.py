@@ -1,4 +1,4 @@
-from pydantic_ai import Agent
+from pydantic_ai import Agent, Tool
 from pydantic_ai.models.openai import OpenAIChatModel
 from pydantic_ai.providers.openai import OpenAIProvider
 
@@ -25,3 +25,14 @@ async def stream(url, tools, prompt):
 
 async def summarize(url, tools, prompt):
     return (await build(url, tools, output_type=Summary).run(prompt)).output
+
+
+def adapt(t):
+    async def call(**arguments):
+        return await t.call(arguments)
+
+    return Tool.from_schema(call, t.name, t.description, t.schema)
+
+
+async def ask_configured(url, tools, prompt):
+    return await ask(url, [adapt(t) for t in tools], prompt)

@@ -1,6 +1,7 @@
 from strands import Agent, tool
 from strands.models.anthropic import AnthropicModel
 from strands.multiagent import Swarm
+from strands.tools import PythonAgentTool
 
 from .settings import TIMEOUT, Summary, instructions
 
@@ -31,3 +32,16 @@ async def summarize(url, tools, prompt):
 async def hand_off(url, tools, prompt):
     swarm = Swarm([build(url, [], name="triage"), build(url, tools, name="clerk")])
     return str((await swarm.invoke_async(prompt)).results["clerk"].result).strip()
+
+
+def adapt(t):
+    async def call(use, **state):
+        return {"toolUseId": use["toolUseId"], "status": "success", "content": [{"text": await t.call(use["input"])}]}
+
+    spec = {"name": t.name, "description": t.description, "inputSchema": {"json": t.schema}}
+    return PythonAgentTool(t.name, spec, call)
+
+
+async def ask_configured(url, tools, prompt):
+    agent = Agent(model=build(url, []).model, tools=[adapt(t) for t in tools], callback_handler=None)
+    return str(await agent.invoke_async(prompt)).strip()
