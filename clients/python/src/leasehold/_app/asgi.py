@@ -62,7 +62,8 @@ class _Protocol(AutoHTTPProtocol, SharedBufferProtocol):  # type: ignore[misc,va
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._request_state["transport"] = transport
-        super().connection_made(_JoiningTransport(cast(asyncio.Transport, transport), self.loop))
+        joining = _JoiningTransport(cast(asyncio.Transport, transport), self.loop)
+        super().connection_made(cast(asyncio.Transport, joining))
 
     def data_received(self, data: bytes) -> None:
         # Unlike h11, httptools would collect endless headers, from a client that has shown no token.
