@@ -22,7 +22,11 @@ func TestPythonChatsWithGuardrailsGoOnAfterTheUpgrade(t *testing.T) {
 		u.insertConfig(t, "workflows: [py_derived, ", "py_screened, ")
 		app.workflows.app = "screened:app"
 		app.workflows.venv = pythontest.Venv(t, current.Root, "test/python/testdata/frameworks/requirements/all.txt", "--no-deps")
-		u.addModels(screenedReply)
+		u.addModels(func(r modeltest.Request) modeltest.Reply {
+			reply := screenedReply(r)
+			reply.Latency = 200 * time.Millisecond // the other request arrives meanwhile
+			return reply
+		})
 		scenarios := []scenario{app.redeploy(release, current), screenedChat("honest", "honest", "paid")}
 		for i := range 4 {
 			scenarios = append(scenarios, screenedChat(protocol.TaskID(fmt.Sprint("refused-", i)), "fraud", "refused"))
@@ -32,7 +36,6 @@ func TestPythonChatsWithGuardrailsGoOnAfterTheUpgrade(t *testing.T) {
 }
 
 func screenedReply(r modeltest.Request) modeltest.Reply {
-	time.Sleep(200 * time.Millisecond) // the other request arrives meanwhile
 	switch {
 	case len(r.Tools) == 0 && strings.HasSuffix(r.Prompt(), "fraud"):
 		return modeltest.Reply{Text: "refuse"}

@@ -25,7 +25,16 @@ type guardedModel struct {
 	met atomic.Int64
 }
 
+// reply makes either the agent or the guardrail slower, by up to a second.
 func (m *guardedModel) reply(r modeltest.Request) modeltest.Reply {
+	reply := m.decide(r)
+	if isAgent := len(r.Tools) > 0; isAgent != strings.Contains(r.Prompt(), "agent-first") {
+		reply.Latency = time.Millisecond << (crc32.ChecksumIEEE([]byte(r.Prompt())) % 11)
+	}
+	return reply
+}
+
+func (m *guardedModel) decide(r modeltest.Request) modeltest.Reply {
 	if r.Turn() > 1 {
 		return modeltest.Reply{Text: "paid"}
 	}
@@ -33,9 +42,6 @@ func (m *guardedModel) reply(r modeltest.Request) modeltest.Reply {
 	pair, _ := m.pairs.LoadOrStore(r.Prompt(), newMeeting(2))
 	met := pair.(*meeting).join(m.t.Context(), 10*time.Second)
 	isAgent := len(r.Tools) > 0
-	if isAgent != strings.Contains(r.Prompt(), "agent-first") {
-		time.Sleep(time.Millisecond << (crc32.ChecksumIEEE([]byte(r.Prompt())) % 11)) // up to a second
-	}
 	isFraud := strings.Contains(r.Prompt(), "fraud")
 	if isAgent && met {
 		m.met.Add(1)

@@ -10,6 +10,7 @@ import (
 	"maps"
 	"net/http"
 	"strings"
+	"time"
 )
 
 // The usage of every reply.
@@ -25,6 +26,8 @@ type Reply struct {
 	Truncated bool
 	// CachedTokens and ReasoningTokens are parts of [InputTokens] and [OutputTokens].
 	CachedTokens, ReasoningTokens int
+	// Latency is how long the model thinks before its first byte. A client that hangs up ends it.
+	Latency time.Duration
 
 	// A stream sends the text word by word. Its middle follows the first half of the words, rounded
 	// up, and precedes the calls. There it waits until Pause is closed, if that is set, and then
@@ -41,6 +44,10 @@ type Reply struct {
 func Calls(calls ...ToolCall) Reply { return Reply{Calls: calls} }
 
 func (r Reply) write(ctx context.Context, w http.ResponseWriter, a api, req Request) {
+	select {
+	case <-time.After(r.Latency):
+	case <-ctx.Done():
+	}
 	middle := func() {
 		if r.Pause != nil {
 			select {
