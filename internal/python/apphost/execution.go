@@ -61,6 +61,7 @@ func execute(
 		conversations: map[string]relay.Conversation{}, timedOut: timedOutSteps{}, failedInGroup: map[protocol.StepID][]protocol.StepID{},
 	}
 	e.sequence.startPrefetch = func(r request) bool { return e.startPrefetch(ctx, r) }
+	e.sequence.checkListedCall = e.checkListedCall
 	var reader sync.WaitGroup
 	reader.Go(e.read)
 	defer reader.Wait()
@@ -212,7 +213,7 @@ func (e *execution) readRaise(m *raiseMessage) {
 	exception := &m.Raised
 	if e.offersProtected.Load() {
 		// A framework quotes the arguments that it refuses, and no mask applies before the tool's first call.
-		exception.Message = "its text is not stored, because a tool of the model has a data rule"
+		exception.Message = "its text is not stored, because it may quote a value that has a data rule"
 		exception.Traceback = ""
 	}
 	if exception.Abandoned && len(exception.Causes) == 0 && e.caughtUp.Load() {

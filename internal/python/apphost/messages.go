@@ -23,7 +23,7 @@ var decoders = map[string]func(line []byte) (message, error){
 	"do":         decodeAs[doRequest],
 	"model":      decodeAs[modelRequest],
 	"tools":      decodeAs[toolsRequest],
-	"arguments":  decodeAs[argumentsRequest],
+	"listed":     decodeAs[listedCallRequest],
 	"call":       decodeAs[callRequest],
 	"child":      decodeAs[childRequest],
 	"signal":     decodeAs[signalRequest],
@@ -189,12 +189,15 @@ type toolsRequest struct {
 
 func (r *toolsRequest) steps() []protocol.StepID { return relay.ToolSteps(r.ID) }
 
-// argumentsRequest checks a model's arguments for the listed tool Name. The reply is the text of a refusal, or "".
-type argumentsRequest struct {
+// listedCallRequest calls a tool of run.tools with a model's arguments. It becomes a callRequest with ForModel if they fit.
+type listedCallRequest struct {
 	header
 
 	Name string `json:"name"`
 	Text string `json:"text"`
+
+	// refusal is the reply if they do not.
+	refusal string
 }
 
 // callRequest calls the tool Name with the request Value. If ID is empty, the worker derives one.

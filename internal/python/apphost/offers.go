@@ -3,7 +3,6 @@ package apphost
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"slices"
 
 	"github.com/leasehold/leasehold/internal/python/relay"
@@ -53,11 +52,19 @@ func (e *execution) listTools(ctx context.Context, r *toolsRequest) (raw, error)
 	return json.Marshal(tools)
 }
 
-// checkArguments spares a server a call that does not fit its schema. Its error could leave the outcome unknown.
-func (e *execution) checkArguments(r *argumentsRequest) (raw, error) {
+// checkListedCall turns a request into an ordinary call if its arguments fit the tool's schema. Otherwise it sets
+// the refusal, because a server's error for such a call could leave the outcome unknown.
+func (e *execution) checkListedCall(r *listedCallRequest) message {
 	i := slices.IndexFunc(e.listed, func(t relay.Tool) bool { return t.Name == r.Name })
 	if i < 0 {
-		return nil, fmt.Errorf("this execution has not listed tool %s", r.Name)
+		r.refusal = "Error: the call was not executed: this run has not listed the tool"
+		return r
 	}
-	return json.Marshal(e.listed[i].Check(r.Text))
+	call := &callRequest{Name: r.Name, Version: 1, ForModel: true}
+	call.header = r.header
+	call.Value, r.refusal = e.listed[i].Check(r.Text)
+	if r.refusal != "" {
+		return r
+	}
+	return call
 }

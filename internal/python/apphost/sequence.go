@@ -19,6 +19,8 @@ type sequence struct {
 	naming naming
 	// startPrefetch starts the work of a local step before its turn, if that is allowed.
 	startPrefetch func(request) bool
+	// checkListedCall runs on arrival, so that the calls of one reply keep their order.
+	checkListedCall func(*listedCallRequest) message
 	// waiting has the requests that have yet to be served, in order of arrival.
 	waiting []message
 	// rank has the place of each recorded step, from 1. expected has those that are still awaited, in that order.
@@ -89,6 +91,9 @@ func (s *sequence) next(ctx context.Context, arrivals *inbox) (message, error) {
 
 func (s *sequence) receive(arrivals *inbox) {
 	for _, m := range arrivals.take() {
+		if listed, ok := m.(*listedCallRequest); ok {
+			m = s.checkListedCall(listed)
+		}
 		s.add(m)
 	}
 }

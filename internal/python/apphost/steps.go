@@ -42,8 +42,8 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		return e.askModel(ctx, r)
 	case *toolsRequest:
 		return e.listTools(ctx, r)
-	case *argumentsRequest:
-		return e.checkArguments(r)
+	case *listedCallRequest:
+		return json.Marshal(r.refusal)
 	case *callRequest:
 		if reply := e.sequence.overtakenReply(r); reply != "" {
 			return e.declineEarlyCall(root, r, reply)

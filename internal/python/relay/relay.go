@@ -69,8 +69,8 @@ type Tool struct {
 	Function    string          `json:"function"`
 	Description string          `json:"description"`
 	Schema      json.RawMessage `json:"schema"`
-	// Check returns what the model reads for arguments that do not fit Schema, or "".
-	Check func(arguments string) string `json:"-"`
+	// Check returns the request for a model's arguments, or what the model reads if they do not fit Schema.
+	Check func(arguments string) (request json.RawMessage, refusal string) `json:"-"`
 }
 
 // RejectionError is a provider's refusal of a request, with the code by which a framework knows an overflow, for example.

@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"slices"
 
@@ -18,13 +19,13 @@ func (r relayAgent) Tools(ctx context.Context, run *workflow.Run, id workflow.St
 	tools := make([]relay.Tool, len(a.tools))
 	for i, o := range a.tools {
 		o.Kind = "" // checkArguments then encrypts nothing, which is left to the call
-		check := func(arguments string) string {
+		check := func(arguments string) (json.RawMessage, string) {
 			var c Call
 			_, _ = a.checkArguments("", o, arguments, &c) // only encrypting can fail
 			if c.Problem == "" {
-				return ""
+				return c.Arguments, ""
 			}
-			return notExecuted + c.Problem
+			return nil, notExecuted + c.Problem
 		}
 		tools[i] = relay.Tool{Name: o.Target, Function: o.Function, Description: o.Description, Schema: a.functions[i].Parameters, Check: check}
 	}

@@ -124,3 +124,29 @@ def test_model_is_not_told_the_fixed_arguments_of_an_amended_call(env: Env) -> N
     task._request(f"/operations/{quote(call['operation_id'], safe='')}/amend", change)
     task.approve()
     assert 'this call to {"cents":5}.' in str(task.result())
+
+
+def test_calls_of_listed_and_own_tools_keep_their_order(env: Env) -> None:
+    async def calls(run: Run) -> None:
+        [tool] = await run.tools("bank.pay")
+        await asyncio.gather(tool.call({"customer": "ann", "cents": 1}), pay.for_model("ann", 2))
+
+    start(env, calls).result()
+    assert [request["cents"] for _, request in env.calls] == [1, 2]
+
+
+def test_agent_that_finishes_after_a_task_retry_does_not_raise_the_old_timeout(env: Env, model: Server) -> None:
+    limits = [0.2]
+
+    async def agent(run: Run) -> object:
+        async with run.timeout("limit", limits[-1]):
+            await pay.options(approval=True).for_model("ann", 1)
+            return (await post(run.model_url("bill", "main")))["content"]
+
+    model.script = [says("Sorry")]
+    task = start(env, agent)
+    with pytest.raises(leasehold.TaskFailedError, match="StepTimeoutError"):
+        task.result()
+    limits.append(60)
+    task._request(f"/tasks/{task.id}/retry", {"reason": "a test"})
+    assert task.result() == "Sorry"

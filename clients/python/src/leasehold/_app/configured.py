@@ -7,7 +7,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
 from . import exact, for_model, wire
-from .definition import Definition, call_message
+from .definition import Definition
 from .errors import PermanentError
 from .execution import Execution
 from .request import Origin, Request
@@ -42,12 +42,7 @@ class ConfiguredTool:
             text = arguments if isinstance(arguments, str) else exact.dumps(UNTYPED.encode(dict(arguments))).decode()
         except (PermanentError, TypeError, ValueError) as error:
             return f"Error: the call was not executed: the arguments are not valid: {error}"
-        check = wire.Arguments(op="arguments", id="", name=self._tool, text=text)
-        if refusal := await execution.perform(Request(origin, check, UNTYPED)):
-            return str(refusal)
-        request = exact.loads(text.strip().encode(errors="backslashreplace") or b"{}") or {}
-        message = call_message("", self._tool, request, UNTYPED, undo=None, approval=False, version=1)
-        message["for_model"] = True
+        message = wire.ListedCall(op="listed", id="", name=self._tool, text=text)
         return await for_model.exchange(execution, Request(origin, message, UNTYPED))
 
 

@@ -10,7 +10,7 @@ from typing import NoReturn
 from . import exact, offers, wire
 from .configured import Catalogue
 from .errors import StepTimeoutError
-from .execution import Execution
+from .execution import Execution, timeout_id
 from .notices import warn_once
 from .reaction import ModelClient, let_code_run
 from .request import Origin, Request
@@ -102,6 +102,8 @@ class Conversation:
             self._busy = False
         self.execution.model_runs_steps |= "" in model["functions"].values()
         self.execution.model_calls.conversation = self._name
+        # A reply under a timeout that has passed shows that a task retry has started it again.
+        self.execution.timed_out.pop(timeout_id.get(), None)
         if "warning" in reply:
             warn_once(reply["warning"])
         return str(reply["value"])

@@ -252,7 +252,7 @@ class Execution:
             self.refuse(
                 origin,
                 f"{origin.what} overlaps {other.origin.what}, and would wait for it. "
-                "Use run.start, run.all or run.first with a sleep or a signal",
+                "Use run.start, run.all or run.first with a sleep or a signal. For that, run an agent as a child",
             )
 
     def _check_past(self, unawaited: Origin | None) -> None:
@@ -279,7 +279,7 @@ class Execution:
             if self.tasks:
                 await asyncio.sleep(0)  # a forgotten task now shows its first step
             if model := self._open_model():
-                self.restart(model, f"{model.what}: the workflow ends before a reply. Await the request")
+                self.restart(model, f"{model.what}: the workflow ends before a reply. Await or cancel its task")
             self.check_awaited(None)
             self._check_past(next(iter([*self.unawaited, *(e.request.origin for e in self._open.values())]), None))
             if not self._over:

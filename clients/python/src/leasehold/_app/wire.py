@@ -216,8 +216,8 @@ class Tools(_Request):
     name: str
 
 
-class Arguments(_Request):
-    op: Literal["arguments"]
+class ListedCall(_Request):
+    op: Literal["listed"]
     name: str
     text: str
 
@@ -309,7 +309,7 @@ class Cancel(_Request):
 
 
 Startable = Call | Child | Signal | Sleep
-OfAgent = Model | Tools | Arguments
+OfAgent = Model | Tools | ListedCall
 Request = (
     Startable | Do | OfAgent | Timeout | Now | Patched | Publish | Compensate | Check | First | Join | Get | Cancel
 )
