@@ -73,8 +73,8 @@ type Config struct {
 	// request has been sent.
 	ConnectTimeout time.Duration `yaml:"connect_timeout"`
 	// KeepAlive is how long an idle connection is kept. Zero disables reuse. Class
-	// none never reuses connections, because racing with an idle close would require
-	// manual review.
+	// none reuses only connections to a Python app on loopback, because racing with an
+	// idle close would require manual review.
 	KeepAlive time.Duration `yaml:"keep_alive"`
 	// MaxAnswer limits the response body, in bytes.
 	MaxAnswer int64 `yaml:"max_answer"`
@@ -205,7 +205,7 @@ func defaults() *Config {
 		RunID:          Place{Header: "X-Run-Id"},
 		Timeout:        15 * time.Second,
 		ConnectTimeout: 5 * time.Second,
-		KeepAlive:      900 * time.Millisecond, // a request that meets the server's idle close becomes unknown
+		KeepAlive:      defaultKeepAlive,
 		MaxAnswer:      verdict.DefaultMaxAnswer,
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
@@ -28,5 +29,32 @@ func TestIdleConnectionIsClosedSoonByDefault(t *testing.T) {
 	case <-closed:
 	case <-time.After(10 * time.Second):
 		t.Error("the connection is still open")
+	}
+}
+
+func TestClassNoneReusesOnlyConnectionsToALocalApp(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		host, settings string
+		reuses         bool
+	}{
+		"an app on loopback":    {"127.0.0.1", "preset: python", true},
+		"reuse is turned off":   {"127.0.0.1", "preset: python\nkeep_alive: 0s", false},
+		"an app behind a name":  {"localhost", "preset: python", false},
+		"another local service": {"127.0.0.1", "", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+				if r.Close == c.reuses {
+					t.Errorf("the request closes its connection: %v", r.Close)
+				}
+				w.Header().Set("Leasehold-Outcome", "succeeded")
+				_, _ = w.Write([]byte(`{}`))
+			}))
+			t.Cleanup(s.Close)
+			made := tool(t, "url: "+strings.Replace(s.URL, "127.0.0.1", c.host, 1)+"/tools/x\ncapabilities: {class: none}\n"+c.settings)
+			mustBe(t, call(t, made, request(`{}`)), tools.Succeeded)
+		})
 	}
 }

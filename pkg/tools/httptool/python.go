@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"encoding/json"
 	"net/http"
+	"net/netip"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -112,4 +114,14 @@ func cutTraceback(body []byte) (rest []byte, traceback string) {
 		return body, ""
 	}
 	return slices.Concat([]byte(`{"error":`), e.Error, []byte("}")), printable([]byte(e.Traceback))
+}
+
+// safeIdle returns how long the server is known to keep an idle connection open. A Python app waits for its callers
+// to close theirs, also when it stops. On another host it can vanish without a word, or be behind a proxy.
+func (s *spec) safeIdle() time.Duration {
+	address, err := netip.ParseAddrPort(strings.TrimPrefix(s.call.origin(), "http://"))
+	if s.python && err == nil && address.Addr().IsLoopback() {
+		return defaultKeepAlive
+	}
+	return 0
 }

@@ -3,6 +3,7 @@ package httptool
 import (
 	"context"
 	"strings"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
@@ -38,10 +39,13 @@ func (cfg *Config) clientSettings(s *spec) httpclient.Settings {
 	}
 }
 
+// defaultKeepAlive is short, because a request that meets the server's idle close becomes unknown.
+const defaultKeepAlive = 900 * time.Millisecond
+
 func (a *adapter) connect(cfg *Config) (err error) {
 	idle := cfg.KeepAlive
 	if a.caps.Class == tools.ClassNone {
-		idle = 0
+		idle = min(idle, a.safeIdle())
 	}
 	a.client, err = httpclient.New(cfg.clientSettings(a.spec), a.known, sendonce.Options{
 		Connect: cfg.ConnectTimeout, Unacked: a.caps.MaxRequest(), MaxAnswer: cfg.MaxAnswer,

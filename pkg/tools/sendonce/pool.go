@@ -20,6 +20,8 @@ type conn struct {
 	key    string
 	reused bool
 	expiry *time.Timer
+	// idleSince is checked too, because expiry fires late in a process that was frozen.
+	idleSince time.Time
 }
 
 // abort resets a connection whose request has an unknown outcome.
@@ -56,7 +58,7 @@ func (p *pool) take(key string) *conn {
 		c := list[len(list)-1]
 		p.idle[key] = list[:len(list)-1]
 		c.expiry.Stop()
-		if c.Err() == nil && c.Available() > 0 {
+		if c.Err() == nil && c.Available() > 0 && time.Since(c.idleSince) < p.idleFor {
 			c.reused = true
 			return c
 		}
@@ -73,6 +75,7 @@ func (p *pool) put(c *conn) {
 		return
 	}
 	p.idle[c.key] = append(p.idle[c.key], c)
+	c.idleSince = time.Now()
 	c.expiry = time.AfterFunc(p.idleFor, func() { p.expire(c) })
 }
 

@@ -32,6 +32,8 @@ async def serve(routes: list[Route], listener: socket.socket, stop: asyncio.Even
         access_log=False,
         proxy_headers=False,
         server_header=False,
+        # Callers close their idle connections. After a stall, a short timer would close one with an unread request.
+        timeout_keep_alive=3600,
         timeout_graceful_shutdown=grace,
     )
     await _Server(config, stop).serve([listener])

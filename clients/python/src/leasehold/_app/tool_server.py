@@ -109,6 +109,8 @@ class ToolServer:
         response = await attempt.response(self._loops.network)
         if call.tenant_was_read:
             response.headers["Leasehold-Per-Tenant"] = "1"
+        if self._loops.stopping.is_set():  # or the caller's next request would meet the close of this connection
+            response.headers["Connection"] = "close"
         return response
 
     def _start(self, call: Call, attempt: Attempt, prepare: Callable[[], Invocation | Response]) -> None:
