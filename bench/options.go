@@ -16,11 +16,13 @@ type options struct {
 	all   bool
 	// loops and once are the current experiment's Loops and Once.
 	loops, once bool
-	only        string
-	report      string
-	explain     string
-	json        string
-	profile     bool
+	// repeats replaces the number of turns, unless it is 0.
+	repeats uint
+	only    string
+	report  string
+	explain string
+	json    string
+	profile bool
 	// complete makes a figure without a value, and missing plans, an error.
 	complete bool
 	pgbin    string
@@ -35,6 +37,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.BoolVar(&o.short, "short", false, "use small loads: a smoke test that measures nothing")
 	flags.BoolVar(&o.all, "all", false, "also build and measure Temporal")
 	flags.StringVar(&o.only, "only", "", "comma-separated names or regular expressions that select experiments or figures")
+	flags.UintVar(&o.repeats, "turns", 0, "turns of each comparison that has several; use more on a noisy machine (default 3 or 5)")
 	flags.StringVar(&o.report, "report", "", "markdown file whose marked block is replaced by the results; implies -all")
 	flags.StringVar(&o.explain, "explain", "", "folder for NAME.txt, where the time went, of each experiment with a missed goal; none if empty")
 	flags.StringVar(&o.json, "json", "", "file that gets what standard output gets; none if empty")
@@ -52,6 +55,8 @@ func (o options) turns() int {
 	switch {
 	case o.short, o.once:
 		return 1
+	case o.repeats > 0:
+		return int(o.repeats)
 	case o.loops:
 		return 5
 	}
