@@ -152,7 +152,7 @@ bench: ## Run the benchmarks (ALL=1: with Temporal; ONLY=regexp; SHORT=1: smoke 
 	@.ci/setup.sh bench
 	@mkdir -p bin artifacts
 	@cd bench && go build -o ../bin/bench .
-	@bin/bench $(if $(SHORT),-short) $(if $(ALL),-all) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report docs/reference/performance.md) -explain artifacts/bench $(BENCH)
+	@bin/bench $(if $(SHORT),-short) $(if $(ALL),-all) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report bench/RESULTS.md) -explain artifacts/bench $(BENCH)
 
 .PHONY: screenshot
 screenshot: ## Update the README's picture of the console

@@ -180,12 +180,12 @@ func TestDocsListEveryFigure(t *testing.T) {
 	if !strings.Contains(string(doc), strings.TrimSpace(want.String())) {
 		t.Error("bench/README.md differs from the table: put the output of `go run . -figures` in bench/ between its marks")
 	}
-	if doc, err = os.ReadFile("../docs/reference/performance.md"); err != nil {
+	if doc, err = os.ReadFile("RESULTS.md"); err != nil {
 		t.Fatal(err)
 	}
 	for _, mark := range []string{reportBegin, reportEnd, pythonBegin, pythonEnd} {
 		if strings.Count(string(doc), mark) != 1 {
-			t.Errorf("docs/reference/performance.md must have %q once", mark)
+			t.Errorf("bench/RESULTS.md must have %q once", mark)
 		}
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestReadmeFiguresMatchThePerformancePage(t *testing.T) {
 	t.Parallel()
 	readme := strings.ReplaceAll(doctest.Read(t, "README.md"), ",", "")
-	page := doctest.Read(t, "docs/reference/performance.md")
+	page := doctest.Read(t, "bench/RESULTS.md")
 	for figure, words := range map[string]string{
 		"poll_50ms":           "times as long",
 		"do_steps_vs_dbos":    "local steps",
@@ -24,6 +24,22 @@ func TestReadmeFiguresMatchThePerformancePage(t *testing.T) {
 		}
 		if want := " " + median[1] + " " + words; !strings.Contains(readme, want) {
 			t.Errorf("the README does not say %q", want)
+		}
+	}
+}
+
+func TestPerformancePageMatchesTheResults(t *testing.T) {
+	t.Parallel()
+	page := strings.ReplaceAll(doctest.Read(t, "docs/reference/performance.md"), ",", "")
+	results := doctest.Read(t, "bench/RESULTS.md")
+	rows := regexp.MustCompile(`<!-- (\w+) --> \| ([0-9.]+) [^|]*\|[^0-9|]*([0-9.]*)`).FindAllStringSubmatch(page, -1)
+	if len(rows) == 0 {
+		t.Fatal("the page has no figure")
+	}
+	for _, row := range rows {
+		measured := regexp.MustCompile("`" + row[1] + "` \\| .*").FindString(results)
+		if !strings.Contains(measured, "` | "+row[2]+" ") || row[3] != "" && !strings.Contains(measured, ": "+row[3]+" ") {
+			t.Errorf("the page has %s, and the results have %s", row[0], measured)
 		}
 	}
 }
