@@ -62,3 +62,24 @@ func TestHelpShowsOneDefaultPerFlag(t *testing.T) {
 		}
 	}
 }
+
+func TestRootHelpGroupsItsCommands(t *testing.T) {
+	t.Parallel()
+	help := func(args ...string) string {
+		var out strings.Builder
+		if code := Main(t.Context(), args, Streams{Out: &out, Err: &out}, runner.Builtins()); code != 0 {
+			t.Fatalf("exit code %d: %s", code, &out)
+		}
+		return out.String()
+	}
+	root := help("--help")
+	if !regexp.MustCompile(`(?s)^Leasehold runs .*Start here:.*Server Commands:\n  dev .*Exit codes:`).MatchString(root) {
+		t.Errorf("a part is missing or out of order:\n%s", root)
+	}
+	if !regexp.MustCompile(`Additional Commands:\n  completion .*\n  help .*\n  version .*\n\n`).MatchString(root) {
+		t.Errorf("a command has no group in arrangeHelp:\n%s", root)
+	}
+	if task := help("task", "--help"); strings.Contains(task, connectionHelp) {
+		t.Errorf("a subcommand repeats the end of the root's help:\n%s", task)
+	}
+}

@@ -66,16 +66,9 @@ func Main(ctx context.Context, args []string, s Streams, program runner.Program)
 func (e *env) root() *cobra.Command {
 	var version bool
 	root := &cobra.Command{
-		Use:   "leasehold",
-		Short: "Operate Leasehold: tasks, runs, operations, the database",
-		Long: `Operate Leasehold: tasks, runs, operations, the database.
-
-Commands connect to database.roles.operator.dsn, or else database.dsn. Settings
-come from --config or LEASEHOLD_CONFIG, and from the environment. In the folder
-of "leasehold dev", its configuration is the default. With --server, most task,
-run, operation, schedule, queue and tool commands use a console's API instead.
-
-` + exitHelp,
+		Use:           "leasehold",
+		Short:         "Run durable workflows and agents",
+		Long:          aboutHelp + "\n\n" + startHelp,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		// noArgs marks cobra's argument errors as usage errors.
@@ -103,6 +96,7 @@ run, operation, schedule, queue and tool commands use a console's API instead.
 	completeAll(e, root)
 	acceptDays(root)
 	addSuggestions(root)
+	arrangeHelp(root)
 	return root
 }
 

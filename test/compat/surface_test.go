@@ -114,7 +114,7 @@ func commandLine(t *testing.T, p *tree) (names []string) {
 			matches(`(?m)^  (-\w, --[\w-]+)`, flags), matches(`(?m)^ +(?:-\w, )?(--[\w-]+(?: \w+)?)`, flags)) {
 			names = append(names, strings.Join(command, " ")+": "+name)
 		}
-		for _, sub := range matches(`(?m)^  (\S+)`, section("Available Commands")) {
+		for _, sub := range matches(`(?m)^  (\S+)`, section(`\w+ Commands`)) {
 			walk(append(slices.Clone(command), sub)...)
 		}
 	}
