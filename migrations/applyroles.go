@@ -9,8 +9,6 @@ import (
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
-
-	"github.com/leasehold/leasehold/internal/db/dbconn"
 )
 
 // roleFactsSQL lists roles, memberships, settings and grants, one per row. ApplyRoles compares the
@@ -73,23 +71,36 @@ CROSS JOIN LATERAL (
   WHERE NOT pg_has_role(me.oid, me.datdba, 'USAGE')
 ) x WHERE NOT me.rolsuper ORDER BY 1`
 
-func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (_ []RoleChange, err error) {
-	conn, err := dbconn.Connect(ctx, dsn)
+// applyRoles takes the lock of [Up], because PostgreSQL fails one of two concurrent changes to a role or a grant.
+func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (changes []RoleChange, err error) {
+	db, err := openSessions(dsn, "")
 	if err != nil {
 		return nil, fmt.Errorf("apply roles: %w", err)
 	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	defer func() { err = errors.Join(withContextError(ctx, err), db.Close()) }()
+	conn, err := db.Conn(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("apply roles: %w", err)
+	}
+	defer conn.Close()
+	r := run{conn: conn, opts: Options{}.withDefaults()}
+	err = withLock(ctx, conn, r.opts.Wait, func() error {
+		return r.transaction(ctx, func(conn *pgx.Conn) (err error) {
+			changes, err = changeRoles(ctx, conn, steps, logins)
+			return err
+		})
+	})
+	if err != nil {
+		return nil, err
+	}
+	return changes, nil
+}
+
+// changeRoles runs in conn's transaction.
+func changeRoles(ctx context.Context, conn *pgx.Conn, steps []step, logins []Login) ([]RoleChange, error) {
 	groups, names := make([]string, 0, len(logins)), make([]string, 0, len(logins))
 	for _, l := range logins {
 		groups, names = append(groups, "leasehold_"+l.Group), append(names, l.Name)
-	}
-	tx, err := conn.Begin(ctx)
-	if err != nil {
-		return nil, fmt.Errorf("apply roles: %w", err)
-	}
-	defer func() { _ = tx.Rollback(context.WithoutCancel(ctx)) }()
-	if err := prepareSession(ctx, conn, ""); err != nil {
-		return nil, fmt.Errorf("apply roles: %w", err)
 	}
 	missing, err := collect(ctx, conn, "check privileges", pgx.RowTo[string], missingPrivilegesSQL, groups, names)
 	if err != nil {
@@ -112,7 +123,7 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 		if l.Password == "" {
 			continue
 		}
-		if err := setPassword(ctx, tx, l); err != nil {
+		if err := setPassword(ctx, conn, l); err != nil {
 			return nil, fmt.Errorf("set password of %s: %w", l.Name, explainDenied(err))
 		}
 		passwords = append(passwords, RoleChange{"added", "password of " + l.Name})
@@ -120,9 +131,6 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 	after, err := collect(ctx, conn, "read roles", pgx.RowTo[string], roleFactsSQL, names)
 	if err != nil {
 		return nil, err
-	}
-	if err := tx.Commit(ctx); err != nil {
-		return nil, fmt.Errorf("apply roles: %w", err)
 	}
 	return append(difference(before, after), passwords...), nil
 }

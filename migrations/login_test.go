@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -96,4 +97,18 @@ func TestIAMLoginReconnectsWithTheCurrentPassfile(t *testing.T) {
 		_, err := st.Contract(t.Context())
 		return err == nil
 	})
+}
+
+func TestConcurrentCallsOfApplyRolesAllSucceed(t *testing.T) {
+	t.Parallel()
+	dsn := database(t)
+	var calls sync.WaitGroup
+	for range 4 {
+		calls.Go(func() {
+			if _, err := migrations.ApplyRoles(t.Context(), dsn, []migrations.Login{{Name: "concurrent", Group: "worker", Password: secret}}); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	calls.Wait()
 }

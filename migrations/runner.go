@@ -27,6 +27,19 @@ type Options struct {
 	Repair bool
 	// Without disables features. Changing it on an installed database needs Repair.
 	Without Without
+	// Detect ignores Without. An installed database keeps its features, and a new one gets those that
+	// the server and the login allow. [Preflight] returns the result.
+	Detect bool
+}
+
+func (o Options) withDefaults() Options {
+	if o.Wait <= 0 {
+		o.Wait = 5 * time.Minute
+	}
+	if o.Log == nil {
+		o.Log = slog.New(slog.DiscardHandler)
+	}
+	return o
 }
 
 // Report says what [Up] did.
@@ -53,12 +66,7 @@ func Up(ctx context.Context, dsn string, opts Options) (Report, error) {
 }
 
 func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, err error) {
-	if opts.Wait <= 0 {
-		opts.Wait = 5 * time.Minute
-	}
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts = opts.withDefaults()
 	want, err := readSource(rel)
 	if err != nil {
 		return Report{}, err
@@ -79,7 +87,7 @@ func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, e
 		return Report{}, err
 	}
 	// A call that changes nothing need not repeat the installation's options.
-	if !opts.Repair && !before.Newer() && (!before.Current() || opts.Without != Without{}) {
+	if !opts.Repair && !opts.Detect && !before.Newer() && (!before.Current() || opts.Without != Without{}) {
 		if err := opts.Without.refuseChange(ctx, conn); err != nil {
 			return Report{}, err
 		}
@@ -92,6 +100,11 @@ func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, e
 	}
 	var report Report
 	err = withLock(ctx, conn, opts.Wait, func() error {
+		if opts.Detect {
+			if opts.Without, err = detectWithout(ctx, conn, want); err != nil {
+				return err
+			}
+		}
 		r := run{want: opts.Without.apply(want), dsn: dsn, conn: conn, opts: opts}
 		report, err = r.all(ctx)
 		return err

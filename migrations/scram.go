@@ -63,16 +63,16 @@ func passwordToSend(conn *pgx.Conn, l Login) (string, error) {
 	return l.Password, nil
 }
 
-func setPassword(ctx context.Context, tx pgx.Tx, l Login) error {
-	password, err := passwordToSend(tx.Conn(), l)
+func setPassword(ctx context.Context, conn *pgx.Conn, l Login) error {
+	password, err := passwordToSend(conn, l)
 	if err != nil {
 		return err
 	}
 	// ALTER ROLE takes no parameters; the server quotes its own literals.
 	var alter string
-	if err := tx.QueryRow(ctx, quotePasswordSQL, l.Name, password).Scan(&alter); err != nil {
+	if err := conn.QueryRow(ctx, quotePasswordSQL, l.Name, password).Scan(&alter); err != nil {
 		return err
 	}
-	_, err = tx.Exec(ctx, alter)
+	_, err = conn.Exec(ctx, alter)
 	return err
 }

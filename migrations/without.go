@@ -83,6 +83,28 @@ func installedWithout(ctx context.Context, conn *sql.Conn) (w Without, installed
 	return w, true, nil
 }
 
+// detectWithout returns the installed choice, or else the features that cannot be installed.
+func detectWithout(ctx context.Context, conn *sql.Conn, want source) (Without, error) {
+	w, installed, err := installedWithout(ctx, conn)
+	if err != nil || installed {
+		return w, err
+	}
+	err = onSession(ctx, conn, func(ctx context.Context, conn *pgx.Conn) error {
+		// If roles.sql misses a privilege other than the watchdog's, the installation then reports that.
+		w.Watchdog = run{want: want}.tryRoles(ctx, conn) != nil
+		for _, f := range serverFunctions() {
+			problem, err := f.check(ctx, conn)
+			if err != nil {
+				return fmt.Errorf("check function %s: %w", f.name, err)
+			}
+			w.WAL = w.WAL || problem != nil && f.feature == "wal"
+			w.Watchdog = w.Watchdog || problem != nil && f.feature == "watchdog"
+		}
+		return nil
+	})
+	return w, err
+}
+
 // refuseChange keeps a forgotten or mistyped flag from changing a database in use.
 func (w Without) refuseChange(ctx context.Context, conn *sql.Conn) error {
 	has, installed, err := installedWithout(ctx, conn)

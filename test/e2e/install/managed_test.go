@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -122,4 +123,19 @@ func TestInstallWithoutWALFunctionsAndWatchdog(t *testing.T) {
 	}
 	s.leasehold(t, "operator", "failover", "close", "--reason", "drill").Must(t)
 	s.leasehold(t, "operator", "failover", "acknowledge", "--fenced", "--reason", "drill").Must(t)
+}
+
+func TestDetectLeavesOutRefusedFeaturesAndKeepsThatChoice(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, guideSQL(t))
+	s.revoke(t, "pg_walfile_name")
+	for range 2 {
+		if _, err := migrations.Up(t.Context(), s.DSN("migrator"), migrations.Options{Detect: true, Repair: true}); err != nil {
+			t.Fatal(err)
+		}
+		if _, without, err := migrations.Preflight(t.Context(), s.DSN("migrator")); without != (migrations.Without{WAL: true}) {
+			t.Fatalf("installed without %+v: %v", without, err)
+		}
+		session(t, s.DSN("superuser"), "GRANT EXECUTE ON FUNCTION pg_walfile_name TO PUBLIC")
+	}
 }
