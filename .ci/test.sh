@@ -114,6 +114,7 @@ matrix() {
 	done
 	for version in 15 18; do
 		step "install on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" ./test/e2e/install
+		step "serve on PostgreSQL $version" env LEASEHOLD_TEST_PG_VERSION="$version" go test "${flags[@]}" -run "ProductionPage|ServeReplicas" ./test/{docs,python}
 	done
 
 	for mode in exec simple_protocol cache_describe; do

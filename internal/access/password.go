@@ -31,10 +31,15 @@ func HashPassword(password string) (string, error) {
 	}
 	salt := make([]byte, saltSize)
 	_, _ = rand.Read(salt) // never fails
+	return HashWithSalt(password, salt), nil
+}
+
+// HashWithSalt is for replicas that hash the same password. A session is valid only with the hash that began it.
+func HashWithSalt(password string, salt []byte) string {
 	key := argon2.IDKey([]byte(password), salt, hashTime, hashMemory, 1, hashSize)
 	enc := base64.RawStdEncoding
 	return fmt.Sprintf("$argon2id$v=%d$m=%d,t=%d,p=1$%s$%s", argon2.Version, hashMemory, hashTime,
-		enc.EncodeToString(salt), enc.EncodeToString(key)), nil
+		enc.EncodeToString(salt), enc.EncodeToString(key))
 }
 
 type argonHash struct {

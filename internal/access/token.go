@@ -13,8 +13,11 @@ import (
 const tokenPrefix = "lsh_"
 
 // NewToken returns a token of at least 160 random bits, and its digest for the configuration.
-func NewToken() (token, digest string) {
-	token = tokenPrefix + rand.Text() + rand.Text()
+func NewToken() (token, digest string) { return TokenFrom(rand.Text() + rand.Text()) }
+
+// TokenFrom is NewToken with the caller's random text.
+func TokenFrom(random string) (token, digest string) {
+	token = tokenPrefix + random
 	return token, digestOf(token)
 }
 

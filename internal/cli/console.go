@@ -113,8 +113,8 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		return err
 	}
 	defer st.Close()
-	registry := telemetry.NewRegistry(app.Build(devConsole))
-	tracer, stopTraces, err := app.Traces(ctx, cfg.Tracing, registry, app.Build(devConsole), log)
+	registry := telemetry.NewRegistry(app.Build(consoleRole))
+	tracer, stopTraces, err := app.Traces(ctx, cfg.Tracing, registry, app.Build(consoleRole), log)
 	if err != nil {
 		return err
 	}
@@ -142,7 +142,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	}
 	agents, err := mcpserver.New(mcpserver.Options{
 		Control: o.Control, Who: agent, Wait: cfg.Console.MCPWait, Rate: cfg.Console.MCPRate, ReadOnly: o.ReadOnly,
-		Version: app.Build(devConsole).Version, Logger: log,
+		Version: app.Build(consoleRole).Version, Logger: log,
 	})
 	if err != nil {
 		return usageError{err}

@@ -26,7 +26,7 @@ type devOptions struct {
 	pgPort    int
 	app       string
 	reload    bool
-	// stubbedApp is a file with a devApp.
+	// stubbedApp is a file with a childApp.
 	stubbedApp string
 }
 
@@ -173,9 +173,9 @@ func (d *devSession) announce() {
 	}
 	d.say("PostgreSQL   on loopback; the configuration has its DSNs   (data %s, log %s)", kept, d.cluster.LogFile())
 	d.say("Configuration %s", filepath.Join(d.dir, commandsConfig))
-	d.say("Console      http://%s   (loopback, no login; log %s)", d.addresses[devConsole], d.logFile(devConsole))
-	d.announceMCP("http://" + d.addresses[devConsole] + "/mcp")
-	for _, role := range devRoles() {
+	d.say("Console      http://%s   (loopback, no login; log %s)", d.addresses[consoleRole], d.logFile(consoleRole))
+	d.announceMCP("http://" + d.addresses[consoleRole] + "/mcp")
+	for _, role := range childRoles() {
 		d.say("%-12s pid %-7d http://%s/metrics   log %s", role, d.current.PID(string(role)), d.addresses[role], d.logFile(role))
 	}
 	d.say("\nTry: leasehold task create -f TASK.yaml · leasehold run list · leasehold operation list\nCtrl-C drains and stops.")

@@ -10,14 +10,14 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 )
 
-// devPorts reserves TCP ports for the children of `leasehold dev`.
+// childPorts reserves TCP ports for the children of `leasehold dev` and `serve`.
 //
 // A port that was found free stays unbound until its child has started, so another dev could pick it
 // too. Each dev therefore holds the UDP port of the same number until it exits.
-type devPorts struct{ held []net.PacketConn }
+type childPorts struct{ held []net.PacketConn }
 
 // reserve fails if the address is in use, or reserved by another dev.
-func (p *devPorts) reserve(ctx context.Context, address string) error {
+func (p *childPorts) reserve(ctx context.Context, address string) error {
 	var lc net.ListenConfig
 	reservation, err := lc.ListenPacket(ctx, "udp", address)
 	if err != nil {
@@ -42,7 +42,7 @@ func tryListen(ctx context.Context, address string) error {
 
 // reserveNear reserves the preferred address, or else the first free port in steps of 100. The steps
 // avoid the ports of the other roles and of the examples.
-func (p *devPorts) reserveNear(ctx context.Context, preferred string) (string, error) {
+func (p *childPorts) reserveNear(ctx context.Context, preferred string) (string, error) {
 	host, text, _ := net.SplitHostPort(preferred)
 	port, _ := strconv.Atoi(text) // the configuration has been validated
 	var err error
@@ -55,7 +55,7 @@ func (p *devPorts) reserveNear(ctx context.Context, preferred string) (string, e
 	return "", fmt.Errorf("no free port near %s: %w", preferred, err)
 }
 
-func (p *devPorts) release() {
+func (p *childPorts) release() {
 	for _, reservation := range p.held {
 		_ = reservation.Close()
 	}
@@ -64,12 +64,12 @@ func (p *devPorts) release() {
 
 // reserveAddresses reserves an address for each role, and at the first load for the console.
 func (d *devSession) reserveAddresses(ctx context.Context) (err error) {
-	if d.addresses[devConsole] == "" {
-		if d.addresses[devConsole], err = d.devConsoleAddress(ctx, &d.fixedPorts, d.cfg.Console.Listen); err != nil {
+	if d.addresses[consoleRole] == "" {
+		if d.addresses[consoleRole], err = d.devConsoleAddress(ctx, &d.fixedPorts, d.cfg.Console.Listen); err != nil {
 			return err
 		}
 	}
-	for _, role := range devRoles() {
+	for _, role := range childRoles() {
 		if d.addresses[role], err = d.shiftingPorts.reserveNear(ctx, config.HTTP{}.Address(role)); err != nil {
 			return err
 		}
@@ -77,7 +77,7 @@ func (d *devSession) reserveAddresses(ctx context.Context) (err error) {
 	return nil
 }
 
-func (e *env) devConsoleAddress(ctx context.Context, ports *devPorts, configured string) (string, error) {
+func (e *env) devConsoleAddress(ctx context.Context, ports *childPorts, configured string) (string, error) {
 	standard := config.Default().Console.Listen
 	_, port, _ := net.SplitHostPort(configured)
 	if configured == standard || port == "0" || port == "" {

@@ -3,9 +3,7 @@ package cli
 import (
 	"context"
 	"errors"
-	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -14,17 +12,16 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// devConsole identifies the console, which is a child process but not a role.
-const devConsole config.Role = "console"
+// consoleRole identifies the console, which is a child process but not a role.
+const consoleRole config.Role = "console"
 
 // roleReadyTimeout ends the wait for roles that need an operator, as behind a gate that was closed by hand.
 const roleReadyTimeout = 20 * time.Second
 
-func devRoles() []config.Role {
+func childRoles() []config.Role {
 	return []config.Role{config.RoleReconciler, config.RoleDispatcher, config.RoleWorker}
 }
 
@@ -43,8 +40,8 @@ func (d *devSession) child(role config.Role) supervisor.Child {
 	address := d.addresses[role]
 	child := supervisor.Child{Name: string(role), Log: d.logFile(role), Ready: supervisor.Readyz(address)}
 	// Notifications link to console.listen.
-	args := slices.Concat([]string{"process", string(role)}, flags, []string{"--set", "http.listen=" + address, "--set", "console.listen=" + d.addresses[devConsole]})
-	if role == devConsole {
+	args := slices.Concat([]string{"process", string(role)}, flags, []string{"--set", "http.listen=" + address, "--set", "console.listen=" + d.addresses[consoleRole]})
+	if role == consoleRole {
 		args = slices.Concat([]string{"console", "--alone"}, flags, []string{"--listen", address})
 		child.Ready = supervisor.Listens(address)
 	}
@@ -78,7 +75,7 @@ func (d *devSession) startRoles(ctx context.Context) error {
 	if err := d.current.AwaitReady(ctx); err != nil {
 		return err
 	}
-	for _, role := range devRoles() {
+	for _, role := range childRoles() {
 		if err := d.current.Start(d.child(role)); err != nil {
 			return err
 		}
@@ -107,7 +104,7 @@ func (d *devSession) startConsole(ctx context.Context, text []byte) error {
 	}
 	d.consoleGroup = supervisor.NewGroup()
 	d.consoleConfig = text
-	if err := d.consoleGroup.Start(d.child(devConsole)); err != nil {
+	if err := d.consoleGroup.Start(d.child(consoleRole)); err != nil {
 		return err
 	}
 	return d.consoleGroup.AwaitReady(ctx)
@@ -115,26 +112,11 @@ func (d *devSession) startConsole(ctx context.Context, text []byte) error {
 
 // stopChildren drains all children. A second Ctrl-C kills them.
 func (d *devSession) stopChildren(ctx context.Context) error {
-	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), toolcall.LongestClaim+2*time.Minute)
-	defer stop()
 	d.retire()
-	// Signals count only after the notice: a wrapper such as `uv run` can pass one Ctrl-C on a second time.
-	brief, endBrief := context.WithTimeout(ctx, 3*time.Second)
-	defer endBrief()
-	if slices.ContainsFunc(d.retired, func(g *supervisor.Group) bool { return !g.Wait(brief) }) {
-		ctx, stop = signal.NotifyContext(ctx, os.Interrupt)
-		defer stop()
-		d.say("waiting for running steps and calls. Ctrl-C again stops now, and leaves the outcome of those calls unknown")
-	}
-	var errs []error
-	for _, group := range d.retired {
-		group.Wait(ctx)
-		errs = append(errs, group.Kill())
-	}
 	// The console is stopped last, so that it can show the others draining.
-	d.consoleGroup.Drain()
-	d.consoleGroup.Wait(ctx)
-	return errors.Join(append(errs, d.consoleGroup.Kill())...)
+	return stopGroups(ctx, func() {
+		d.say("waiting for running steps and calls. Ctrl-C again stops now, and leaves the outcome of those calls unknown")
+	}, append(d.retired, d.consoleGroup)...)
 }
 
 // retire has the roles and the app drain in the background, and returns their group.

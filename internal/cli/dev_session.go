@@ -38,11 +38,11 @@ type devSession struct {
 
 	// fixedPorts are those of the console and the tools. A reload chooses shiftingPorts again,
 	// because a process that still drains keeps its port.
-	fixedPorts, shiftingPorts devPorts
+	fixedPorts, shiftingPorts childPorts
 	addresses                 map[config.Role]string
 
 	// A reload replaces these.
-	app       devApp
+	app       childApp
 	document  *yaml.Node
 	cfg       *config.Config
 	control   *control.Service
@@ -120,7 +120,7 @@ func (d *devSession) run(ctx context.Context) (err error) {
 		return err
 	}
 	defer disconnect()
-	for _, role := range append(devRoles(), devConsole) {
+	for _, role := range append(childRoles(), consoleRole) {
 		if err := os.WriteFile(d.logFile(role), nil, 0o600); err != nil {
 			return err
 		}

@@ -124,6 +124,11 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 	if checkServer {
 		server = append(server, storageFindings(st.CheckStorage(ctx))...)
 	}
+	if checkServer && e.served != nil {
+		open, err := e.served.database.Checklist(ctx, e.served.cfg)
+		server = append(server, open...)
+		unchecked = errors.Join(unchecked, err)
+	}
 	service := e.service(st)
 	// A CLI often has only a DSN, so its own configuration says nothing about a fleet of edition 2.
 	if cfg, err := e.load(""); err == nil && service.Edition(ctx) == 1 {

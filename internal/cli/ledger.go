@@ -109,6 +109,9 @@ func (e *env) remote() string {
 	if e.server != "" {
 		return e.server
 	}
+	if e.served != nil { // the variable is for the app's own client
+		return ""
+	}
 	return os.Getenv(serverVariable)
 }
 

@@ -43,10 +43,15 @@ func venvFolder(program string) string {
 
 // describeApp imports an app, with more environment variables.
 func describeApp(ctx context.Context, app string, environ ...string) (appconfig.Description, error) {
+	return describeAppIn(ctx, app, append(os.Environ(), environ...))
+}
+
+// describeAppIn imports an app with only these environment variables.
+func describeAppIn(ctx context.Context, app string, environ []string) (appconfig.Description, error) {
 	var description appconfig.Description
 	var said strings.Builder
 	cmd := pythonCommand(ctx, "describe", "--", app)
-	cmd.Env = slices.Concat(os.Environ(), environ, []string{noBreakpoints})
+	cmd.Env = slices.Concat(environ, []string{noBreakpoints})
 	cmd.Stderr = &said
 	out, err := cmd.Output()
 	if err != nil && ctx.Err() != nil {

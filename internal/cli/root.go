@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -27,6 +28,8 @@ type Streams struct {
 type env struct {
 	Streams
 	program runner.Program
+	// served is set under `serve exec`.
+	served *installation
 
 	configFile string
 	set        []string
@@ -47,20 +50,35 @@ type env struct {
 // program provides.
 func Main(ctx context.Context, args []string, s Streams, program runner.Program) int {
 	e := &env{Streams: s, program: program}
-	root := e.root()
-	root.SetArgs(args)
-	root.SetIn(s.In)
-	root.SetOut(s.Out)
-	root.SetErr(s.Err)
-	cmd, err := root.ExecuteContextC(ctx)
-	if err != nil {
-		err = flagError(err)
+	err := e.execute(ctx, e.root(), args)
+	if failed, ok := errors.AsType[commandError](err); ok {
 		e.say("leasehold: %v", err)
-		if next := nextStep(err, cmd.CommandPath()); next != "" {
+		if next := nextStep(err, failed.path); next != "" {
 			e.say("next: %s", next)
 		}
 	}
 	return exitCode(err)
+}
+
+// commandError is the error of the command at path. Under `serve exec`, that is the inner command.
+type commandError struct {
+	error
+
+	path string
+}
+
+func (e commandError) Unwrap() error { return e.error }
+
+func (e *env) execute(ctx context.Context, root *cobra.Command, args []string) error {
+	root.SetArgs(args)
+	root.SetIn(e.In)
+	root.SetOut(e.Out)
+	root.SetErr(e.Err)
+	cmd, err := root.ExecuteContextC(ctx)
+	if _, inner := errors.AsType[commandError](err); err == nil || inner {
+		return err
+	}
+	return commandError{flagError(err), cmd.CommandPath()}
 }
 
 func (e *env) root() *cobra.Command {
@@ -91,7 +109,7 @@ func (e *env) root() *cobra.Command {
 	root.Flags().BoolVar(&version, "version", false, "the same as the version command")
 	root.SetFlagErrorFunc(explainFlagError)
 	root.AddCommand(e.taskCommand(), e.runCommand(), e.operationCommand(), e.toolCommand(), e.queueCommand(), e.migrateCommand(), e.configCommand(),
-		e.failoverCommand(), e.rolloutCommand(), e.doctorCommand(), e.archiveCommand(), e.keysCommand(), e.devCommand(), e.consoleCommand(), e.processCommand(),
+		e.failoverCommand(), e.rolloutCommand(), e.doctorCommand(), e.archiveCommand(), e.keysCommand(), e.devCommand(), e.serveCommand(), e.consoleCommand(), e.processCommand(),
 		e.scheduleCommand(), e.sizeCommand(), e.topCommand(), e.versionCommand())
 	completeAll(e, root)
 	acceptDays(root)
@@ -123,6 +141,9 @@ func (e *env) file() string {
 }
 
 func (e *env) load(role config.Role) (*config.Config, error) {
+	if e.served != nil {
+		return e.served.loadFor(role, e.set)
+	}
 	return config.Load(config.Options{File: e.file(), Environ: os.Environ(), Set: e.set, Role: role, Factories: e.program.Tools})
 }
 

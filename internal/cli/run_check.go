@@ -86,7 +86,13 @@ func (e *env) check(ctx context.Context, reference string, q control.CheckQuery)
 	}
 	defer st.Close()
 	var description appconfig.Description
-	if reference != "" {
+	if e.served != nil {
+		if reference != "" && reference != e.served.options.app {
+			return usageError{errors.New("under serve exec, put --app before the command")}
+		}
+		reference = e.served.options.app
+		description = e.served.app.Description
+	} else if reference != "" {
 		importing, cancel := context.WithTimeout(ctx, runcheck.StartTimeout)
 		defer cancel()
 		if description, err = describeApp(importing, reference); err != nil {
@@ -131,7 +137,7 @@ func (e *env) checkRuns(
 ) (runcheck.Report, error) {
 	code := runcheck.Code{Workflows: e.program.Workflows}
 	if reference != "" {
-		var ports devPorts
+		var ports childPorts
 		defer ports.release()
 		address, err := ports.reserveNear(ctx, checkAddress)
 		if err != nil {
@@ -139,6 +145,9 @@ func (e *env) checkRuns(
 		}
 		code.App = &runcheck.App{Workflows: description.Workflows, Address: address, Command: func(ctx context.Context, flags ...string) *exec.Cmd {
 			cmd := pythonCommand(ctx, append([]string{"workflows", reference}, flags...)...)
+			if e.served != nil {
+				cmd.Env = e.served.environment.Workflows()
+			}
 			cmd.Env = append(cmd.Environ(), noBreakpoints)
 			cmd.SysProcAttr = supervisor.ChildAttributes()
 			return cmd

@@ -11,6 +11,14 @@ const (
 	TokenVariable  = EnvPrefix + "TOKEN"
 )
 
+// The variables of `leasehold serve`. Other commands in the same shell ignore them.
+const (
+	SecretVariable      = EnvPrefix + "SECRET"
+	SecretFileVariable  = EnvPrefix + "SECRET_FILE"
+	AppVariable         = EnvPrefix + "APP"
+	WorkflowEnvVariable = EnvPrefix + "WORKFLOW_ENV"
+)
+
 const (
 	configVariable = EnvPrefix + "CONFIG"
 	testPrefix     = EnvPrefix + "TEST_"
@@ -41,7 +49,10 @@ func readEnv(vars map[string]string, o Options, known map[string]leaf, tools []T
 	for _, l := range known {
 		byName[l.env()] = l
 	}
-	allowed := map[string]bool{configVariable: true, ServerVariable: true, TokenVariable: true}
+	allowed := map[string]bool{
+		configVariable: true, ServerVariable: true, TokenVariable: true,
+		SecretVariable: true, SecretFileVariable: true, AppVariable: true, WorkflowEnvVariable: true, LocalToolsVariable: true,
+	}
 	for _, name := range append(envNamedBy(tools), o.AllowEnv...) {
 		allowed[name] = true
 	}

@@ -76,6 +76,9 @@ func Load(o Options) (*Config, error) {
 		return nil, err
 	}
 	cfg.Tools = withLinkedTools(f.tools, o.Factories, &p)
+	for i := range cfg.Tools {
+		cfg.Tools[i].localOrigin = vars[LocalToolsVariable]
+	}
 	cfg.Models, cfg.Notify = f.models, withDefaultEvents(f.notify, cfg.Edition)
 	cfg.trace(known, f, env, flags, setPlace)
 	validate(cfg, o.Role, &p)

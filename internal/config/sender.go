@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"go.yaml.in/yaml/v3"
+
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
@@ -42,7 +44,7 @@ func (t Tool) sender(c tools.Capabilities, factories []tools.Factory) (rules.Sen
 	if c.ReadOnly {
 		return s, nil
 	}
-	settings, err := Settings(t, factories)
+	settings, err := Settings(t.withLogicalOrigin(), factories)
 	if err != nil {
 		return s, err
 	}
@@ -73,6 +75,7 @@ func (t Tool) sender(c tools.Capabilities, factories []tools.Factory) (rules.Sen
 // Mapping returns a digest of the settings that turn a request into an HTTP call, or "" for another kind of tool.
 // It leaves out where secrets are read from, which may differ between roles.
 func (t Tool) Mapping(factories []tools.Factory) string {
+	t = t.withLogicalOrigin()
 	settings, err := Settings(t, factories)
 	if err != nil || t.Kind != "http" || t.Config == nil {
 		return ""
@@ -85,6 +88,29 @@ func (t Tool) Mapping(factories []tools.Factory) string {
 	fmt.Fprintln(digest, scalarUnder(t.Config, "url"))
 	writeSettings(digest, reflect.ValueOf(settings), "", names, urlOrigin)
 	return hex.EncodeToString(digest.Sum(nil)[:8])
+}
+
+// LocalToolsVariable is private to `leasehold serve`. It tells the roles at which origin their replica serves the app's tools.
+const LocalToolsVariable = EnvPrefix + "SERVE_LOCAL_TOOLS"
+
+// logicalOrigin stands for those origins in digests. Nothing connects to it.
+const logicalOrigin = "http://serve.invalid"
+
+// withLogicalOrigin gives a tool of the app the same url on every replica of `leasehold serve`, whatever its port.
+// A reconciler would otherwise leave the unknown calls of another replica to an operator, as sent to another service.
+func (t Tool) withLogicalOrigin() Tool {
+	if t.localOrigin == "" || t.Config == nil {
+		return t
+	}
+	section := *t.Config
+	section.Content = slices.Clone(section.Content)
+	for pair := range slices.Chunk(section.Content, 2) {
+		if path, local := strings.CutPrefix(pair[len(pair)-1].Value, t.localOrigin+"/"); local && pair[0].Value == "url" {
+			pair[1] = &yaml.Node{Kind: yaml.ScalarNode, Value: logicalOrigin + "/" + path}
+		}
+	}
+	t.Config = &section
+	return t
 }
 
 // These select the part of a url that a digest covers.

@@ -62,6 +62,8 @@ type Tool struct {
 	// pattern is the name of the entry that t is an override of, or "".
 	pattern     string
 	sharesSlots bool
+	// localOrigin is the value of LocalToolsVariable.
+	localOrigin string
 	// schema is InputSchema, compiled.
 	schema *schemas.Schema
 }

@@ -13,6 +13,7 @@ import (
 const (
 	probeInterval = 25 * time.Millisecond
 	maxReport     = 4 << 10
+	maxPage       = 64 << 20
 )
 
 // Probe returns the reason why a child is not ready, or nil.
@@ -30,25 +31,36 @@ func Listens(address string) Probe {
 }
 
 // Readyz passes once the /readyz of a role does.
-func Readyz(address string) Probe {
+func Readyz(address string) Probe { return responds("http://" + address + "/readyz") }
+
+// Livez passes while the /livez of a role does.
+func Livez(address string) Probe { return responds("http://" + address + "/livez") }
+
+func responds(url string) Probe {
+	return func(ctx context.Context) error {
+		_, err := Fetch(ctx, url)
+		return err
+	}
+}
+
+// Fetch returns a page of a child. If the status is not 200, the page is the error.
+func Fetch(ctx context.Context, url string) ([]byte, error) {
 	client := &http.Client{
 		Transport:     &http.Transport{DialContext: new(net.Dialer).DialContext, DisableKeepAlives: true, MaxResponseHeaderBytes: maxReport},
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}
-	return func(ctx context.Context) error {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+address+"/readyz", nil)
-		if err != nil {
-			return err
-		}
-		response, err := client.Do(request)
-		if err != nil {
-			return err
-		}
-		defer response.Body.Close()
-		if response.StatusCode == http.StatusOK {
-			return nil
-		}
-		report, _ := io.ReadAll(io.LimitReader(response.Body, maxReport)) // a part of it still explains
-		return errors.New(strings.TrimSpace(string(report)))
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	if err != nil {
+		return nil, err
 	}
+	response, err := client.Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK {
+		return io.ReadAll(io.LimitReader(response.Body, maxPage))
+	}
+	report, _ := io.ReadAll(io.LimitReader(response.Body, maxReport)) // a part of it still explains
+	return nil, errors.New(strings.TrimSpace(string(report)))
 }

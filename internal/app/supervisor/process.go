@@ -12,9 +12,14 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-const restartDelay = time.Second
+// The delay before a restart doubles, until the child has run for longer than the longest one.
+const (
+	firstRestartDelay   = time.Second
+	longestRestartDelay = 30 * time.Second
+)
 
 // Child describes a supervised process.
 type Child struct {
@@ -88,17 +93,21 @@ func (p *process) spawn(alive context.Context) (*exec.Cmd, error) {
 
 // supervise returns after the last exit. The end of wanted sends SIGTERM, and that of alive SIGKILL.
 func (p *process) supervise(alive, wanted context.Context, cmd *exec.Cmd) error {
-	for {
+	for exits := 1; ; exits++ {
 		running := cmd.Process
+		began := time.Now()
 		forget := context.AfterFunc(wanted, func() { _ = running.Signal(syscall.SIGTERM) })
 		exit := cmp.Or(cmd.Wait(), errors.New("exit status 0"))
 		forget()
+		if time.Since(began) > longestRestartDelay {
+			exits = 1
+		}
 		switch {
 		case wanted.Err() != nil:
 			return nil
 		case p.Restart == nil || !p.wasReady.Load() || !p.Restart(exit):
 			return p.exitError(exit)
-		case !loops.Sleep(wanted, restartDelay):
+		case !loops.Sleep(wanted, backoff.Bound(firstRestartDelay, longestRestartDelay, exits)):
 			return nil
 		}
 		var err error

@@ -49,12 +49,27 @@ type Server struct {
 
 const preset = "python"
 
+// DefaultEdition sets edition 2 unless the file names another.
+func DefaultEdition(file *yaml.Node) {
+	ensure(file, "edition", &yaml.Node{Kind: yaml.ScalarNode, Value: "2"})
+}
+
+// FirstPartialEntry returns the name of the first tool entry without a kind, or "".
+func FirstPartialEntry(file *yaml.Node) string {
+	for _, entry := range get(file, "tools").Content {
+		if get(entry, "kind").Value == "" {
+			return get(entry, "name").Value
+		}
+	}
+	return ""
+}
+
 // CallsApp reports whether an entry with this config section, which may be nil, is for a tool of an app.
 func CallsApp(config *yaml.Node) bool { return config != nil && get(config, "preset").Value == preset }
 
 // AddWorkflows has the worker run the app's workflows, under edition 2 unless the file names another.
 func (d Description) AddWorkflows(file *yaml.Node, server Server) {
-	ensure(file, "edition", &yaml.Node{Kind: yaml.ScalarNode, Value: "2"})
+	DefaultEdition(file)
 	names := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, name := range d.Workflows {
 		names.Content = append(names.Content, text(name))

@@ -65,6 +65,11 @@ var importRules = []importRule{
 		reason:   "a role takes no operator's action, and the client is for applications",
 	},
 	{
+		packages: `internal/app/serve`,
+		only:     `internal/(access|app$|app/supervisor|config$|db/(dbconn|dbquery)|observe/telemetry|text/document)|migrations|pkg/store$`,
+		reason:   "the process with the owner's login runs no workflow and calls no tool",
+	},
+	{
 		packages: `internal/app/prefilter`,
 		only:     `internal/db/dbconn|pkg/worker`,
 		reason:   "the prefilter only reduces polling and has no access to runs",

@@ -1,0 +1,42 @@
+package serve
+
+import (
+	"context"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/app"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// Checklist returns doctor's warning about the open items of the checklist in docs/operations/production.md.
+// cfg is the user's configuration, without the first user and token.
+func (d *Database) Checklist(ctx context.Context, cfg *config.Config) ([]store.Finding, error) {
+	facts, err := d.facts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var open []store.FindingRow
+	add := func(isOpen bool, subject, detail string) {
+		if isOpen {
+			open = append(open, store.FindingRow{Subject: subject, Detail: detail})
+		}
+	}
+	c := cfg.Console
+	exposure := app.Exposed(d.ownerDSN.Reveal())
+	add(exposure != "", "database.dsn", exposure)
+	add(facts.PublicMayConnect, "PUBLIC", "every login of the server may connect, also those of another Leasehold database. Fix: "+d.revokePublic())
+	add(len(facts.Logins) > 0, "logins", "another secret still opens the database, as "+strings.Join(facts.Logins, ", ")+". Fix: leasehold serve drop-logins")
+	add(!strings.HasPrefix(c.PublicURL, "https://"), "console.public_url", "is not an https URL. Put TLS in front of the console, and set its address")
+	add(c.Users.IsZero() && c.UsersFile == "" && c.OIDC.Issuer == "", "console.users", "is empty, so the audit log names every operator admin")
+	add(c.Tokens.IsZero() && c.TokensFile == "", "console.tokens", "is empty, so a new secret locks your applications out")
+	add(len(cfg.Notify) == 0, "notify", "is empty, so no message tells an operator of a call that needs a decision")
+	add(len(cfg.Retention.Rules) == 0, "retention.rules", "is empty, so every task is kept forever")
+	if open == nil {
+		return nil, nil
+	}
+	return []store.Finding{{Total: int64(len(open)), Rows: open, DoctorCheck: store.DoctorCheck{
+		Code: "production-checklist", Group: store.DoctorPrivileges, Severity: store.SeverityWarning,
+		Title: "the production checklist has open items", Meaning: "Work goes on.", Action: "See docs/operations/production.md.",
+	}}}, nil
+}

@@ -1,0 +1,30 @@
+package serve
+
+import (
+	"context"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/app/supervisor"
+	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/internal/observe/telemetry"
+)
+
+const (
+	watchInterval = 5 * time.Second
+	// downLimit leaves time for several restarts of a child, before the platform replaces the whole replica.
+	downLimit = 2 * time.Minute
+)
+
+// Watch probes a child until ctx ends. Readiness fails while the child is down, and liveness once it stays down.
+// The probe must ignore the database and the gate: after a restore, the platform would take away the console.
+func Watch(ctx context.Context, health *telemetry.Health, child supervisor.Child) {
+	health.Require(child.Name, telemetry.Check(child.Ready))
+	health.Loop(child.Name, downLimit)
+	for loops.Sleep(ctx, watchInterval) {
+		limited, cancel := context.WithTimeout(ctx, watchInterval)
+		if child.Ready(limited) == nil {
+			health.Beat(child.Name)
+		}
+		cancel()
+	}
+}

@@ -1,0 +1,178 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"unicode"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/leasehold/leasehold/internal/app/serve"
+	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/python/appconfig"
+	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// firstChildAddress begins the search for the children's ports. Their usual ports may belong to a
+// Prometheus exporter, or to a separate process, that starts later on this host.
+const firstChildAddress = "127.0.0.1:19101"
+
+// installation is the configuration that `leasehold serve` and its subcommands derive.
+type installation struct {
+	*env
+
+	options     serveOptions
+	secret      serve.Secret
+	database    *serve.Database
+	environment serve.Environment
+	// withheld names the user's variables that no child gets.
+	withheld []string
+	// source has the user's file, which configure completes.
+	source config.Options
+	// dir has the app's tokens and the children's configuration.
+	dir   string
+	ports childPorts
+	app   childApp
+	cfg   *config.Config
+}
+
+// withInstallation derives everything that needs neither the app nor a connection, and calls do.
+func (e *env) withInstallation(o serveOptions, do func(*installation) error) (err error) {
+	o.app = cmp.Or(o.app, os.Getenv(config.AppVariable))
+	if o.workflowEnv == nil {
+		o.workflowEnv = strings.FieldsFunc(os.Getenv(config.WorkflowEnvVariable), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	}
+	// A forgotten --config would leave the tools without their approvals.
+	if _, err := os.Stat("leasehold.yaml"); err == nil && e.appFile() == "" {
+		e.configFile = "leasehold.yaml"
+	}
+	s := &installation{env: e, options: o}
+	defer s.ports.release()
+	if err := s.derive(); err != nil {
+		return usageError{err}
+	}
+	if s.dir, err = os.MkdirTemp("", "leasehold-serve-"); err != nil {
+		return fmt.Errorf("%w: set TMPDIR to a folder that this user can write", err)
+	}
+	defer os.RemoveAll(s.dir)
+	folder, err := os.Open(s.dir)
+	if err != nil {
+		return err
+	}
+	defer folder.Close()
+	// systemd-tmpfiles deletes old files unless their folder is locked, and a restarted child reads them again.
+	_ = syscall.Flock(int(folder.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
+	return do(s)
+}
+
+func (s *installation) derive() (err error) {
+	if s.secret, err = serve.ReadSecret(); err != nil {
+		return err
+	}
+	s.source = config.Options{File: s.appFileName(), Environ: os.Environ(), Set: s.set, Factories: s.program.Tools}
+	if s.source.Document, err = s.loadAppFile(); err != nil {
+		return err
+	}
+	section, err := config.LoadDatabase(s.source)
+	if err != nil {
+		return err
+	}
+	if s.database, err = serve.NewDatabase(section, s.secret); err != nil {
+		return err
+	}
+	s.environment.Variables, s.withheld = s.database.Withhold(os.Environ(), s.secret)
+	s.environment.Shared = s.options.workflowEnv
+	for _, name := range s.environment.Shared {
+		switch variable, _, hasValue := strings.Cut(name, "="); {
+		case hasValue:
+			return fmt.Errorf("--workflow-env takes only a name: set %s in the environment", variable)
+		case strings.HasPrefix(name, config.EnvPrefix), slices.Contains(s.withheld, name):
+			return fmt.Errorf("--workflow-env: %s is a setting or a login of Leasehold, which the workflows never get", name)
+		}
+	}
+	return nil
+}
+
+// configure imports the app, and loads the configuration with its workflows and tools.
+func (s *installation) configure(ctx context.Context) (err error) {
+	appconfig.DefaultEdition(s.source.Document)
+	if s.options.app != "" {
+		if err := s.addApp(ctx, s.source.Document); err != nil {
+			return err
+		}
+	} else if name := appconfig.FirstPartialEntry(s.source.Document); name != "" && !s.hasOwnTools() {
+		return usageError{fmt.Errorf("%s: tool %s has no kind: if it is a Python function, give --app or set %s", s.source.File, name, config.AppVariable)}
+	}
+	s.source.Environ = append(s.source.Environ, s.localTools())
+	if s.cfg, err = config.Load(s.source); err != nil {
+		return err
+	}
+	s.environment.OfTools = s.cfg.ToolVariables()
+	s.environment.LinkedTools = s.hasOwnTools() || s.cfg.Data.KMSURI != ""
+	for _, name := range s.withheld {
+		if slices.Contains(s.environment.OfTools, name) {
+			return usageError{fmt.Errorf("a tool reads %s. %s", name, s.explainWithheld())}
+		}
+	}
+	return nil
+}
+
+func (s *installation) localTools() string {
+	return config.LocalToolsVariable + "=" + s.app.ToolServer.Address
+}
+
+// hasOwnTools reports whether this program links a function or an adapter of the user's.
+func (e *env) hasOwnTools() bool {
+	return slices.ContainsFunc(e.program.Tools, func(own tools.Factory) bool {
+		return !slices.ContainsFunc(runner.Builtins().Tools, func(builtin tools.Factory) bool { return builtin.Kind == own.Kind })
+	})
+}
+
+func (s *installation) addApp(ctx context.Context, file *yaml.Node) (err error) {
+	if s.app.Description, err = s.describe(ctx); err != nil {
+		return err
+	}
+	if err := s.app.prepareServers(ctx, s.dir, &s.ports, firstChildAddress); err != nil {
+		return err
+	}
+	if s.app.WorkflowServer.Address, err = s.ports.reserveNear(ctx, firstChildAddress); err != nil {
+		return err
+	}
+	s.app.AddWorkflows(file, s.app.WorkflowServer)
+	_, err = s.addAppTools(s.app.Description, file, s.app.ToolServer)
+	return err
+}
+
+// describe imports the app as each of its processes will, so that a missing variable is explained before anything starts.
+func (s *installation) describe(ctx context.Context) (appconfig.Description, error) {
+	var (
+		workflows    appconfig.Description
+		workflowsErr error
+		importing    sync.WaitGroup
+	)
+	importing.Go(func() { workflows, workflowsErr = describeAppIn(ctx, s.options.app, s.environment.Workflows()) })
+	description, err := describeAppIn(ctx, s.options.app, s.environment.Tools())
+	importing.Wait()
+	switch {
+	case err != nil && len(s.withheld) > 0:
+		return description, fmt.Errorf("%w\n%s", err, s.explainWithheld())
+	case err != nil:
+		return description, err
+	case workflowsErr != nil:
+		return description, fmt.Errorf("%w\nThe import works for the tools, but the workflows' process does not get your variables. "+
+			"Read a secret inside its tool, or in the app's lifespan for the role \"tools\". Pass other variables with --workflow-env NAME", workflowsErr)
+	}
+	description.Workflows = workflows.Workflows
+	return description, nil
+}
+
+func (s *installation) explainWithheld() string {
+	return "No process gets " + strings.Join(s.withheld, " or ") + ", which has the secret or the login of the database's owner: give your tools their own"
+}

@@ -1,0 +1,79 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/app/supervisor"
+	"github.com/leasehold/leasehold/internal/config"
+)
+
+func (e *env) serveExec(o *serveOptions) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "exec COMMAND...",
+		Short: "Run another command with the logins and tools of serve",
+		Long: `Run another leasehold command with the configuration that serve derives. Give it
+the environment, --app and --config of serve, which must have started once with
+this secret. Here, doctor also checks the production checklist, and run check
+replays against --app.`,
+		Example: `  leasehold serve exec doctor
+  leasehold serve exec --app shop:app run check`,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if len(args) > 0 && args[0] == "leasehold" {
+				args = args[1:]
+			}
+			if len(args) == 0 {
+				return usageError{errors.New("serve exec needs a command, such as doctor")}
+			}
+			return e.withInstallation(*o, func(s *installation) error { return s.exec(cmd.Context(), args) })
+		},
+	}
+	cmd.Flags().SetInterspersed(false)
+	return cmd
+}
+
+// exec runs a command in this process, so that no login appears in a file or an argument.
+func (s *installation) exec(ctx context.Context, args []string) (err error) {
+	inner := &env{Streams: s.Streams, program: s.program, served: s}
+	root := inner.root()
+	inner.output = s.output
+	inner.actor = s.actor
+	inner.reason = s.reason
+	root.PersistentPreRunE = func(*cobra.Command, []string) error {
+		if inner.configFile != "" || inner.server != "" {
+			return usageError{errors.New("put --config before the command, and use --server without serve exec")}
+		}
+		return nil
+	}
+	cmd, _, _ := root.Find(args) // running it reports a wrong command
+	name := strings.TrimPrefix(cmd.CommandPath(), "leasehold ")
+	if slices.Contains([]string{"dev", "serve", "process", "console"}, name) {
+		return usageError{fmt.Errorf("serve exec does not start %s: run `leasehold serve`", name)}
+	}
+	if err := s.configure(ctx); err != nil {
+		return err
+	}
+	if name == "failover audit" { // it calls the tools' lookups
+		group := supervisor.NewGroup()
+		defer func() { err = errors.Join(err, stopGroups(ctx, func() {}, group)) }()
+		children := slices.DeleteFunc(s.appChildren(s.Err), func(c supervisor.Child) bool { return c.Name != appTools })
+		if err := cmp.Or(group.Start(children...), group.AwaitReady(ctx)); err != nil {
+			return err
+		}
+	}
+	return inner.execute(ctx, root, args)
+}
+
+// loadFor loads the configuration of a command under `serve exec`.
+func (s *installation) loadFor(role config.Role, set []string) (*config.Config, error) {
+	o := s.source
+	o.Role = role
+	o.Set = slices.Concat(o.Set, s.database.Settings(), set)
+	return config.Load(o)
+}

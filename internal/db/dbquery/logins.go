@@ -1,0 +1,74 @@
+package dbquery
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/db/dbconn"
+)
+
+// LoginFacts is what the catalogue says about access to the connected database. Any login can read it.
+type LoginFacts struct {
+	// MayCreate says that the connected login may create others.
+	MayCreate bool
+	// PublicMayConnect says that every login of the server may connect to this database.
+	PublicMayConnect bool
+	// Logins have the requested prefix, and Connected are those of them with a session.
+	Logins, Connected []string
+}
+
+const loginFactsSQL = `-- name: LoginFacts
+SELECT me.rolsuper OR me.rolcreaterole, has_database_privilege('public', current_database(), 'CONNECT'),
+  ARRAY(SELECT rolname::text FROM pg_roles WHERE starts_with(rolname, $1::text) ORDER BY 1),
+  ARRAY(SELECT DISTINCT usename::text FROM pg_stat_activity WHERE starts_with(usename, $1::text) ORDER BY 1)
+FROM pg_roles me WHERE me.rolname = current_user`
+
+// ReadLoginFacts lists the logins whose names begin with prefix.
+func ReadLoginFacts(ctx context.Context, dsn, prefix string) (f LoginFacts, err error) {
+	conn, err := dbconn.Connect(ctx, dsn)
+	if err != nil {
+		return f, err
+	}
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	err = conn.QueryRow(ctx, loginFactsSQL, pgx.QueryExecModeExec, prefix).Scan(&f.MayCreate, &f.PublicMayConnect, &f.Logins, &f.Connected)
+	return f, err
+}
+
+// These statements take no parameters, so the server quotes the database (1) and the login (2).
+const (
+	allowConnectFormat = `GRANT CONNECT ON DATABASE %1$I TO %2$I;`
+	dropLoginFormat    = `REVOKE CONNECT ON DATABASE %1$I FROM %2$I; DROP ROLE %2$I;`
+)
+
+// The lock ("login" in ASCII) is needed because PostgreSQL fails one of two concurrent grants on a database.
+const loginStatementsSQL = `-- name: LoginStatements
+SELECT 'SELECT pg_advisory_xact_lock(465725516142);' || coalesce(string_agg(format($1::text, current_database(), name), ''), '')
+FROM unnest($2::text[]) AS name`
+
+// AllowConnect lets logins connect to the database, even if PUBLIC may not.
+func AllowConnect(ctx context.Context, ownerDSN string, logins []string) error {
+	return changeLogins(ctx, ownerDSN, allowConnectFormat, logins)
+}
+
+// DropLogins drops all the logins, or none.
+func DropLogins(ctx context.Context, ownerDSN string, logins []string) error {
+	return changeLogins(ctx, ownerDSN, dropLoginFormat, logins)
+}
+
+func changeLogins(ctx context.Context, dsn, format string, logins []string) error {
+	conn, err := dbconn.Connect(ctx, dsn)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
+	var statements string
+	if err = conn.QueryRow(ctx, loginStatementsSQL, format, logins).Scan(&statements); err == nil {
+		_, err = conn.Exec(ctx, statements)
+	}
+	if err != nil {
+		return fmt.Errorf("change logins: %w", err)
+	}
+	return nil
+}

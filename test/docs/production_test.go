@@ -1,0 +1,43 @@
+//go:build full
+
+package docs_test
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+func TestProductionPageServesTheReadmesAppFromTheWheel(t *testing.T) {
+	t.Parallel()
+	var files strings.Builder
+	for _, block := range doctest.Fence.FindAllStringSubmatch(doctest.Read(t, "../../README.md"), -1) {
+		if block[2] != "" {
+			files.WriteString(block[0] + "\n")
+		}
+	}
+	const (
+		venv   = "```sh\ncd \"$FOLDER\"; umask 0; python3 -m venv venv; . venv/bin/activate\n```\n"
+		checks = "```sh\ntest \"$(grep -c inv-8 charges.log)\" = 1\nleasehold serve exec doctor\n```\n"
+	)
+	console := pythontest.ReserveAddress(t)
+	start := strings.ReplaceAll(doctest.Section(t, "../../docs/operations/production.md", "Start"), "127.0.0.1:8088", console)
+	folder := lab.SharedDir(t)
+	if os.Geteuid() == 0 {
+		start = strings.Replace(start, "leasehold serve &", "chmod a+rwx .; TMPDIR=$PWD setpriv --reuid 65532 --regid 65532 --clear-groups leasehold serve &", 1)
+	}
+	out := doctest.Run(t, venv+buildWheel+files.String()+start+checks, append(userEnviron(t),
+		"PROGRAM="+filepath.Join(programs.Folder(t, "leasehold"), "leasehold"), "PIP_COMPILE=false", "FOLDER="+folder,
+		"DSN="+pgtest.NewOwned(t).OwnerDSN(), "LEASEHOLD_CONSOLE_LISTEN="+console, "LEASEHOLD_HTTP_LISTEN=127.0.0.1:0"))
+	for _, item := range []string{"PUBLIC", "console.public_url", "console.users", "console.tokens", "notify", "retention.rules"} {
+		if !strings.Contains(out, item+"\tproduction-checklist") {
+			t.Errorf("doctor does not report %s", item)
+		}
+	}
+}
