@@ -39,7 +39,7 @@ const measureEvery = 10
 // Run polls the contract and commits heartbeats until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
 	if k.cfg.Witness == nil {
-		k.log.WarnContext(ctx, "no witness is configured: a restored database or an old primary may go undetected (contract.witness_file or witness_configmap)")
+		k.log.WarnContext(ctx, NoWitness)
 	}
 	k.repeat(ctx, func() {
 		if !k.runOnce(ctx) {

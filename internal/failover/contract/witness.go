@@ -22,9 +22,13 @@ type Witness interface {
 	Advance(b store.Beat) (store.Beat, error)
 }
 
+// NoWitness says what an installation without a witness cannot detect.
+const NoWitness = "no witness is configured (contract.witness_file or witness_configmap): a restored dump still stops all sends, " +
+	"but a restored disk snapshot or an old primary may go undetected and repeat calls; see docs/operations/restore.md"
+
 // File is a witness stored in a file. Processes on several machines need a shared file system with
 // working locks, such as NFSv4 or a cluster file system. It is safe for concurrent use, also by
-// several processes.
+// several processes. Different users can share it through a group that may write its directory.
 type File struct{ path string }
 
 // NewFile returns a witness at path. The first heartbeat creates the file. Its directory must
@@ -54,7 +58,7 @@ func (f *File) Read() (store.Beat, error) {
 // Advance implements Witness. A lock file makes the comparison and the write atomic. Readers see
 // either the old or the new content.
 func (f *File) Advance(b store.Beat) (_ store.Beat, err error) {
-	lock, err := os.OpenFile(f.path+".lock", os.O_CREATE|os.O_RDWR, 0o644)
+	lock, err := openShared(f.path + ".lock")
 	if err != nil {
 		return store.Beat{}, fmt.Errorf("lock witness: %w", err)
 	}
@@ -82,7 +86,11 @@ func (f *File) Advance(b store.Beat) (_ store.Beat, err error) {
 
 // replace writes a file atomically. A power failure cannot leave partial content.
 func replace(path string, content []byte) error {
-	draft, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o644)
+	// A process of another user may have crashed and left a draft that this one cannot open.
+	if err := os.Remove(path + ".new"); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	draft, err := openShared(path + ".new")
 	if err != nil {
 		return err
 	}
@@ -91,6 +99,30 @@ func replace(path string, content []byte) error {
 		return err
 	}
 	return os.Rename(path+".new", path)
+}
+
+// openShared opens or creates a file for writing. If a group may write the directory, it gives that group
+// access to the file too, whatever the umask. The group gains nothing, since it could replace the file.
+func openShared(path string) (*os.File, error) {
+	dir, err := os.Stat(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
+	// A link would let a member of the group choose which file is shared.
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
+	if errors.Is(err, fs.ErrPermission) {
+		return nil, fmt.Errorf("%w (every user of the witness needs a group that may write its directory)", err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	// In a sticky directory, such as /tmp, only a file's owner can replace it.
+	groupWrites := dir.Mode()&0o020 != 0 && dir.Mode()&fs.ModeSticky == 0
+	// Only the file's owner can make these changes, and some file systems refuse them. This process needs neither.
+	if owner, ok := dir.Sys().(*syscall.Stat_t); ok && groupWrites && file.Chown(-1, int(owner.Gid)) == nil {
+		_ = file.Chmod(0o664)
+	}
+	return file, nil
 }
 
 // newer reports whether a is later than b.

@@ -119,3 +119,31 @@ func TestMissingRulesOutLossOnlyIfSynchronousOrDrained(t *testing.T) {
 		})
 	}
 }
+
+func TestFileWitnessIsWritableByTheGroupOfItsDirectory(t *testing.T) {
+	t.Parallel()
+	for mode, shared := range map[os.FileMode]bool{0o770: true, 0o750: false, 0o777 | os.ModeSticky: false} {
+		f, path := witness(t)
+		err := errors.Join(os.Chmod(filepath.Dir(path), mode),
+			os.WriteFile(path+".lock", nil, 0o600),
+			os.WriteFile(path+".new", make([]byte, 4096), 0o400)) // left by a crash
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := f.Advance(store.Beat{Incarnation: 1, Number: 7}); err != nil {
+			t.Fatal(err)
+		}
+		if b, err := f.Read(); err != nil || b.Number != 7 {
+			t.Errorf("read %+v, %v", b, err)
+		}
+		for _, name := range []string{path, path + ".lock"} {
+			info, err := os.Stat(name)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if (info.Mode()&0o060 == 0o060) != shared {
+				t.Errorf("in a directory with mode %s, %s has %s", mode, info.Name(), info.Mode())
+			}
+		}
+	}
+}
