@@ -170,6 +170,9 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 		return 0, err
 	}
 	revision := protocol.Revision(r.Revision)
+	if r.Outcome == "not_allowed" && string(r.Status) == string(protocol.OperationUnknown) {
+		return revision, r.err(verb, s.inFlightAdvice(ctx, d.OperationID))
+	}
 	switch r.Outcome {
 	case "ok":
 		s.notifier.send(ChannelResults, d.OperationID)
@@ -178,6 +181,17 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 	case "same_person":
 		return revision, fmt.Errorf("%s: %w: %s made the proposal", verb, protocol.ErrSecondPerson, d.Actor.Name)
 	default:
-		return revision, r.err(verb, fmt.Sprintf("the operation is %s. Only an unknown one can be resolved, and it can be marked failed only once its last request can no longer be in flight. One that is held after a failover can be marked succeeded, approved or denied", r.Status))
+		return revision, r.err(verb, fmt.Sprintf("the operation is %s. Only an unknown one can be resolved. One that is held after a failover can be marked succeeded, approved or denied", r.Status))
 	}
+}
+
+// inFlightAdvice says when an unknown operation can be marked failed.
+func (s *Store) inFlightAdvice(ctx context.Context, id protocol.OperationID) string {
+	const why = "its last request may still be in flight and take effect. "
+	desk, err := s.ReadDesk(ctx, id)
+	if err != nil {
+		return why + "`leasehold operation show` says for how long"
+	}
+	wait := max(desk.ResendAfter, 0).Truncate(time.Second) + time.Second
+	return why + fmt.Sprintf("Wait %s, check the service again, and then repeat this decision", wait)
 }

@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"errors"
+	"regexp"
 	"testing"
 	"time"
 
@@ -127,6 +128,9 @@ func TestResolveRejectsAVerdictWithoutEvidence(t *testing.T) {
 		_, err := b.operator.DecideOperation(b.ctx, store.Decision{
 			OperationID: id, Revision: 2, Status: protocol.OperationFailedFinal, Actor: store.Actor{Name: "ann", Reason: "nothing there"},
 		})
+		if err == nil || !regexp.MustCompile(`Wait (\dm\d+|\d\d)s,`).MatchString(err.Error()) {
+			t.Errorf("the refusal does not say how long to wait: %v", err)
+		}
 		if !errors.Is(err, protocol.ErrNotAllowed) || b.status(id) != "unknown" {
 			t.Errorf("%v, operation is %s", err, b.status(id))
 		}
