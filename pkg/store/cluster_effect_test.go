@@ -66,6 +66,43 @@ func TestAuditedEffectIsRecordedWhenItsCallIsMadeAgain(t *testing.T) {
 	b.requireHealthy()
 }
 
+func TestDerivedIDProvesAnEffectOnlyOfItsWholeRequest(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	b.loseHistory()
+	const request = `{"invoice":1}`
+	call := func(tool, capabilities, body string) store.NewOperation {
+		op := h.operation(tool+":"+protocol.Digest([]byte(request))[:10]+":1", tool, capabilities, body)
+		h.planWith(op, "")
+		return op
+	}
+	whole := []store.NewOperation{call("pay", classNone, request), call("once", oncePerInvoice, request)}
+	b.decideRepeats()
+	for _, op := range whole {
+		if v := b.applyEffect(effectOf(op)); !v.Records {
+			t.Errorf("%s: %+v", op.Tool, v)
+		}
+	}
+
+	amended := call("amended", classNone, `{"invoice":2}`)
+	_, err := b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: amended.ID, Digest: amended.Digest, Request: []byte(request), Actor: ann})
+	b.noError(err)
+	amended.ID = amended.ID[:len(amended.ID)-1] + "2"
+	unproven := []store.NewOperation{
+		amended,
+		call("other", classNone, `{"invoice":2}`),
+		call("hidden", `{"class":"none","hidden":{"request":["/pin"]}}`, request),
+		call("sealed", classNone, request),
+	}
+	b.reportTools("new", toolRules{"sealed": {Protected: []rules.Field{{Part: "request", Field: "/pin", Action: "encrypt"}}}})
+	for _, op := range unproven {
+		if v := b.applyEffect(effectOf(op)); v.SameCall || b.status(op.ID) != "prepared" {
+			t.Errorf("%s: %+v", op.Tool, v)
+		}
+	}
+}
+
 func TestUnaccountedEffectHoldsItsFamilyPastTheRelease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -69,6 +69,9 @@ type lookup struct {
 	call    dbquery.HeldCall
 	tool    tools.Tool
 	policy  *datapolicy.Policy
+	// ownsID means that an effect under the call's id is the effect of its request. Unlike call.Fixed,
+	// it does not mean that the lost history would have used this id.
+	ownsID bool
 	// protects has the tool's data rules, for store.ListedEffect.
 	protects json.RawMessage
 	request  tools.Request
@@ -100,12 +103,15 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 	if l.protects, err = json.Marshal(sender.Protects); err != nil {
 		return err
 	}
+	if l.ownsID, err = l.idProvesRequest(ctx); err != nil {
+		return err
+	}
 	unopened := l.open(entry.Tool, entry.OperationID)
 	_, hasList := l.tool.Adapter.(tools.Lister)
 	canQuery := l.tool.Capabilities.Query && unopened == nil
 	switch {
 	case d.effect != nil:
-		if err := l.takeListed(ctx, unopened == nil); err != nil || d.isRecorded() || !canQuery || !call.Fixed {
+		if err := l.takeListed(ctx, unopened == nil); err != nil || d.isRecorded() || !canQuery || !l.ownsID {
 			return err
 		}
 	case a.listed[entry.Tool] && l.mayOutlastList():
@@ -127,6 +133,16 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 		return nil
 	}
 	return l.query(ctx)
+}
+
+// idProvesRequest asks the database, in a dry run, whether an effect of which only the id is known would be this call's.
+func (l *lookup) idProvesRequest(ctx context.Context) (bool, error) {
+	if l.call.Fixed {
+		return true, nil
+	}
+	effect := store.ListedEffect{OperationID: l.finding.Operation, Tool: l.finding.Tool, Capabilities: l.call.Capabilities}
+	verdict, err := l.st.AuditEffect(ctx, effect, nil)
+	return verdict.SameCall, err
 }
 
 // mayOutlastList reports whether a long call of the lost history may have been running when its tool's list was read.
@@ -180,7 +196,7 @@ func (l *lookup) coversEntry(entry string) bool {
 			return false
 		}
 	}
-	return l.call.Fixed && entry != ""
+	return l.ownsID && entry != ""
 }
 
 // take hands a found effect, whose result is protected, to the database.
@@ -192,7 +208,7 @@ func (l *lookup) take(ctx context.Context, effect tools.Effect) error {
 	if l.policy != nil {
 		listed.Protects = l.protects
 	}
-	if l.call.Fixed && l.finding.effect == nil {
+	if l.ownsID && l.finding.effect == nil {
 		listed.Request = l.call.Body
 		listed.Digest = l.call.Digest
 	}
@@ -206,9 +222,9 @@ func (l *lookup) query(ctx context.Context) error {
 	switch {
 	case outcome.Kind == tools.Succeeded:
 		effect := tools.Effect{OperationID: l.finding.Operation, RemoteID: cmp.Or(l.finding.RemoteID, outcome.RemoteID), At: time.Now()}
-		if l.call.Fixed && len(outcome.Result) == 0 {
+		if l.ownsID && len(outcome.Result) == 0 {
 			effect.Result = "null"
-		} else if l.call.Fixed && json.Valid(outcome.Result) {
+		} else if l.ownsID && json.Valid(outcome.Result) {
 			effect.Result = string(outcome.Result)
 		}
 		err := l.take(ctx, effect)

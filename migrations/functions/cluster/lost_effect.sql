@@ -17,13 +17,28 @@ BEGIN
   RETURN family_root(run_task(p_run));
 END $$;
 
+-- id_names_request reports whether p's step id is derived from its whole request, as TOOL:DIGEST:COUNT. A Python call
+-- without an id of its own has such an id (internal/python/apphost/naming.go). An effect under that id is then the effect
+-- of this request. Finding none proves nothing: the lost history may have made the call with other arguments.
+CREATE OR REPLACE FUNCTION leasehold.id_names_request(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN substring(p.step_id, ':([0-9a-f]{10}):[0-9]+$') = left(p.request_digest, 10)
+     -- An amendment keeps the step id, so a later version may have had any request.
+     AND p.effect_version = 1
+     -- The id leaves out protected arguments. The lost call may have had one that this call lacks.
+     AND p.capabilities #> '{hidden,request}' IS NULL
+     AND NOT EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.rules -> 'protected' @> '[{"part":"request"}]');
+END $$;
+
 -- is_same_call reports whether a lost effect is proven to belong to operation p. An equal operation id is no proof, because
 -- a Go workflow or a model may have used that id for another request.
 CREATE OR REPLACE FUNCTION leasehold.is_same_call(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (p.operation_id = e.operation_id AND p.tool_name = e.tool_name AND (
-    p.registered_incarnation < e.incarnation OR coalesce(e.intent = coalesce(p.intent_key, p.request_digest), has_fixed_request(p)))) IS TRUE;
+    p.registered_incarnation < e.incarnation
+    OR coalesce(e.intent = coalesce(p.intent_key, p.request_digest), has_fixed_request(p) OR id_names_request(p)))) IS TRUE;
 END $$;
 
 -- own_lost_effect returns the unrecorded effect that is proven to be p's, or null.
@@ -69,7 +84,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND NOT has_flag(p, 'second_person') AND NOT cancel_requested(p.operation_id)
      AND NOT precedes_lost_undo(e)
      -- An equal intent key does not prove that the rest of the request is equal.
-     AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p))
+     AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p) OR id_names_request(p))
 $$;
 
 -- precedes_lost_undo reports whether e is the last effect of a live run, and the lost history has compensated
