@@ -117,6 +117,8 @@ func (s *server) migrated(ctx context.Context) (*database, error) {
 	d, err := s.create(ctx, "TEMPLATE "+templateName)
 	if err == nil {
 		d.ours = true
+		// The gate must accept the clone while it is empty, because some benchmarks insert tasks directly.
+		_, err = d.super.Exec(ctx, "SELECT leasehold.enter_gate(false)")
 	}
 	return d, err
 }

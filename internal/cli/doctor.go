@@ -137,6 +137,7 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 			e.say("the fleet is at edition 1 until every running process has reported edition 2")
 		}
 	}
+	e.sayMissingWitness()
 	found, covered, unfinished := windows.examine(ctx, service, o)
 	o.Window = covered
 	return e.printFindings(o, append(server, found...), errors.Join(unchecked, unfinished))

@@ -41,6 +41,14 @@ func (e *env) witness() (contract.Witness, error) {
 	return app.ContractConfig(cfg.Contract).Witness, nil
 }
 
+// sayMissingWitness is a note of doctor. It is no finding, because the CLI may have only a DSN while
+// the reconcilers have a witness.
+func (e *env) sayMissingWitness() {
+	if w, err := e.witness(); err == nil && w == nil {
+		e.say("%s", contract.NoWitness)
+	}
+}
+
 func (e *env) failoverState(ctx context.Context, st *control.Service) (s failoverState, w contract.Witness, err error) {
 	if w, err = e.witness(); err != nil {
 		return s, nil, err

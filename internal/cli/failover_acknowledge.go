@@ -26,7 +26,8 @@ func (e *env) failoverAcknowledge() *cobra.Command {
 restart.
 
 First fence the old primary: power it off, disconnect it or remove its data.
-Confirm this with --fenced; Leasehold cannot verify it.
+Confirm this with --fenced; Leasehold cannot verify it. If a dump has replaced
+the database, there is nothing left to fence.
 
 The command runs doctor, increments the incarnation (in the witness first),
 marks dispatching operations as unknown, ends all leases and raises their

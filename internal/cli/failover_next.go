@@ -9,11 +9,12 @@ import (
 	"github.com/leasehold/leasehold/internal/failover/contract"
 )
 
-// The commands of docs/operations/failover.md.
+// The commands of docs/operations/failover.md and restore.md.
 const (
 	nextStatus      = "leasehold failover status"
 	nextAcknowledge = "leasehold failover acknowledge --fenced --reason 'the primary was replaced'"
 	nextRecover     = "leasehold failover acknowledge --fenced --no-dispatch --reason 'the primary was lost'"
+	nextRestore     = "leasehold failover acknowledge --fenced --no-dispatch --reason 'restored from a backup'"
 	nextAudit       = "leasehold failover audit --apply --wait 1m --reason 'found at the services'"
 	nextOpen        = "leasehold failover open --reason 'lost decisions are repeated'"
 	nextRelease     = "leasehold failover release --all --reason 'compared with the services'"
@@ -51,6 +52,9 @@ func nextFailoverStep(s failoverState, p dbquery.Progress, afterAudit bool) fail
 		return failoverStep{"connect to the primary, or fence it and promote this server", nextStatus}
 	case c.Stuck:
 		return failoverStep{"attach a synchronous standby, or clear synchronous_standby_names", nextStatus}
+	case s.Loss != nil && s.Loss.Verdict != contract.LossNone && c.Live.System != c.Known.System:
+		return failoverStep{"restart the processes that ran before the restore, make sure that none uses the original database, " +
+			"and wait until their calls in flight have ended", nextRestore}
 	case c.State == "closed" && c.Difference == "":
 		return failoverStep{`let the standby catch up, fence this server and promote the standby; "failover open" calls that off`, nextStatus}
 	case s.Loss != nil && s.Loss.Verdict == contract.LossNone:

@@ -61,6 +61,7 @@ type Contract struct {
 }
 
 // ServerIdentity distinguishes servers, and the restarts and promotions of one server.
+// The live System ends in "-copy" while a dump that was restored into its own server awaits acknowledgement.
 type ServerIdentity struct {
 	System   string    `json:"system_identifier"`
 	Timeline string    `json:"timeline,omitempty"`
@@ -154,7 +155,7 @@ const (
 	ReopenNeedless   Reopening = "same"         // the server matches the gate
 	ReopenStandby    Reopening = "standby"      // the server replays another server's WAL
 	ReopenPromoted   Reopening = "promoted"     // the server is on another timeline
-	ReopenOther      Reopening = "other_system" // the server has another system identifier
+	ReopenOther      Reopening = "other_system" // the server has another system identifier, or the ledger is a restored dump
 	ReopenSuperseded Reopening = "superseded"   // a later incarnation exists on another server
 	ReopenBehind     Reopening = "behind"       // the server lacks acknowledged commits
 )

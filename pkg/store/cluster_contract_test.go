@@ -18,6 +18,7 @@ func TestGateRejectsWritesAfterTheServerIdentityChanges(t *testing.T) {
 	t.Parallel()
 	for name, change := range map[string]string{
 		"timeline": `timeline = '00000007'`, "start": `postmaster_start = postmaster_start - interval '1 second'`,
+		"restored dump": `table_oid = 1`, "cloned database": `database_oid = 1`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -142,6 +142,11 @@ func (r *site) follow(heading string) string {
 	return r.run(doctest.Section(r.t, failoverPage, heading))
 }
 
+func (r *site) followRestore(heading string) string {
+	r.t.Helper()
+	return r.run(doctest.Section(r.t, restorePage, heading))
+}
+
 func (r *site) run(markdown string) string {
 	r.t.Helper()
 	return doctest.Run(r.t, markdown, append([]string{"HOME=" + r.t.TempDir(), "USER=runbook", "LC_ALL=C"}, r.environ...))
@@ -176,7 +181,7 @@ func TestUnplannedFailoverRunbookRunsAsWritten(t *testing.T) {
 	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	lost := lab.OpID(r.runTask("before"), "lost")
 	r.f.AddEffect(lost, nil)
-	r.checkAudit(r.follow("Unplanned failover")+r.follow("Recover lost history"), lost)
+	r.checkAudit(r.follow("Unplanned failover")+r.followRestore("Recover lost history"), lost)
 	r.runTask("after")
 }
 
@@ -215,7 +220,7 @@ func TestRestoreRunbookRunsAsWritten(t *testing.T) {
 		}
 		started <- err
 	}()
-	r.checkAudit(r.follow("Restore from a backup")+r.follow("Recover lost history"), lab.OpID(lost, "s1"))
+	r.checkAudit(r.followRestore("Restore a whole server")+r.followRestore("Recover lost history"), lab.OpID(lost, "s1"))
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}

@@ -66,7 +66,7 @@ func NewPrivate(t testing.TB, settings map[string]string, env ...string) *DB {
 func (s site) clone(t testing.TB) *DB {
 	t.Helper()
 	name := "test_" + strings.ToLower(rand.Text()[:16])
-	err := s.asAdmin(t.Context(), "CREATE DATABASE "+quote(name)+" TEMPLATE "+quote(s.template))
+	err := s.asAdmin(t.Context(), "postgres", "CREATE DATABASE "+quote(name)+" TEMPLATE "+quote(s.template))
 	if err != nil {
 		t.Fatalf("make test database: %v", err)
 	}
@@ -77,15 +77,20 @@ func (s site) clone(t testing.TB) *DB {
 		if db.Cluster != nil {
 			return // the whole server is removed, and the test may have crashed it
 		}
-		if err := s.asAdmin(ctx, "DROP DATABASE IF EXISTS "+quote(name)+" WITH (FORCE)"); err != nil {
+		if err := s.asAdmin(ctx, "postgres", "DROP DATABASE IF EXISTS "+quote(name)+" WITH (FORCE)"); err != nil {
 			t.Errorf("drop test database: %v", err)
 		}
 	})
+	// The gate would accept the clone at its first write. Rows that a test inserts directly before that
+	// would make it look like a restored copy.
+	if err := s.asAdmin(t.Context(), name, "SELECT leasehold.enter_gate(false)"); err != nil {
+		t.Fatalf("open the gate of the test database: %v", err)
+	}
 	return db
 }
 
-func (s site) asAdmin(ctx context.Context, statements ...string) error {
-	conn, err := pgx.Connect(ctx, s.dsn("postgres", ""))
+func (s site) asAdmin(ctx context.Context, database string, statements ...string) error {
+	conn, err := pgx.Connect(ctx, s.dsn(database, ""))
 	if err != nil {
 		return fmt.Errorf("connect to the test server: %w", err)
 	}

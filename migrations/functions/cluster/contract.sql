@@ -17,7 +17,9 @@ BEGIN
     SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
            CASE WHEN NOT pg_is_in_recovery() THEN standby_problem() END, commits_blocked(),
            g.system_identifier, g.timeline, g.postmaster_start,
-           live_system(),
+           -- Programs rule out a loss by WAL positions and synchronous commits only if this value is the witness's.
+           -- Neither says what a dump contains, so a copy on the same server must count as another system.
+           live_system() || CASE WHEN is_restored_copy() AND g.system_identifier = live_system() THEN '-copy' ELSE '' END,
            CASE WHEN NOT pg_is_in_recovery() THEN live_timeline() END,
            pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
            CASE WHEN NOT pg_is_in_recovery() THEN flushed_lsn()::text END,
@@ -57,13 +59,9 @@ SET lock_timeout = '1s' AS $$
 DECLARE
   v_at  timestamptz;
   v_top bigint := 0;
-  v_why text;
 BEGIN
   PERFORM FROM contract_beat b FOR NO KEY UPDATE;
-  v_why := gate_difference();
-  IF v_why IS NOT NULL THEN
-    RAISE EXCEPTION 'the database gate is closed: %', v_why USING ERRCODE = 'LH001';
-  END IF;
+  PERFORM require_known_database();
   PERFORM commit_durably();
   IF p_durability = 'synchronous' AND EXISTS (SELECT FROM database_gate g WHERE g.durability <> 'synchronous') THEN
     UPDATE database_gate g SET durability = 'synchronous', updated_at = clock_timestamp();
@@ -87,8 +85,8 @@ GRANT EXECUTE ON FUNCTION leasehold.beat_contract TO leasehold_reconciler, lease
 
 -- reopen_after_restart accepts a server that was only restarted, and keeps the gate's state. The
 -- arguments are the newest position that the caller or the witness has seen, or null. A server
--- behind that position is an older copy. Like a new timeline or system identifier, it needs an
--- operator.
+-- behind that position is an older copy. Like a new timeline or system identifier, or a restored
+-- dump, it needs an operator.
 -- Returns ok | same | standby | promoted | other_system | superseded | behind.
 CREATE OR REPLACE FUNCTION leasehold.reopen_after_restart(
   p_incarnation bigint, p_lsn text, p_beat bigint, p_nonce uuid
@@ -105,7 +103,7 @@ BEGIN
   PERFORM FROM database_gate FOR UPDATE;
   SELECT * INTO g FROM database_gate;
   SELECT * INTO b FROM contract_beat;
-  IF g.system_identifier <> live_system() THEN
+  IF g.system_identifier <> live_system() OR is_restored_copy() THEN
     RETURN 'other_system';
   END IF;
   IF g.timeline <> live_timeline() THEN

@@ -102,8 +102,8 @@ BEGIN
   UPDATE database_gate
   SET state = CASE WHEN p_no_dispatch THEN 'no_dispatch' ELSE 'open' END, reason = CASE WHEN p_no_dispatch THEN p_reason ELSE '' END,
       drained = false, incarnation = p_next, updated_at = v_at, postmaster_start = pg_postmaster_start_time(),
-      system_identifier = live_system(),
-      timeline = live_timeline();
+      system_identifier = live_system(), timeline = live_timeline(),
+      table_oid = tableoid::bigint, database_oid = live_database();
   PERFORM write_audit(p_actor, 'failover', NULL, NULL, NULL, p_reason, jsonb_build_object(
     'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_unknown, 'raised', v_raised, 'held', v_held));
   RETURN QUERY SELECT 'ok', p_next, v_unknown, v_raised, v_held;

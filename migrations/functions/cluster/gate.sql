@@ -2,7 +2,7 @@
 --
 -- It records the server's identity, so it closes by itself after a promotion, restore or restart.
 -- Timeline and start time are cheap to compare. The system identifier is read from a file, so it is
--- compared only when the gate reopens.
+-- compared only when the gate reopens. copy.sql detects a restore within one server.
 
 -- enter_gate raises an error unless the gate allows a write, or with p_dispatch a send.
 --
@@ -29,10 +29,12 @@ BEGIN
   SELECT g.state, g.reason, g.durability,
          g.timeline = leasehold.live_timeline()
          AND g.postmaster_start = pg_postmaster_start_time()
+         AND g.table_oid = g.tableoid::bigint AND g.database_oid = leasehold.live_database()
   INTO v_state, v_reason, v_durability, v_same FROM leasehold.database_gate g;
   IF NOT v_same THEN
-    RAISE EXCEPTION 'the database gate is closed: %', coalesce(leasehold.gate_difference(), 'the server identity changed')
-      USING ERRCODE = 'LH001';
+    PERFORM leasehold.require_known_database();
+    -- An acknowledgement may have committed since the first read, and have forbidden sends.
+    SELECT g.state, g.reason INTO v_state, v_reason FROM leasehold.database_gate g;
   END IF;
   IF v_state = 'open' OR (v_state = 'no_dispatch' AND NOT p_dispatch) THEN
     -- If synchronous_standby_names is empty, commits silently stop waiting for a standby. Otherwise
@@ -63,6 +65,9 @@ BEGIN
   IF g.system_identifier <> v_live THEN
     RETURN format('this ledger was restored into another server (system identifier %s, previously %s)',
                   v_live, g.system_identifier);
+  END IF;
+  IF is_restored_copy() THEN
+    RETURN 'this ledger was restored from a dump, or copied from another database';
   END IF;
   v_live := live_timeline();
   IF g.timeline <> v_live THEN

@@ -41,12 +41,14 @@ CREATE OR REPLACE TRIGGER operation_desk_kept BEFORE DELETE ON leasehold.operati
 
 -- Contract -----------------------------------------------------------------
 
--- The incarnation never decreases, and another server needs a new one. A restart does not.
+-- The incarnation never decreases, and another server or a restored copy needs a new one. A restart does not.
 CREATE OR REPLACE FUNCTION leasehold.database_gate_forward() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.incarnation < OLD.incarnation
      OR (NEW.incarnation = OLD.incarnation
-         AND (NEW.system_identifier <> OLD.system_identifier OR NEW.timeline <> OLD.timeline)) THEN
+         AND (NEW.system_identifier <> OLD.system_identifier OR NEW.timeline <> OLD.timeline
+              OR ((NEW.table_oid, NEW.database_oid) <> (OLD.table_oid, OLD.database_oid)
+                  AND (EXISTS (SELECT FROM leasehold.agent_tasks) OR EXISTS (SELECT FROM leasehold.schedules))))) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an incarnation cannot decrease, and a new server needs a new incarnation');
   END IF;
   RETURN NEW;

@@ -30,8 +30,9 @@ BEGIN
   EXCEPTION WHEN raise_exception THEN
     NULL;
   END;
-  IF gate_state() = 'closed' THEN
-    RAISE EXCEPTION 'the database gate is closed: %', coalesce(gate_difference(), g.reason) USING ERRCODE = 'LH001';
+  PERFORM require_known_database();
+  IF g.state = 'closed' THEN
+    RAISE EXCEPTION 'the database gate is closed: %', g.reason USING ERRCODE = 'LH001';
   END IF;
   IF g.durability = 'synchronous' AND current_setting('synchronous_standby_names') = '' THEN
     RAISE EXCEPTION 'synchronous durability is unavailable: %', standby_problem() USING ERRCODE = 'LH001';

@@ -18,6 +18,9 @@ func generateAdvised(seed uint64) scenario {
 	for i := range jobs {
 		name := fmt.Sprint("job", i)
 		s.Jobs[name] = g.advisedJob()
+		if i%2 == 0 {
+			s.Jobs[name].deriveIDs()
+		}
 		start := []int{0, 1, 1, 1, 2, 5}[g.IntN(6)]
 		s.Rounds[start] = append(s.Rounds[start], name+" submit")
 		for round := start + 1; round < rounds; round++ {

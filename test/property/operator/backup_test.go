@@ -27,7 +27,8 @@ func (s *site) dump() backup {
 	return b
 }
 
-// load replaces the tables of a backup, and makes the gate see a promoted server.
+// load replaces the tables of a backup, and makes the gate see a restored dump. It sees a promoted server after a
+// switchover, and where a dump would go unnoticed: without tasks, or in the source tree of another release.
 func (s *site) load(b backup) {
 	s.check(pgx.BeginFunc(s.Ctx, s.Probe, func(tx pgx.Tx) error {
 		// This turns triggers and foreign keys off.
@@ -42,7 +43,11 @@ func (s *site) load(b backup) {
 				return err
 			}
 		}
-		_, err := tx.Exec(s.Ctx, "UPDATE leasehold.database_gate SET timeline = '00000000'")
+		change := "timeline = '00000000'"
+		if len(b["leasehold.agent_tasks"]) > 0 && !s.programs.Prebuilt {
+			change = "table_oid = 1"
+		}
+		_, err := tx.Exec(s.Ctx, "UPDATE leasehold.database_gate SET "+change)
 		return err
 	}))
 }

@@ -65,6 +65,21 @@ func TestFortyPlansAreRestoredWithoutADecision(t *testing.T) {
 	}
 }
 
+func TestCallsWithDerivedIDsAreRestoredWithoutADecision(t *testing.T) {
+	t.Parallel()
+	family := job{Kind: familyJob, Steps: []script.Step{{ID: "s1", Tool: "parcel"}, {ID: "s2", Tool: "post"}, {ID: "s3", Tool: "vault"}}}
+	family.deriveIDs()
+	tr := newTrial(t, scenario{Advised: true, fixed: true, Jobs: map[string]job{"family": family}})
+	tr.play([]string{"pause queue", "family submit", "backup", "resume queue"})
+	tr.Until("the calls are made", func() bool { return tr.countEffects() == 3 })
+	tr.loseHistory(false)
+	tr.recoverAsAdvised()
+	tr.awaitSuccess(3)
+	if decisions := tr.history.where(func(e event) bool { return e.is("confirm", "approve", "deny") }); len(decisions) > 0 {
+		t.Errorf("decisions: %v", decisions)
+	}
+}
+
 // verdicts applies an audit, and returns the verdicts of the calls that it has not recorded, by tool.
 func (t *trial) verdicts(flags ...string) map[string]string {
 	found := map[string]string{}

@@ -73,7 +73,7 @@ func (t *trial) loseHistory(late bool) {
 	}
 }
 
-// followRunbook follows docs/operations/failover.md, as of the release under test.
+// followRunbook follows docs/operations/restore.md and docs/internals/recovery.md, as of the release under test.
 func (t *trial) followRunbook() {
 	t.recovering = true
 	if t.appliesAudit {

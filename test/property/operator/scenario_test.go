@@ -38,6 +38,14 @@ func (j job) call(id string) script.Step {
 	return call
 }
 
+// deriveIDs makes a Go family name its calls as a Python workflow does.
+func (j job) deriveIDs() {
+	for i, s := range j.Steps {
+		j.Steps[i].Derived = j.Kind == familyJob && s.Kind == ""
+		job{Kind: j.Kind, Steps: s.Steps}.deriveIDs()
+	}
+}
+
 // clientRepeats reports whether the client makes its request again on its own.
 func (j job) clientRepeats() bool { return j.Kind == mcpJob || j.Kind == invoiceJob }
 
@@ -106,6 +114,9 @@ func generate(seed uint64) scenario {
 		start := g.IntN(eras)*roundsPerEra + []int{0, 0, 1, 1, 1, 2, 3}[g.IntN(7)]
 		if rollout {
 			s.Jobs[name], start = g.rolloutJob(), g.IntN(len(s.Rounds)-2)
+		}
+		if i%2 == 0 {
+			s.Jobs[name].deriveIDs()
 		}
 		s.Rounds[start] = append(s.Rounds[start], name+" submit")
 		for round := start + 1; round < len(s.Rounds); round++ {

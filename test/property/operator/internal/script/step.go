@@ -29,6 +29,8 @@ type Step struct {
 	// Undo is the tool of the call's compensation.
 	Undo     string `json:"undo,omitempty"`
 	Approval bool   `json:"approval,omitempty"`
+	// Derived gives the call a step id from its request, as a Python call has.
+	Derived bool `json:"derived,omitempty"`
 	// Fault and UndoFault say how the service mistreats the call and its compensation.
 	Fault     string `json:"fault,omitempty"`
 	UndoFault string `json:"undo_fault,omitempty"`

@@ -3,6 +3,7 @@ package script
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -35,6 +36,14 @@ func UndoRequest(s Step) json.RawMessage {
 	return fmt.Appendf(nil, `{"step": %q, "amount": %d, "undoes": {"$ref": "result#/id"}}`, s.ID, Amount)
 }
 
+func (s Step) stepID() workflow.StepID {
+	if !s.Derived {
+		return workflow.StepID(s.ID)
+	}
+	digest := sha256.Sum256(fmt.Appendf(nil, `{"amount":%d,"step":%q}`, Amount, s.ID))
+	return workflow.StepID(fmt.Sprintf("%s:%x:1", s.Tool, digest[:5]))
+}
+
 // New returns the workflow.
 func New() workflow.Workflow { return workflow.Define(Name, execute) }
 
@@ -64,7 +73,7 @@ func execute(ctx context.Context, run *workflow.Run, in Input) (Receipts, error)
 		if _, refused := errors.AsType[*workflow.CallError](err); refused && s.Rollback {
 			err = errors.Join(errRolledBack, err)
 			if i > 0 && in.Steps[i-1].Undo != "" && e.receipts[in.Steps[i-1].ID].ID != "" {
-				err = errors.Join(err, run.Compensate(ctx, workflow.StepID(in.Steps[i-1].ID)))
+				err = errors.Join(err, run.Compensate(ctx, in.Steps[i-1].stepID()))
 			}
 		}
 		if err != nil {
@@ -116,7 +125,7 @@ func (e execution) send(ctx context.Context, s Step) (Receipt, error) {
 		ctx, cancel = context.WithTimeout(ctx, callTimeout)
 		defer cancel()
 	}
-	return tool.Call(ctx, e.run, workflow.StepID(s.ID), Request{Step: s.ID, Amount: Amount})
+	return tool.Call(ctx, e.run, s.stepID(), Request{Step: s.ID, Amount: Amount})
 }
 
 func (e execution) start(ctx context.Context, s Step) workflow.Future[Receipts] {
@@ -152,7 +161,7 @@ func (e execution) abandon(ctx context.Context, s Step) error {
 }
 
 func (e execution) compensate(ctx context.Context, s Step) error {
-	if err := e.run.Compensate(ctx, workflow.StepID(s.ID)); err != nil {
+	if err := e.run.Compensate(ctx, s.stepID()); err != nil {
 		return err
 	}
 	var reports []Report

@@ -1,0 +1,34 @@
+package main
+
+// restores lists the guards that detect a restored dump, and those that keep an audit from recording another call's effect.
+func restores() []mutant {
+	const (
+		copySQL     = "migrations/functions/cluster/copy.sql"
+		contractSQL = "migrations/functions/cluster/contract.sql"
+	)
+	sql := func(file, in, old, replacement string) []edit {
+		return []edit{{file: file, in: function(in), old: old, new: replacement}}
+	}
+	anyID := func(condition string) []edit { return sql(lostEffectSQL, "id_names_request", condition, "true") }
+	changed := store("TestGateRejectsWritesAfterTheServerIdentityChanges")
+	closed := store("TestRestoredCopyStaysClosedUntilItIsAcknowledged")
+	noTasks := store("TestCopyWithoutTasksIsClosedIfItCanGetSome")
+	derived := store("TestDerivedIDProvesAnEffectOnlyOfItsWholeRequest")
+	return []mutant{
+		{"restore: table", "a restored dump accepts writes", sql(gateSQL, "enter_gate", "g.table_oid = g.tableoid::bigint", "true"), changed},
+		{"restore: database", "a cloned database accepts writes", sql(gateSQL, "enter_gate", "g.database_oid = leasehold.live_database()", "true"), changed},
+		{"restore: tasks", "a dump with tasks counts as empty", sql(copySQL, "is_restored_copy", "EXISTS (SELECT FROM agent_tasks)", "false"), closed},
+		{"restore: schedules", "a restored schedule fires again", sql(copySQL, "is_restored_copy", "EXISTS (SELECT FROM schedules)", "false"), noTasks},
+		{"restore: unfinished", "a half-loaded dump counts as empty", sql(copySQL, "is_restored_copy", "< 2", "< 0"), noTasks},
+		{"restore: restart", "a restored dump passes for a restart", sql(contractSQL, "reopen_after_restart", " OR is_restored_copy()", ""), closed},
+		{"restore: synchronous", "a standby rules out the loss of a dump", sql(contractSQL, "contract_state", "'-copy'", "''"), closed},
+		{
+			"restore: template", "the first task closes the gate of an empty clone",
+			sql(copySQL, "require_known_database", ", database_oid = live_database()", ""), store("TestEmptyCopyStaysOpenAfterItsFirstTask"),
+		},
+		{"restore: digest", "an id with another digest proves an effect", sql(lostEffectSQL, "id_names_request", "= left(p.request_digest, 10)", "IS NOT NULL"), derived},
+		{"restore: amendment", "the id of an amended call proves an effect", anyID("p.effect_version = 1"), derived},
+		{"restore: hidden argument", "an id without a hidden argument proves an effect", anyID("p.capabilities #> '{hidden,request}' IS NULL"), derived},
+		{"restore: encrypted argument", "an id without an encrypted argument proves an effect", sql(lostEffectSQL, "id_names_request", `"request"`, `"none"`), derived},
+	}
+}

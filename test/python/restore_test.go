@@ -1,0 +1,54 @@
+//go:build full
+
+package python_test
+
+import (
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/db/localpg"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/test/lab"
+)
+
+// postgres runs a client program of PostgreSQL on the site's database.
+func (s *site) postgres(name string, args ...string) {
+	s.t.Helper()
+	bin, err := localpg.Find(s.Ctx, localpg.FindOptions{})
+	s.must(err)
+	args = append([]string{"--dbname", s.DB.DSN("superuser")}, args...)
+	if out, err := exec.CommandContext(s.Ctx, filepath.Join(bin.Dir, name), args...).CombinedOutput(); err != nil {
+		s.t.Fatalf("%s: %v\n%s", name, err, out)
+	}
+}
+
+func TestCallsThatALookupFindsAfterARestoreNeedNoDecision(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, "letters:app", "[letters]", "[{name: post, config: {capabilities: {class: operation_query}}}]")
+	tasks := s.submitMany("letters", "sent", 30)
+	s.Submit(store.NewTask{TaskID: "unsent", Workflow: "letters"})
+	dump := filepath.Join(t.TempDir(), "dump")
+	s.postgres("pg_dump", "--schema=leasehold", "--format=custom", "--file", dump)
+	s.Cancel(s.ActiveRun("unsent")).Must(t)
+	s.startServers(s.workflows, s.tools)
+	worker := s.Start("leasehold", s.As("worker"), lab.WithFile(s.File(s.config)))
+	dispatcher := s.Start("leasehold", s.As("dispatcher"), lab.WithFile(s.File(s.config)))
+	s.expectSuccess(tasks, "first", "receipt of first")
+	worker.Kill()
+	dispatcher.Kill()
+
+	s.postgres("pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
+	s.startRoles("worker", "dispatcher", "reconciler")
+	s.cli("failover", "acknowledge", "--fenced", "--no-dispatch", "--reason=restored")
+	found := s.cli("failover", "audit", "--apply", "--wait=1m", "--reason=found")
+	// A derived id proves no absence, so the call that was never sent is left to the operator.
+	if strings.Count(found, "\trecord") != 2*len(tasks) || strings.Count(found, "may have used another id") != 1 {
+		t.Fatalf("the audit has found:\n%s", found)
+	}
+	s.expectSuccess(tasks, "first", "receipt of first")
+	s.cli("failover", "open", "--reason=recovered")
+	s.cli("failover", "release", "--all", "--reason=compared")
+	s.expectSuccess(append(tasks, "unsent"), "first", "receipt of first")
+}
