@@ -14,7 +14,7 @@ import (
 )
 
 func (e *env) configCommand() *cobra.Command {
-	return group("config", "Print and validate the configuration", e.configPrint(), e.configValidate())
+	return group("config", "Print, validate and complete the configuration", e.configPrint(), e.configValidate(), e.configComplete())
 }
 
 func (e *env) configPrint() *cobra.Command {

@@ -243,7 +243,7 @@ var growing = map[string]string{
 
 // unmeasured lists the commands and routes without a case, by reason.
 var unmeasured = map[string]string{
-	"does not query the ledger": `version, size, config print, config validate, keys new, keys rotate, keys seal,
+	"does not query the ledger": `version, size, config print, config validate, config complete, keys new, keys rotate, keys seal,
 		console hash-password, console new-token, console new-cookie-key,
 		tool entries, tool import, tool preview, completion bash, completion zsh, completion fish, completion powershell,
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,

@@ -31,21 +31,33 @@ python3 on the path. The defaults fit the Kubernetes component python-app.`,
 		Example: `  leasehold tool entries --app shop:app --config leasehold.yaml`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			switch base, err := url.Parse(server.Address); {
+			switch {
 			case app == "":
 				return usageError{errors.New("--app is missing: name a module and its App, such as shop:app")}
-			case err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https":
-				return usageError{errors.New("--base-url: must be an http or https URL")}
 			case e.output == "json":
 				return usageError{errors.New("entries are printed as YAML, and cannot be combined with -o json")}
+			}
+			if err := checkBaseURL(server.Address); err != nil {
+				return err
 			}
 			return e.printEntries(cmd.Context(), app, server)
 		},
 	}
 	cmd.Flags().StringVar(&app, "app", "", "the module and its leasehold.App")
-	cmd.Flags().StringVar(&server.Address, "base-url", "http://app-tools:9122", "where dispatchers and reconcilers reach the tools")
-	cmd.Flags().StringVar(&server.TokenFile, "tools-token-file", "/run/secrets/leasehold/tools/app-token", "where they read the token of the tools")
+	addToolServerFlags(cmd, &server)
 	return cmd
+}
+
+func addToolServerFlags(cmd *cobra.Command, server *appconfig.Server) {
+	cmd.Flags().StringVar(&server.Address, "base-url", "http://app-tools:9122", "where dispatchers and reconcilers reach the tools")
+	cmd.Flags().StringVar(&server.TokenFile, "tools-token-file", "/run/secrets/leasehold/tools/app-token", "where dispatchers and reconcilers read the token of the tools")
+}
+
+func checkBaseURL(address string) error {
+	if base, err := url.Parse(address); err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" {
+		return usageError{errors.New("--base-url: must be an http or https URL")}
+	}
+	return nil
 }
 
 func (e *env) printEntries(ctx context.Context, app string, server appconfig.Server) error {

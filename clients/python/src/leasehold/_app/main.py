@@ -27,7 +27,7 @@ _USAGE_ERROR = 2
 def main() -> int:
     parser = argparse.ArgumentParser("python -m leasehold", description="Serve the workflows or the tools of an app.")
     commands = parser.add_subparsers(dest="command", required=True, metavar="{workflows,tools}")
-    commands.add_parser("describe").add_argument("app")  # for the leasehold program
+    commands.add_parser("describe").add_argument("app")  # for the leasehold program and its Kubernetes manifests
     for name, port, caller in [
         ("workflows", 9121, "the worker beside it"),
         ("tools", 9122, "dispatchers and reconcilers"),
