@@ -59,9 +59,9 @@ func fillSecret(t *testing.T, root, name, text string) {
 	}
 }
 
-// startMigrated returns the DSNs of a new database's superuser and logins. It runs
+// startServer returns the DSN of a new server's superuser. It runs
 // testcluster, because importing pgtest here would select another version of lib/pq than the product's.
-func startMigrated(t *testing.T, bin string, logins ...string) (admin string, byLogin map[string]string) {
+func startServer(t *testing.T, bin string) (admin string) {
 	t.Helper()
 	// The database outlives the processes that end with the test's context.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), 5*time.Minute)
@@ -84,6 +84,13 @@ func startMigrated(t *testing.T, bin string, logins ...string) (admin string, by
 	if _, err := fmt.Fscanln(stdout, &admin); err != nil {
 		t.Fatal(err)
 	}
+	return admin
+}
+
+// startMigrated returns the DSNs of a new database's superuser and logins.
+func startMigrated(t *testing.T, bin string, logins ...string) (admin string, byLogin map[string]string) {
+	t.Helper()
+	admin = startServer(t, bin)
 	const password = "the-password-of-the-login"
 	dsn, err := url.Parse(admin)
 	if err != nil {

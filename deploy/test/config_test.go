@@ -21,6 +21,11 @@ const placeholder = "a placeholder secret"
 func loadConfig(t *testing.T, m *manifest, w workload) *config.Config {
 	t.Helper()
 	_, environ := mountPod(t, m, w)
+	if complete, ok := w.initContainer("complete"); ok {
+		// No init container runs here, so load the file that this one would complete.
+		_, source := mountPod(t, m, complete)
+		environ = append(environ, source...)
+	}
 	cfg, err := config.Load(config.Options{Environ: environ, Role: w.role()})
 	if err == nil {
 		_, err = cfg.Database.ResolveDSN(w.role())
@@ -35,6 +40,12 @@ func loadConfig(t *testing.T, m *manifest, w workload) *config.Config {
 func mountPod(t *testing.T, m *manifest, w workload) (root string, environ []string) {
 	t.Helper()
 	root = t.TempDir()
+	return root, mountBelow(t, m, w, root)
+}
+
+// mountBelow is mountPod for a root that the containers of a pod share.
+func mountBelow(t *testing.T, m *manifest, w workload, root string) (environ []string) {
+	t.Helper()
 	for _, mount := range w.container().VolumeMounts {
 		dir := filepath.Join(root, mount.MountPath)
 		if err := os.MkdirAll(dir, 0o700); err != nil {
@@ -51,6 +62,9 @@ func mountPod(t *testing.T, m *manifest, w workload) (root string, environ []str
 		for _, c := range m.configMaps {
 			if from := v.ValueFrom; from != nil && from.ConfigMapKeyRef != nil && from.ConfigMapKeyRef.Name == c.Name {
 				v.Value = c.Data[from.ConfigMapKeyRef.Key]
+				if v.Value == "" {
+					t.Fatalf("%s: the ConfigMap %s has no value for %s", w.name, c.Name, v.Name)
+				}
 			}
 		}
 		if path.IsAbs(v.Value) {
@@ -58,7 +72,7 @@ func mountPod(t *testing.T, m *manifest, w workload) (root string, environ []str
 		}
 		environ = append(environ, v.Name+"="+v.Value)
 	}
-	return root, environ
+	return environ
 }
 
 // volumeFiles returns the files of a volume. A Secret that the user must create gets placeholders

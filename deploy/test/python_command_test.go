@@ -16,8 +16,11 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
+
+var toolsService = "http://app-tools:" + strconv.Itoa(appToolsPort)
 
 func freePort(t *testing.T) string {
 	t.Helper()
@@ -47,6 +50,10 @@ type node struct {
 	m *manifest
 	// image is the environment in which the programs and the Python package are found.
 	image []string
+	// appDir is the working directory of the app's image.
+	appDir string
+	// toolsURL replaces toolsService.
+	toolsURL string
 }
 
 func (n node) run(environ []string, args ...string) string {
@@ -58,31 +65,84 @@ func (n node) run(environ []string, args ...string) string {
 	return out
 }
 
-// start runs a container in dir, and returns the file of its output. SIGTERM must stop it cleanly when the test ends.
-func (n node) start(w workload, dir string, secrets map[string]string, entrypoint ...string) string {
-	t := n.t
-	t.Helper()
-	root, environ := mountPod(t, n.m, w)
-	for name, text := range secrets {
-		fillSecret(t, root, name, text)
+// command returns the arguments of a container whose volumes are below root.
+func command(w workload, root string, environ []string, entrypoint ...string) []string {
+	var pairs []string
+	for _, mount := range w.container().VolumeMounts {
+		pairs = append(pairs, mount.MountPath, root+mount.MountPath)
 	}
-	pairs := []string{"/run/secrets/", root + "/run/secrets/"}
 	for _, variable := range environ {
 		name, value, _ := strings.Cut(variable, "=")
 		pairs = append(pairs, "$("+name+")", value)
 	}
-	args := slices.Concat(entrypoint, w.container().Command, w.container().Args)
+	if w.container().Command != nil {
+		entrypoint = w.container().Command
+	}
+	args := slices.Concat(entrypoint, w.container().Args)
 	for i, arg := range args {
 		args[i] = strings.NewReplacer(pairs...).Replace(arg)
 	}
-	log, err := os.Create(filepath.Join(root, "log"))
+	return args
+}
+
+// prepare mounts a pod's volumes, and runs its init containers except for the sidecar.
+func (n node) prepare(w workload, secrets map[string]string) (root string, environ []string) {
+	t := n.t
+	t.Helper()
+	root = t.TempDir()
+	var steps [][]string
+	for _, c := range w.pod.Spec.InitContainers {
+		if step, _ := w.initContainer(c.Name); c.RestartPolicy == nil {
+			variables := mountBelow(t, n.m, step, root)
+			steps = append(steps, slices.Concat([]string{"--chdir", n.appDir}, variables, command(step, root, variables, "leasehold")))
+		}
+	}
+	environ = mountBelow(t, n.m, w, root)
+	for name, text := range secrets {
+		fillSecret(t, root, name, text)
+	}
+	for _, step := range steps {
+		n.run(nil, step...)
+	}
+	if w.volume("completed") != nil && len(steps) > 0 {
+		file := root + "/run/leasehold/completed/config.yaml"
+		local := strings.NewReplacer(" /run/secrets/", " "+root+"/run/secrets/", toolsService, n.toolsURL).Replace(read(t, file))
+		if err := os.WriteFile(file, []byte(local), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return root, environ
+}
+
+// start runs a container in dir, and returns the file of its output.
+func (n node) start(w workload, dir string, secrets map[string]string, entrypoint ...string) string {
+	t := n.t
+	t.Helper()
+	root, environ := n.prepare(w, secrets)
+	args := command(w, root, environ, entrypoint...)
+	return startProcess(t, w.name, dir, slices.Concat(n.image, environ, []string{"LEASEHOLD_HTTP_LISTEN=127.0.0.1:0"}), args).log
+}
+
+type localProcess struct {
+	log string
+	// stop sends SIGTERM, and SIGKILL a minute later.
+	stop   func()
+	exited <-chan struct{}
+}
+
+// startProcess runs a command in dir. SIGTERM must stop it cleanly, at the latest when the test ends.
+func startProcess(t *testing.T, name, dir string, environ, args []string) localProcess {
+	t.Helper()
+	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close()
-	cmd := exec.CommandContext(t.Context(), "env", args...)
+	ctx, stop := context.WithCancel(t.Context())
+	t.Cleanup(stop)
+	cmd := exec.CommandContext(ctx, "env", args...)
 	cmd.Dir = dir
-	cmd.Env = slices.Concat(n.image, environ, []string{"LEASEHOLD_HTTP_LISTEN=127.0.0.1:0"})
+	cmd.Env = environ
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
@@ -91,17 +151,24 @@ func (n node) start(w workload, dir string, secrets map[string]string, entrypoin
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() {
+	exited := make(chan struct{})
+	var orphans bool
+	go func() {
+		defer close(exited)
 		_ = cmd.Wait() // it reports the cancellation
-		orphans := syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) == nil
+		orphans = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) == nil
+	}()
+	t.Cleanup(func() {
+		<-exited
 		if orphans || !cmd.ProcessState.Success() || t.Failed() {
-			t.Errorf("%s: %s; left processes behind: %v\n%s", w.name, cmd.ProcessState, orphans, read(t, log.Name()))
+			t.Errorf("%s: %s; left processes behind: %v\n%s", name, cmd.ProcessState, orphans, read(t, log.Name()))
 		}
 	})
-	return log.Name()
+	return localProcess{log.Name(), stop, exited}
 }
 
-func newNode(t *testing.T, bin string, m *manifest) node {
+// buildImage builds the programs in bin, and returns the environment that has them and the Python package.
+func buildImage(t *testing.T, bin string) []string {
 	t.Helper()
 	root, err := filepath.Abs(rootDir)
 	if err != nil {
@@ -116,7 +183,7 @@ func newNode(t *testing.T, bin string, m *manifest) node {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	lines := strings.Split(strings.TrimSpace(out), "\n")
-	return node{t, m, []string{"PATH=" + bin + ":" + lines[len(lines)-1] + "/bin:" + os.Getenv("PATH"), "PYTHONPATH=" + root + "/clients/python/src"}}
+	return []string{"PATH=" + bin + ":" + lines[len(lines)-1] + "/bin:" + os.Getenv("PATH"), "PYTHONPATH=" + root + "/clients/python/src"}
 }
 
 func responds(t *testing.T, url string) bool {
@@ -141,15 +208,40 @@ func TestPythonAppRunsAnOrderWithItsPodsCommands(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	bin := t.TempDir()
+	image := buildImage(t, bin)
+	for _, component := range []string{"python-app", "python-entries"} {
+		t.Run(component, func(t *testing.T) {
+			t.Parallel()
+			runOrder(t, texts["base with "+component], bin, image, component == "python-app")
+		})
+	}
+}
+
+func TestGuideCompletesTheConfigurationOfSeparateProcesses(t *testing.T) {
+	t.Parallel()
+	n := node{t: t, image: buildImage(t, t.TempDir())}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(rootDir+"/examples/python")); err != nil {
+		t.Fatal(err)
+	}
+	guide := doctest.Section(t, rootDir+"/docs/operations/python-app.md", "Run separate processes without Kubernetes")
+	out := n.run(nil, "--chdir", dir, "sh", "-ec", "echo the-token-of-the-tools >tools.token\n"+doctest.Blocks(guide, "sh")[0])
+	if text := read(t, dir+"/complete.yaml"); !strings.Contains(out, "valid: 3 tool(s)") || !strings.Contains(text, dir+"/workflows.token") {
+		t.Errorf("%s\n%s", out, text)
+	}
+}
+
+// runOrder runs the pods of a manifest. Its configuration has either pasted entries, or only the rules of one tool.
+func runOrder(t *testing.T, text, bin string, image []string, pasted bool) {
+	t.Helper()
 	port := strconv.Itoa(appToolsPort)
 	address := "127.0.0.1:" + freePort(t)
-	m := decode(t, strings.NewReplacer("9121", freePort(t), "--listen=:"+port, "--listen="+address).Replace(texts["base with python-app"]))
+	m := decode(t, strings.NewReplacer("9121", freePort(t), "--listen=:"+port, "--listen="+address).Replace(text))
 	sidecar, tools := m.pythonApp(t)
 	if !slices.Contains(tools.container().Args, "--listen="+address) {
 		t.Fatalf("the tools do not listen on the Service's port: %q", tools.container().Args)
 	}
-	bin := t.TempDir()
-	n := newNode(t, bin, m)
 	install := func(dir string) string {
 		if err := os.CopyFS(dir, os.DirFS(rootDir+"/examples/python")); err != nil {
 			t.Fatal(err)
@@ -157,22 +249,24 @@ func TestPythonAppRunsAnOrderWithItsPodsCommands(t *testing.T) {
 		return dir
 	}
 	toolsDir := install(t.TempDir())
-	settings := wiretest.File(t, "leasehold.yaml", []byte("tools: [{name: charge, config: {capabilities: {class: operation_query}}}]"))
-	entries := n.run(nil, "sh", "-c", `cd "$0" && leasehold tool entries --app shop:app --config "$1"`, toolsDir, settings)
-	service := "http://app-tools:" + port
-	if !strings.Contains(entries, service+"/") {
-		t.Fatalf("the entries do not name the Service:\n%s", entries)
+	n := node{t: t, m: m, image: image, appDir: toolsDir, toolsURL: "http://" + address}
+	entries := "tools: [{name: charge, config: {capabilities: {class: operation_query}}}]"
+	if pasted {
+		entries = n.run(nil, "--chdir", toolsDir, "leasehold", "tool", "entries", "--app", "shop:app", "--config", wiretest.File(t, "leasehold.yaml", []byte(entries)))
+		if !strings.Contains(entries, toolsService+"/") {
+			t.Fatalf("the entries do not name the Service:\n%s", entries)
+		}
 	}
 	for _, c := range m.configMaps {
 		if before, _, ok := strings.Cut(c.Data["config.yaml"], "tools: []"); ok {
-			c.Data["config.yaml"] = before + strings.ReplaceAll(entries, service, "http://"+address)
+			c.Data["config.yaml"] = before + strings.ReplaceAll(entries, toolsService, n.toolsURL)
 		}
 	}
 
 	// Both tokens are in the middle of a rotation.
 	const workflowTokens = "the-old-workflows-token\nthe-new-workflows-token\n"
 	const toolsToken = "the-new-tools-token\n"
-	_, dsn := startMigrated(t, bin, "worker", "dispatcher", "reconciler", "operator")
+	admin, dsn := startMigrated(t, bin, "worker", "dispatcher", "reconciler", "operator")
 	sidecarDir := t.TempDir() // without the module, the app fails at import
 	log := n.start(sidecar, sidecarDir, map[string]string{"app-workflows/tokens": workflowTokens})
 	n.start(tools, toolsDir, map[string]string{"app-tools/tokens": "the-old-tools-token\n" + toolsToken})
@@ -204,5 +298,18 @@ func TestPythonAppRunsAnOrderWithItsPodsCommands(t *testing.T) {
 	finish("order", `"workflow": "checkout", "input": {"id": "1", "cents": 4900}`)
 	if effects := read(t, filepath.Join(toolsDir, "effects.log")); strings.Count(effects, "charge payment-1") != 1 || !strings.Contains(effects, "ship 1") {
 		t.Errorf("want one charge and its shipment:\n%s", effects)
+	}
+
+	// The guide runs the CLI in the console's container.
+	_, environ := n.prepare(m.process(t, "leasehold-console"), map[string]string{"database/dsn": dsn["operator"]})
+	if out := n.run(environ, "leasehold", "config", "print"); !strings.Contains(out, "/tools/refund") || !strings.Contains(out, "operation_query") {
+		t.Errorf("the console lacks a tool or its rule:\n%s", out)
+	}
+	administer(t, bin, admin, "failover", "close", "--reason", "restore")
+	administer(t, bin, admin, "failover", "acknowledge", "--fenced", "--no-dispatch", "--reason", "restore")
+	audit := m.process(t, auditName)
+	root, environ := n.prepare(audit, map[string]string{"database/dsn": dsn["operator"], "tools/app-token": toolsToken})
+	if out := n.run(environ, command(audit, root, environ, "leasehold")...); !strings.Contains(out, "refund") {
+		t.Errorf("the audit does not know the app's tools:\n%s", out)
 	}
 }

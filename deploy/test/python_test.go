@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 const appToolsPort = 9122
@@ -16,13 +18,10 @@ const appToolsPort = 9122
 // pythonApp returns the app's two processes. The sidecar is the only container of its workload.
 func (m *manifest) pythonApp(t *testing.T) (sidecar, tools workload) {
 	t.Helper()
-	sidecar = m.process(t, "leasehold-worker")
-	sidecar.name = "the sidecar"
-	sidecar.pod = sidecar.pod.DeepCopy()
-	sidecar.pod.Spec.Containers = sidecar.pod.Spec.InitContainers[1:]
+	sidecar, found := m.process(t, "leasehold-worker").initContainer("workflows")
 	all := m.workloads()
 	i := slices.IndexFunc(all, func(w workload) bool { return w.name == "app-tools" })
-	if i < 0 || len(sidecar.pod.Spec.Containers) != 1 {
+	if i < 0 || !found {
 		t.Fatal("the tools or the sidecar are missing")
 	}
 	return sidecar, all[i]
@@ -55,10 +54,16 @@ func TestPythonContainersHaveOnlyTheirOwnSecret(t *testing.T) {
 	m := documentedApp(t)
 	worker := m.process(t, "leasehold-worker")
 	sidecar, tools := m.pythonApp(t)
-	for secret, w := range map[string]workload{"leasehold-app-workflows": sidecar, "leasehold-app-tools": tools} {
+	secrets := map[workload]string{sidecar: "leasehold-app-workflows", tools: "leasehold-app-tools"}
+	for _, w := range m.processes() {
+		if describe, ok := w.initContainer("describe"); ok {
+			secrets[describe] = "none"
+		}
+	}
+	for w, secret := range secrets {
 		apiToken := *w.pod.Spec.AutomountServiceAccountToken
 		for _, mount := range w.container().VolumeMounts {
-			if v := w.volume(mount.Name); v.EmptyDir == nil && secretName(*v) != secret {
+			if v := w.volume(mount.Name); v.EmptyDir == nil && secretName(*v) != secret || v.Name == "completed" {
 				t.Errorf("%s mounts %s", w.name, v.Name)
 			}
 			apiToken = apiToken && mount.MountPath != "/var/run/secrets/kubernetes.io/serviceaccount"
@@ -69,6 +74,22 @@ func TestPythonContainersHaveOnlyTheirOwnSecret(t *testing.T) {
 		if !reflect.DeepEqual(w.container().SecurityContext, worker.container().SecurityContext) ||
 			!reflect.DeepEqual(w.pod.Spec.SecurityContext, worker.pod.Spec.SecurityContext) {
 			t.Errorf("%s has another security context than the worker", w.name)
+		}
+	}
+}
+
+// The guide lists the component after components/version, which has then set its images already.
+func TestEachProcessDerivesItsEntriesFromTheOverlaysImages(t *testing.T) {
+	t.Parallel()
+	m := documentedApp(t)
+	sidecar, _ := m.pythonApp(t)
+	images := map[string]string{"describe": sidecar.container().Image, "complete": m.process(t, "leasehold-console").container().Image}
+	for _, w := range m.processes() {
+		for name, image := range images {
+			step, found := w.initContainer(name)
+			if found != (w.role() != config.RoleMigrator) || found && step.container().Image != image {
+				t.Errorf("%s: got %v, want the image %s in all but the migration", step.name, step.pod.Spec.Containers, image)
+			}
 		}
 	}
 }

@@ -135,9 +135,15 @@ func renderWith(base, component string) (string, error) {
 	if name := filepath.Base(component); name == "submitter" || name == "callback-login" { // they extend the component roles
 		dirs[1] = filepath.Join(dirs[1], "..", "roles") + ", " + dirs[1]
 	}
+	if filepath.Base(component) == "python-entries" {
+		dirs[1] = filepath.Join(dirs[1], "..", "python-app") + ", " + dirs[1]
+	}
 	text := fmt.Sprintf("kind: Kustomization\napiVersion: kustomize.config.k8s.io/v1beta1\nresources: [%s]\ncomponents: [%s]\n", dirs[0], dirs[1])
 	if filepath.Base(component) == "python-app" {
 		text += "configMapGenerator: [{name: leasehold-app, namespace: leasehold, literals: ['module=shop:app', 'workflows=other,checkout']}]\n"
+	}
+	if filepath.Base(component) == "python-entries" {
+		text += "configMapGenerator: [{name: leasehold-app, namespace: leasehold, literals: ['module=shop:app']}]\n"
 	}
 	if cfg, ok := componentConfig[filepath.Base(component)]; ok {
 		text += "configMapGenerator: [{name: leasehold-config, namespace: leasehold, behavior: replace, files: [config.yaml]}]\n"

@@ -59,6 +59,15 @@ func eachDeployment(t *testing.T, check func(*testing.T, *manifest, workload, *c
 
 func (w workload) container() *corev1.Container { return &w.pod.Spec.Containers[0] }
 
+// initContainer returns a copy of the workload whose only container is that init container.
+func (w workload) initContainer(name string) (workload, bool) {
+	w.name += "/" + name
+	w.pod = w.pod.DeepCopy()
+	w.pod.Spec.Containers = slices.DeleteFunc(w.pod.Spec.InitContainers, func(c corev1.Container) bool { return c.Name != name })
+	w.pod.Spec.InitContainers = nil
+	return w, len(w.pod.Spec.Containers) == 1
+}
+
 func (w workload) volume(name string) *corev1.Volume {
 	for i, v := range w.pod.Spec.Volumes {
 		if v.Name == name {
