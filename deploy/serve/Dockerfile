@@ -1,0 +1,12 @@
+# Build this in a folder with your code, leasehold.yaml, requirements.txt, one Leasehold wheel for Linux,
+# and the .dockerignore beside this file.
+FROM python:3.13-slim
+WORKDIR /app
+COPY leasehold-*.whl requirements.txt ./
+RUN pip install --no-cache-dir "$(echo leasehold-*.whl)[app]" -r requirements.txt
+COPY . .
+USER 65532:65532
+EXPOSE 8080 9100
+HEALTHCHECK --start-period=2m CMD ["python3", "-c", "import urllib.request as r; r.urlopen('http://127.0.0.1:9100/livez', timeout=5)"]
+# Keep the list form. A shell would not pass SIGTERM on, and running calls would be cut off.
+CMD ["leasehold", "serve", "--app", "shop:app", "--config", "leasehold.yaml", "--listen", ":8080", "--admin-listen", ":9100"]
