@@ -169,6 +169,8 @@ func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	r.runTask("before")
 	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
+	r.run(doctest.Read(t, "../../docs/operations/scaling.md"))
+	r.run(strings.ReplaceAll(doctest.Read(t, "../../docs/operations/changing-settings.md"), "--tool payments", "--tool key"))
 	r.run(doctest.Read(t, "../../docs/operations/replacing-a-platform.md"))
 	r.run(doctest.Section(t, "../../docs/guides/stuck.md", "Pausing"))
 	r.follow("Planned switchover")

@@ -110,7 +110,7 @@ for dir in deploy/k8s/overlays/*; do kubectl apply -k "$dir" --server-side --dry
 }
 
 func (s *site) development() {
-	const heading = "Development cluster"
+	const heading = "Try it on a local cluster"
 	server := startServer(s.t, nil)
 	sql(s.t, server, "postgres", "CREATE DATABASE leasehold", "ALTER ROLE postgres PASSWORD 'leasehold-dev-only'")
 	s.db.service.Redirect(address(server))
@@ -136,7 +136,7 @@ kubectl -n leasehold rollout status deployment leasehold-%[1]s --timeout 5m`, ro
 }
 
 func (s *site) install() {
-	s.follow("Edition", "Images")
+	s.follow("Choose the edition", "Push the images")
 	cli, _, err := s.node.pull(s.run("echo $registry") + "/leasehold:v0.1.0")
 	if err != nil {
 		s.t.Fatal(err)
@@ -152,13 +152,13 @@ func (s *site) install() {
 	// A scheduled run could overwrite the new CA with the old one until the next run.
 	s.edit("deploy/k8s/database/cnpg/ca.yaml", "  concurrencyPolicy:", "  suspend: true\n  concurrencyPolicy:")
 
-	create, created := s.next("Database"), make(chan error, 1)
+	create, created := s.next("Set up the database"), make(chan error, 1)
 	go func() { _, err := s.try(create); created <- err }()
 	s.db.bootstrap()
 	if err := <-created; err != nil {
 		s.t.Fatal(err)
 	}
-	s.follow("Database", "Console and tool credentials", "Encryption and callbacks", "Models", "Apply")
+	s.follow("Set up the database", "Add console and tool credentials", "Enable encryption and callbacks", "Connect a model", "Apply")
 	s.load = startLoad(s.t, s.node)
 	s.awaitProgress()
 
@@ -212,7 +212,7 @@ func (s *site) upgrade() {
 	s.run(`mkdir mirror; printf 'resources: [../%s]\nimages: [{name: "%s/leasehold", newName: mirror.example/leasehold}]\n' ` +
 		overlay + ` "$registry" >mirror/kustomization.yaml
 kubectl apply -k mirror --dry-run=server | grep 'job.batch/leasehold-migrate-.* created'`)
-	s.follow("Your own workflows and adapters")
+	s.follow("Deploy your Go program")
 	s.awaitReady()
 	out := s.run(`echo '{"task_id": "welcome", "workflow": "welcome"}' | lh task create -f -; lh run watch welcome; lh run show welcome -o json`)
 	if !strings.Contains(out, "hello, shop") {
@@ -230,7 +230,7 @@ func (s *site) reconnect() {
 func (s *site) rotateCredentials() {
 	const verifier = "SELECT rolpassword FROM pg_authid WHERE rolname = 'worker'"
 	before := s.db.query(verifier)
-	s.follow("Rotating credentials")
+	s.follow("Rotate credentials")
 	if s.db.query(verifier) == before {
 		s.t.Fatal("the worker's password is unchanged")
 	}
@@ -295,7 +295,7 @@ func (s *site) backlog() {
 
 // No worker serves the release's queue, so a task that was routed to it stays live.
 func (s *site) route() {
-	const heading = "Keeping runs on their release"
+	const heading = "Keep runs on their release"
 	s.run(s.next(heading))
 	s.run(`echo '{"task_id": "while-routed", "workflow": "welcome"}' | lh task create -f -`)
 	s.run(s.next(heading))
