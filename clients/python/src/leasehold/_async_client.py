@@ -39,12 +39,16 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
             then sent unencrypted.
 
     Example:
-        async with AsyncClient("https://console.example.org", token) as client:
+        async with leasehold.AsyncClient("https://console.example.org", token) as client:
             task = await client.start(checkout, order, id="order-17")
     """
 
     async def aclose(self) -> None:
-        """Close the connections."""
+        """Close the connections.
+
+        Example:
+            await client.aclose()
+        """
         await self._http.aclose()
 
     async def __aenter__(self) -> Self:

@@ -32,12 +32,16 @@ class Client(BaseClient[httpx.Client]):
             then sent unencrypted.
 
     Example:
-        with Client("https://console.example.org", token) as client:
+        with leasehold.Client("https://console.example.org", token) as client:
             task = client.start(checkout, order, id="order-17")
     """
 
     def close(self) -> None:
-        """Close the connections."""
+        """Close the connections.
+
+        Example:
+            client.close()
+        """
         self._http.close()
 
     def __enter__(self) -> Self:
@@ -125,6 +129,9 @@ class Client(BaseClient[httpx.Client]):
 
         Raises:
             ApiError: With status 409, the id belongs to a task with another definition.
+
+        Example:
+            client.submit({"task_id": "order-17", "workflow": "checkout", "input": order})
         """
         return self._run(methods.submit(task), timeout)
 
@@ -137,6 +144,9 @@ class Client(BaseClient[httpx.Client]):
 
         Returns:
             The `status`, and the `cause` if the task is held up.
+
+        Example:
+            print(client.status("order-17")["status"])
         """
         return self._run(methods.status(task_id), timeout)
 
@@ -153,6 +163,10 @@ class Client(BaseClient[httpx.Client]):
         Raises:
             TaskFailedError: The task has failed.
             TaskCancelledError: The task was cancelled.
+
+        Example:
+            state = client.wait("order-17", timeout=60)
+            print(state.get("result"))
         """
         return self._run(methods.wait(task_id), timeout)
 
@@ -169,6 +183,10 @@ class Client(BaseClient[httpx.Client]):
 
         Returns:
             The latest value, or None if the task ends without one.
+
+        Example:
+            if quote := client.value("order-17", "quote", timeout=10):
+                print(quote["data"])
         """
         return self._run(methods.value(task_id, name, after), timeout)
 
@@ -184,6 +202,11 @@ class Client(BaseClient[httpx.Client]):
 
         Yields:
             Its events, up to `end`.
+
+        Example:
+            for event in client.events("chat-1"):
+                if event["type"] == "turn":
+                    print(event["turn"].get("text"))
         """
         call = Call(self._retry_for, timeout)
         stream = methods.EventStream(task_id, after)
@@ -215,6 +238,9 @@ class Client(BaseClient[httpx.Client]):
 
         Raises:
             ApiError: The task does not exist (404), or it has ended or got other data under this key (409).
+
+        Example:
+            client.signal("order-17", {"name": "paid", "key": payment.id, "data": payment})
         """
         return self._run(methods.signal(task_id, signal), timeout)
 
@@ -231,6 +257,9 @@ class Client(BaseClient[httpx.Client]):
 
         Raises:
             ApiError: The task has succeeded or failed, or the token may not cancel it.
+
+        Example:
+            client.cancel("order-17", "ordered twice")
         """
         return self._run(methods.cancel(task_id, reason), timeout)
 
@@ -245,6 +274,10 @@ class Client(BaseClient[httpx.Client]):
 
         Yields:
             The tasks, newest first. Pages are fetched as you iterate.
+
+        Example:
+            for found in client.tasks(labels={"customer": "c_17"}):
+                print(found["task_id"])
         """
         return self._list(methods.tasks(labels or {}), timeout)
 
@@ -277,6 +310,10 @@ class Client(BaseClient[httpx.Client]):
 
         Raises:
             ApiError: With status 409, the request has changed, or the call was decided otherwise or cancelled.
+
+        Example:
+            call = next(client.approvals(tool="ship"))
+            client.approve(call["operation_id"], request_digest=call["request_digest"], reason="Ann agrees")
         """
         self._run(methods.decide("approve", operation_id, request_digest, reason), timeout)
 
@@ -291,6 +328,10 @@ class Client(BaseClient[httpx.Client]):
 
         Raises:
             ApiError: With status 409, the request has changed, or the call was decided otherwise or cancelled.
+
+        Example:
+            call = next(client.approvals(tool="ship"))
+            client.deny(call["operation_id"], request_digest=call["request_digest"], reason="Ann objects")
         """
         self._run(methods.decide("deny", operation_id, request_digest, reason), timeout)
 

@@ -2,7 +2,14 @@ from .types import ErrorModel, ErrorModelType, FailureCode, TaskResult
 
 
 class LeaseholdError(Exception):
-    """The base of this package's errors. An invalid argument is a ValueError."""
+    """The base of this package's errors. An invalid argument is a ValueError.
+
+    Example:
+        try:
+            task.result(timeout=60)
+        except leasehold.LeaseholdError as error:
+            print("no result:", error)
+    """
 
 
 class ApiError(LeaseholdError):
@@ -14,6 +21,13 @@ class ApiError(LeaseholdError):
 
     Attributes:
         type: The problem's type, such as "urn:leasehold:problem:task-conflict".
+
+    Example:
+        try:
+            client.status("order-17")
+        except leasehold.ApiError as error:
+            if error.status != 404:
+                raise
     """
 
     def __init__(self, status: int, problem: ErrorModel) -> None:
@@ -28,11 +42,25 @@ class ApiError(LeaseholdError):
 
 
 class UnavailableError(LeaseholdError):
-    """Every attempt failed for `retry_for`. A write may have been applied, and is safe to repeat."""
+    """Every attempt failed for `retry_for`. A write may have been applied, and is safe to repeat.
+
+    Example:
+        try:
+            client.start(checkout, order, id="order-17")
+        except leasehold.UnavailableError:
+            print("try again later, with the same id")
+    """
 
 
 class TimedOutError(LeaseholdError, TimeoutError):
-    """`timeout` has passed. The task continues. A write may have been applied, and is safe to repeat."""
+    """`timeout` has passed. The task continues. A write may have been applied, and is safe to repeat.
+
+    Example:
+        try:
+            task.result(timeout=5)
+        except leasehold.TimedOutError:
+            print("waiting for", task.status().get("cause"))
+    """
 
 
 class TaskFailedError(LeaseholdError):
@@ -43,6 +71,13 @@ class TaskFailedError(LeaseholdError):
 
     Attributes:
         code: Why it failed, such as "denied" or "timeout".
+
+    Example:
+        try:
+            task.result()
+        except leasehold.TaskFailedError as error:
+            if error.code != "denied":
+                raise
     """
 
     def __init__(self, result: TaskResult) -> None:
@@ -59,6 +94,12 @@ class TaskCancelledError(LeaseholdError):
 
     Args:
         result: The task's state.
+
+    Example:
+        try:
+            task.result()
+        except leasehold.TaskCancelledError as error:
+            print(error.result["task_id"], "was cancelled")
     """
 
     def __init__(self, result: TaskResult) -> None:

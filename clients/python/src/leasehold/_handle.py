@@ -29,6 +29,9 @@ class TaskHandle(_Handle, Generic[T_co]):
 
     Attributes:
         id: The task's id.
+
+    Example:
+        task = client.handle(checkout, "order-17")
     """
 
     def __init__(self, client: "Client", workflow: Callable[..., object], id: str) -> None:
@@ -48,6 +51,9 @@ class TaskHandle(_Handle, Generic[T_co]):
             TaskFailedError: The task has failed.
             TaskCancelledError: The task was cancelled.
             LeaseholdError: It has succeeded, but its result is masked, purged or of another type.
+
+        Example:
+            receipt = task.result(timeout=60)
         """
         return cast(T_co, self._client._run(self._methods.result(), timeout))
 
@@ -59,6 +65,9 @@ class TaskHandle(_Handle, Generic[T_co]):
 
         Returns:
             The `status`, and the `cause` if the task is held up.
+
+        Example:
+            needs_approval = task.status().get("cause") == "approval"
         """
         return self._client.status(self.id, timeout=timeout)
 
@@ -76,6 +85,9 @@ class TaskHandle(_Handle, Generic[T_co]):
 
         Raises:
             ApiError: The task does not exist (404), or it has ended or got other data under this key (409).
+
+        Example:
+            task.signal("paid", payment, key=payment.id)
         """
         return self._client._run(self._methods.signal(name, data, key), timeout)
 
@@ -96,6 +108,9 @@ class TaskHandle(_Handle, Generic[T_co]):
 
         Raises:
             LeaseholdError: The value is masked, or of another type.
+
+        Example:
+            cents = task.value("quote", int, timeout=10)
         """
         return self._client._run(self._methods.value(name, type), timeout)
 
@@ -111,6 +126,9 @@ class TaskHandle(_Handle, Generic[T_co]):
 
         Raises:
             ApiError: The task has succeeded or failed, or the token may not cancel it.
+
+        Example:
+            task.cancel("ordered twice")
         """
         return self._client.cancel(self.id, reason, timeout=timeout)
 
@@ -120,6 +138,10 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
 
     Attributes:
         id: The task's id.
+
+    Example:
+        task = await client.start(checkout, order, id="order-17")
+        receipt = await task.result(timeout=60)
     """
 
     def __init__(self, client: "AsyncClient", workflow: Callable[..., object], id: str) -> None:

@@ -30,10 +30,12 @@ _In = TypeVar("_In")
 
 
 class Env:
-    """Runs workflows on the real engine. After every step a workflow is replayed, and must take the same steps.
+    """The pytest fixture `leasehold_env`. It runs workflows on the real engine, with stubs for their tools.
+
+    After every step a workflow is replayed, and must take the same steps.
 
     Example:
-        def test_checkout(leasehold_env: Env) -> None:
+        def test_checkout(leasehold_env: leasehold.testing.Env) -> None:
             leasehold_env.use(app, "leasehold.yaml")
             leasehold_env.stub(charge, lambda order: "payment-1")
             assert leasehold_env.start(checkout, Order("a", 1200)).result() == "payment-1"
@@ -64,9 +66,12 @@ class Env:
         Args:
             app: Its lifespan is entered with "workflows", and stays open for later tests.
             config: The configuration file.
-            speed: Sleeps, backoffs and `run.timeout` are divided by it.
+            speed: Sleeps, backoffs and `run.timeout` are divided by it. It does not move `run.now`.
             replay: Whether to replay after every step. The cost grows with the square of the steps.
             timeout: The limit of each wait of the test, in seconds.
+
+        Example:
+            leasehold_env.use(app, "leasehold.yaml", speed=3600)  # an hour takes a second
         """
         if not speed > 0:
             raise ValueError("speed must be above zero")
@@ -92,9 +97,13 @@ class Env:
         """Replace a tool's function. A call without a stub fails the test.
 
         Args:
-            tool: A function with @app.tool, or the name of any tool.
+            tool: A function with @app.tool, or the name of any tool. Stub a name before the first `start`.
             function: It gets the tool's arguments. For a name, it gets the whole request.
             lookup: Replaces the tool's lookup.
+
+        Example:
+            leasehold_env.stub(charge, lambda order: "payment-1")
+            leasehold_env.stub("vm.create", lambda request: {"id": "vm-1"})
         """
         name = tool if isinstance(tool, str) else tool._definition.name
         (self._by_name.add if isinstance(tool, str) else self._by_name.discard)(name)
@@ -112,6 +121,10 @@ class Env:
         Args:
             workflow: A function with @app.workflow.
             input: Its input.
+
+        Example:
+            leasehold_env.start(checkout, order).result()
+            assert [tool for tool, request in leasehold_env.calls] == ["charge"]
         """
         if not self._app:
             raise ValueError("call use(app) first")
@@ -163,7 +176,14 @@ class Env:
 
 
 class Task(Generic[_T]):
-    """A task under test. Each method that waits fails the test if a run is blocked or needs a review."""
+    """A task under test. Each method that waits fails the test if a run is blocked or needs a review.
+
+    Attributes:
+        id: The task's id.
+
+    Example:
+        task = leasehold_env.start(checkout, order)
+    """
 
     def __init__(self, env: Env, engine: Engine, id: str, result: Codec) -> None:
         self.id = id
@@ -172,7 +192,11 @@ class Task(Generic[_T]):
         self._result = result
 
     def result(self) -> _T:
-        """Wait for the result. Raise TaskFailedError or TaskCancelledError once the undos have run."""
+        """Wait for the result. Raise TaskFailedError or TaskCancelledError once the undos have run.
+
+        Example:
+            assert leasehold_env.start(checkout, order).result() == "payment-1"
+        """
         state = next(state for state in self._states("the result") if self._is_over(state))
         self._env._check()
         if state["status"] == "cancelled":
@@ -186,11 +210,24 @@ class Task(Generic[_T]):
         return result
 
     def approve(self) -> None:
-        """Wait for a call of the task or its children that needs approval, and approve it."""
+        """Wait for a call of the task or its children that needs approval, and approve it.
+
+        Example:
+            task = leasehold_env.start(ship_if_approved, order)
+            task.approve()
+            assert task.result() == "parcel-1"
+        """
         self._decide("approve", valid_for="1h")
 
     def deny(self) -> None:
-        """Like approve, but deny the call."""
+        """Like approve, but deny the call.
+
+        Example:
+            task = leasehold_env.start(ship_if_approved, order)
+            task.deny()
+            with pytest.raises(leasehold.TaskFailedError):
+                task.result()
+        """
         self._decide("deny")
 
     def signal(self, name: str, data: object = None) -> None:
@@ -199,6 +236,11 @@ class Task(Generic[_T]):
         Args:
             name: The signal's name.
             data: Its data.
+
+        Example:
+            task = leasehold_env.start(await_payment, order)
+            task.signal("paid", payment)
+            assert task.result() == payment
         """
         self._request(f"/tasks/{self.id}/signals", {"name": name, "data": UNTYPED.encode(data)})
 
@@ -207,6 +249,10 @@ class Task(Generic[_T]):
 
         Args:
             name: The name that the workflow has given to `run.publish`.
+
+        Example:
+            task = leasehold_env.start(await_payment, order)
+            assert task.value("quote") == order.cents
         """
         states = (
             self._request(f"/tasks/{self.id}/values/{quote(name)}?wait=0s") for _ in self._states(f"value {name}")
@@ -214,7 +260,14 @@ class Task(Generic[_T]):
         return next(state["value"]["data"] for state in states if "value" in state)
 
     def cancel(self) -> None:
-        """Cancel the task, which starts its undos."""
+        """Cancel the task, which starts its undos.
+
+        Example:
+            task = leasehold_env.start(await_payment, order)
+            task.cancel()
+            with pytest.raises(leasehold.TaskCancelledError):
+                task.result()
+        """
         self._request(f"/tasks/{self.id}/cancel", {"reason": "a test"})
 
     def _is_over(self, state: Any) -> bool:

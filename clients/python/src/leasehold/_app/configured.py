@@ -23,6 +23,10 @@ class ConfiguredTool:
         schema: The JSON Schema of its arguments.
         call: An async function that takes the model's arguments, as a dict or as JSON text. Like `Tool.for_model`, it
             returns every outcome as text for the model.
+
+    Example:
+        for tool in await run.tools("github.*"):
+            print(tool.name, tool.description, tool.schema)
     """
 
     def __init__(self, listed: wire.ListedTool) -> None:

@@ -39,6 +39,8 @@ def _require(what: str) -> Call:
 def idempotency_key() -> str:
     """Return the key of the call that a tool or its lookup is serving.
 
+    Declare the class `idempotency_key` only if you pass the key to a service that deduplicates by it.
+
     Returns:
         The operation's id. It is the same in every attempt and lookup of the call.
 
@@ -92,9 +94,10 @@ def tool_call(*, tenant: str = "default") -> Iterator[str]:
         ValueError: No task could have that tenant.
 
     Example:
-        with leasehold.testing.tool_call(tenant="acme") as key:
-            receipt = await charge.__wrapped__(500)
-        assert receipt.reference == key
+        def test_charge_passes_its_key() -> None:
+            with leasehold.testing.tool_call() as key:
+                payment = asyncio.run(charge.__wrapped__(order))
+            assert asyncio.run(payments.find(key)) == payment
     """
     if not re.fullmatch(r"[A-Za-z0-9._:-]{1,63}", tenant):
         raise ValueError(f"tenant must have 1 to 63 of A-Z a-z 0-9 . _ : -, not {tenant!r}")

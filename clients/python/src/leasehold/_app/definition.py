@@ -23,12 +23,13 @@ class Undo:
 
     Args:
         tool: The name of a configured tool.
-        request: In it, {"$ref": "result#/id"} stands for a part of the first call's result.
+        request: In it, `{"$ref": "result#/id"}` stands for a part of the first call's result.
         inherited: The undo outlasts the success of its run. It is sent if an ancestor fails, or a later run after
             `continue_as_new`.
 
     Example:
-        await run.call("vm", "vm.create", spec, undo=leasehold.Undo("vm.delete", {"id": {"$ref": "result#/id"}}))
+        undo = leasehold.Undo("vm.delete", {"id": {"$ref": "result#/id"}})
+        await run.call("vm", "vm.create", {"size": "small"}, undo=undo)
     """
 
     tool: str

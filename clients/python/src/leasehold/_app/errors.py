@@ -14,7 +14,12 @@ _MAX_TRACEBACK = 16000
 
 
 class PermanentError(LeaseholdError):
-    """Raise it in a workflow or in a step's function, and the run fails without another attempt."""
+    """Raise it in a workflow or in a step's function, and the run fails without another attempt.
+
+    Example:
+        if not order.items:
+            raise leasehold.PermanentError("the order is empty")
+    """
 
 
 class ArgumentsError(PermanentError):
@@ -22,7 +27,17 @@ class ArgumentsError(PermanentError):
 
 
 class RejectedError(LeaseholdError):
-    """Raise it in a tool if the request is refused for good, and has had no effect."""
+    """Raise it in a tool if the request is refused for good, and has had no effect.
+
+    The workflow gets a CallError.
+
+    Example:
+        @app.tool
+        async def charge(order: Order) -> str:
+            if order.cents <= 0:
+                raise leasehold.RejectedError("the amount must be positive")
+            return await payments.charge(order.cents, key=leasehold.idempotency_key())
+    """
 
 
 class NotExecutedError(LeaseholdError):
@@ -33,6 +48,14 @@ class NotExecutedError(LeaseholdError):
     Args:
         reason: It goes to the operation's evidence.
         retry_after: The pause in seconds. With 0, a backoff applies.
+
+    Example:
+        @app.tool
+        async def send_sms(text: str) -> None:
+            response = await http.post("/messages", json={"text": text})
+            if response.status_code == 429:
+                raise leasehold.NotExecutedError("rate limit", retry_after=30)
+            response.raise_for_status()
     """
 
     def __init__(self, reason: str, *, retry_after: float = 0) -> None:
@@ -41,13 +64,33 @@ class NotExecutedError(LeaseholdError):
 
 
 class AbsentError(LeaseholdError):
-    """Raise it in a lookup that finds no effect."""
+    """Raise it in a lookup that finds no effect.
+
+    It can fail the call only if the tool's entry has `absence_is_proof`.
+
+    Example:
+        @charge.lookup
+        async def find_charge(order: Order) -> str:
+            if payment := await payments.find(leasehold.idempotency_key()):
+                return payment
+            raise leasehold.AbsentError
+    """
 
 
 class StepError(LeaseholdError):
-    """A step has failed. The exception is the same on the first execution and on every replay."""
+    """A step has failed. The exception is the same on the first execution and on every replay.
+
+    Example:
+        try:
+            rate = await run.do("rate", fetch_rate, "XXX")
+        except leasehold.StepError as error:
+            if error.type != "KeyError":
+                raise
+            rate = 1.0
+    """
 
     step: str
+    """The step's id."""
     may_take_effect: bool
     """An effect of the step exists or still may, so a fallback could repeat it."""
     type: str
@@ -58,23 +101,49 @@ class StepError(LeaseholdError):
 
 
 class StepTimeoutError(StepError, TimeoutError):
-    """A `run.timeout` has passed, or the `timeout` of the last attempt of `Step.retry`."""
+    """A `run.timeout` has passed, or the `timeout` of the last attempt of `Step.retry`.
+
+    Example:
+        try:
+            async with run.timeout("approval", timedelta(hours=1)):
+                await ship.options(approval=True)(order)
+        except leasehold.StepTimeoutError as error:
+            if error.may_take_effect:
+                raise
+            await remind(customer)
+    """
 
 
 class CallError(StepError):
-    """A call has ended without an effect: the tool rejected it, or it was denied or cancelled."""
+    """A call has ended without an effect: the tool rejected it, or it was denied or cancelled.
+
+    Example:
+        try:
+            await charge(order)
+        except leasehold.CallError:
+            await remind(customer)
+    """
 
     tool: str
     operation_id: str
     status: Literal["failed_final", "cancelled"]
     reason: str
-    """For display only."""
+    """Why the tool or an operator refused. For display only."""
     result: Any
     """The tool's response. For a RejectedError it is {"error": text}."""
 
 
 class RepeatError(StepError):
-    """A call was not sent, because its tool has once_within and the effect exists already."""
+    """A call was not sent, because its tool has once_within and the effect exists already.
+
+    Example:
+        try:
+            payment = await charge(order)
+        except leasehold.RepeatError as error:
+            if not error.reusable:
+                raise
+            payment = error.result
+    """
 
     tool: str
     operation_id: str
@@ -86,7 +155,14 @@ class RepeatError(StepError):
 
 
 class ChildError(StepError):
-    """A child has failed or was cancelled."""
+    """A child has failed or was cancelled.
+
+    Example:
+        try:
+            await run.child("ship", ship_item, item)
+        except leasehold.ChildError as error:
+            await run.publish("failed", "failed_task", error.task_id)
+    """
 
     task_id: str
     status: Literal["failed", "cancelled"]

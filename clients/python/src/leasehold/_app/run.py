@@ -36,10 +36,16 @@ class _Continued(BaseException):
 class Run:
     """A workflow's handle. Each step has an id that is unique in the run. A replay gets its recorded outcome.
 
-    An id has 1 to 128 of the characters A-Z a-z 0-9 . _ : -
+    An id has 1 to 128 of the characters `A-Z a-z 0-9 . _ : -`.
 
     Attributes:
-        task_id: It is the same in all runs of a task.
+        task_id: The task's id. It is the same in all runs of a task.
+
+    Example:
+        @app.workflow
+        async def trial(run: leasehold.Run, customer: str) -> None:
+            await run.sleep("trial", timedelta(days=14))
+            await remind(customer)
     """
 
     def __init__(self, app: App, workflow: Workflow, execution: Execution, task_id: str, relay: Relay) -> None:
@@ -180,7 +186,7 @@ class Run:
             ChildError: The child has failed or was cancelled.
 
         Example:
-            parcel = await run.child(f"ship-{item.id}", ship_item, item)
+            parcel = await run.child(f"ship-{item}", ship_item, item)
         """
         own = None if isinstance(workflow, str) else find_workflow(self._app, workflow)
         given = own.input if own else UNTYPED
@@ -206,15 +212,17 @@ class Run:
 
         A replay compares only those ids, so the name must say what the conversation is about, such as "bill-17".
 
+        Give the URL to an async client as its `base_url`, with any API key. The worker adds the real one.
+
         Args:
             name: Any text that is unique in the run.
             model: The model's name in the worker's configuration.
             local: The offered functions that are no tools, and are safe to repeat.
             max_turns: After that many requests, the run waits for an operator.
-            max_tokens: The same for tokens.
+            max_tokens: After that many tokens, the run waits for an operator.
 
         Example:
-            client = AsyncOpenAI(base_url=run.model_url("triage", "main"), api_key="unused")
+            url = run.model_url(f"triage-{order.id}", "main", max_turns=10)
         """
         name = _as_id(name)
         origin = Origin.here(f'run.model_url("{name}")')
@@ -291,7 +299,7 @@ class Run:
 
         Example:
             label = await run.start(print_label(order))
-            await pack(order)
+            await charge(order)
             await label
         """
         return self._compose("run.start", (step,), lambda _: steps.start(step))
@@ -304,7 +312,7 @@ class Run:
                 their order.
 
         Example:
-            parcels = await run.all(*(ship(item) for item in order.items))
+            parcels = await run.all(*(pack(item) for item in order.items))
             pages = await run.all(*(run.do(f"page-{i}", fetch, url) for i, url in enumerate(urls)))
         """
         local = dict.fromkeys(item for item in items if isinstance(item, Step) and steps.is_local(item))
@@ -336,6 +344,8 @@ class Run:
     def first(self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
         """Start the steps, and return the future that is ready first. The others go on.
 
+        Cancel a call that has lost and must not be sent.
+
         Args:
             id: The step's id.
             *items: Futures, or what `start` takes.
@@ -360,6 +370,9 @@ class Run:
         """Give the steps of the block a deadline that outlasts restarts.
 
         A step that misses it raises StepTimeoutError. A child or an unsent call is then cancelled.
+
+        A call that was sent goes on, so check `may_take_effect` before a fallback. The code between steps is not
+        limited.
 
         Args:
             id: The step's id.
@@ -392,6 +405,7 @@ class Run:
             step: Its id, the step itself or its future.
 
         Example:
+            await run.call("deposit", charge, order)
             await run.compensate("deposit")
         """
         if isinstance(step, Step) and step._request:
@@ -408,7 +422,7 @@ class Run:
             value: Anything that Pydantic can write as JSON.
 
         Example:
-            await run.publish("quoted", "quote", quote)
+            await run.publish("quoted", "quote", {"cents": order.cents})
         """
         data = UNTYPED.encode_valid(value, f'the value of step "{id}"')
         return self._step(wire.Publish(op="publish", id=id, name=name, value=data))
@@ -443,7 +457,11 @@ class Run:
             input: It has the type of the workflow's input.
 
         Example:
-            run.continue_as_new(Cursor(page=cursor.page + 1))
+            @app.workflow
+            async def monthly(run: leasehold.Run, order: Order) -> None:
+                await charge(order)
+                await run.sleep("month", timedelta(days=30))
+                run.continue_as_new(order)
         """
         self._execution.admit(Origin.here("run.continue_as_new"))
         raise _Continued(self._workflow.input.encode_request(input, "the input of the next run"))

@@ -28,7 +28,12 @@ def millis(id: str, duration: float | timedelta, speed: float) -> int:
 
 
 class Step(Coroutine[Any, Any, T_co]):
-    """A step that has yet to begin. Await it, or pass a call, child, sleep or signal to `run.start`."""
+    """A step that has yet to begin. Await it, or pass a call, child, sleep or signal to `run.start`.
+
+    Example:
+        steps = [pack(item) for item in order.items]  # nothing is sent yet
+        await run.all(*steps)
+    """
 
     def __init__(
         self,
@@ -123,7 +128,15 @@ def step(execution: Execution, request: Request) -> Step[Any]:
 
 
 class Future(Generic[T_co]):
-    """A call, child, sleep or signal that has started. Await it for its outcome, as often as you like."""
+    """A call, child, sleep or signal that has started. Await it for its outcome, as often as you like.
+
+    Attributes:
+        id: The step's id.
+
+    Example:
+        label = await run.start(print_label(order))
+        print(label.id, await label)
+    """
 
     def __init__(self, execution: Execution, id: str, request: Request) -> None:
         self.id = id
@@ -137,7 +150,12 @@ class Future(Generic[T_co]):
         return value
 
     def cancel(self) -> Step[None]:
-        """Cancel a child, or a call that is still unsent. Await the future to learn how it ended."""
+        """Cancel a child, or a call that is still unsent. Await the future to learn how it ended.
+
+        Example:
+            shipment = await run.start(ship.options(approval=True)(order))
+            await shipment.cancel()
+        """
         origin = Origin.here(f"the cancellation of {self.id}")
         return step(self._execution, Request(origin, {"op": "cancel", "id": self.id}, UNTYPED))
 

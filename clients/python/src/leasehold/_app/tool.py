@@ -19,7 +19,13 @@ U = TypeVar("U", bound="Tool[..., Any]")
 
 
 class Tool(Generic[P, T]):
-    """A function with an effect. Only a dispatcher or a reconciler causes it to run."""
+    """A function with `@app.tool`. Only a workflow can call it, and each call is a step.
+
+    Two equal calls are two effects. Call the tool of a plain `def` with `run.call`.
+
+    Example:
+        payment = await charge(order)
+    """
 
     def __init__(self, definition: Definition) -> None:
         functools.update_wrapper(typing.cast(Any, self), definition.function)
@@ -35,6 +41,9 @@ class Tool(Generic[P, T]):
     def lookup(self, function: Callable[P, Awaitable[T] | T]) -> Callable[P, Any]: ...
     def lookup(self, function: Callable[P, object]) -> Callable[P, Any]:
         """Decorate the function that finds a call's effect without causing one.
+
+        It runs after a lost response, if the tool's entry has a class other than `none`. Returning None or False
+        decides nothing. RejectedError says that no attempt can have an effect.
 
         Args:
             function: It gets the call's arguments, and returns the call's result or raises AbsentError. If the tool
@@ -57,6 +66,8 @@ class Tool(Generic[P, T]):
 
     def undo(self, tool: U) -> U:
         """Decorate the tool that undoes this one if a Python workflow fails or is cancelled after calling it.
+
+        The undo's entry gets the data rules of the values that it takes.
 
         Args:
             tool: Its parameter `result` gets the call's result, and the others get the call's arguments of the same
@@ -90,11 +101,11 @@ class Tool(Generic[P, T]):
             approval: Whether an operator must approve each call. False does not lift the approval of the tool's entry.
             undo: Replaces the tool's own undo, or drops it if False. Another tool gets its arguments as with
                 `@tool.undo`, and its entry needs the data rules of those values.
-            inherited: That of Undo, for an undo that is a tool.
+            inherited: Whether an undo that is a tool outlasts the success of its run, as in `Undo`.
             version: Raise it when you change the request of a `run.call` that live runs may have made.
 
         Example:
-            await refund.options(approval=cents > 10_000)(payment, cents)
+            await ship.options(approval=order.cents > 10_000)(order)
         """
         tool = copy.copy(self)
         tool._approval = self._approval if approval is None else approval
@@ -112,7 +123,15 @@ class Tool(Generic[P, T]):
 
     @property
     def for_model(self) -> ModelFunction:
-        """The tool as an async function for an agent framework. It returns every outcome as text for the model."""
+        """The tool as an async function for an agent framework. It returns every outcome as text for the model.
+
+        It has the tool's name, docstring, parameters, options and undo. A dot in the name becomes an underscore. The
+        calls of one reply are sent one at a time, and a failed one does not stop the next. If the framework calls
+        functions in its own threads, take `for_model` inside the workflow.
+
+        Example:
+            tools = [charge.for_model, ship.for_model]
+        """
         return self.for_model_with()
 
     def for_model_with(self, /, **fixed: object) -> ModelFunction:
@@ -122,7 +141,7 @@ class Tool(Generic[P, T]):
             **fixed: Those arguments, by name.
 
         Example:
-            tools = [refund.for_model_with(customer=ticket.customer)]
+            tools = [remind.for_model_with(customer=customer)]
         """
         return for_model.make(self._definition, fixed, lambda arguments: self._request("", (), arguments, as_text=True))
 
