@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"flag"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -22,6 +23,29 @@ const regenerate = "go test ./internal/cli -run TestCLIReference -update"
 func TestCLIReferenceIsCurrent(t *testing.T) {
 	t.Parallel()
 	doctest.Golden(t, "../../docs/reference/cli.md", reference((&env{program: runner.Builtins()}).root()), *update)
+}
+
+func TestReferenceExamplesUseExistingCommandsAndFlags(t *testing.T) {
+	t.Parallel()
+	root := (&env{program: runner.Builtins()}).root()
+	pages := doctest.Read(t, "../../docs/reference/*.md", "../../docs/reference/*/*.md")
+	lines := regexp.MustCompile(`(?m)^leasehold ([^|#&\n]+)`).FindAllStringSubmatch(strings.Join(doctest.Blocks(pages, "sh"), ""), -1)
+	if len(lines) == 0 {
+		t.Fatal("the reference has no commands")
+	}
+	for _, line := range lines {
+		own, _, _ := strings.Cut(line[1], " -- ")
+		cmd, _, err := root.Find(strings.Fields(own))
+		if err != nil || cmd.Example == "" { // a group of commands has no example
+			t.Errorf("%s: no such command", line[0])
+			continue
+		}
+		for _, m := range regexp.MustCompile(` --([\w-]+)`).FindAllStringSubmatch(own, -1) {
+			if cmd.Flag(m[1]) == nil && !cmd.DisableFlagParsing {
+				t.Errorf("%s: no flag --%s", line[0], m[1])
+			}
+		}
+	}
 }
 
 // reference writes the command tree as one page. Package cobra/doc would write a page for each

@@ -96,7 +96,6 @@ func TestReferenceMatchesStructComments(t *testing.T) {
 	for name, content := range map[string]string{
 		"keys":      keyTables(t, comments),
 		"relations": relationList(),
-		"tools":     entryTable[Tool](t, comments),
 		"notify":    entryTable[Notify](t, comments),
 		"models":    entryTable[Model](t, comments),
 	} {
@@ -128,7 +127,7 @@ func replaceSection(t *testing.T, text, name, content string) string {
 func readComments(t *testing.T) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	for _, name := range []string{"config.go", "console.go", "tools.go", "models.go", "notify.go", "app.go"} {
+	for _, name := range []string{"config.go", "console.go", "models.go", "notify.go", "app.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		if err != nil {
 			t.Fatal(err)
@@ -216,7 +215,7 @@ func keyRows(t *testing.T, b *strings.Builder, v reflect.Value, path string, com
 	}
 }
 
-func entryTable[T Tool | Model | Notify](t *testing.T, comments map[string]string) string {
+func entryTable[T Model | Notify](t *testing.T, comments map[string]string) string {
 	t.Helper()
 	var b strings.Builder
 	b.WriteString("\n| key | meaning |\n|---|---|\n")
