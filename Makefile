@@ -20,10 +20,11 @@ REGISTRY =
 PROGRAM =
 ARCH =
 IMAGES = $(CURDIR)/dist/images
+DOCS_PYTHON = venv=$$(.ci/venv.sh tools/docs/requirements.txt) && "$$venv/bin/python"
 
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-13s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: install
 install: ## Install the leasehold command and a sample service, as go install does
@@ -70,7 +71,7 @@ test-all: test test-slow ## Run test and test-slow
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run every check except test-model
-	@$(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
+	@$(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: upgraded
 upgraded: ## Build an example with the newest versions of the direct dependencies
@@ -178,6 +179,22 @@ lint-clients: ## Lint and type-check all Python, TypeScript and JavaScript, and 
 client-types: ## Generate the clients' types from the OpenAPI document and the plan parser
 	@.ci/setup.sh clients
 	@.ci/clients.sh types
+	@$(MAKE) python-reference
+
+# The Go test also checks the links that leave the site, for other files of the repository.
+.PHONY: docs
+docs: ## Build the manual's site in dist/docs/site, and check its links and the Python reference
+	@.ci/setup.sh docs
+	go test -count=1 -vet=off -run '^TestDocumentationLinksResolve$$' ./test/docs/repo
+	@$(DOCS_PYTHON) tools/docs/python_reference.py --check
+	@$(DOCS_PYTHON) -m unittest discover --buffer -s tools/docs
+	@$(DOCS_PYTHON) tools/docs/build_site.py
+	@echo 'To read it: python3 -m http.server -b 127.0.0.1 -d dist/docs/site'
+
+.PHONY: python-reference
+python-reference: ## Generate docs/reference/python from the docstrings
+	@.ci/setup.sh docs
+	@$(DOCS_PYTHON) tools/docs/python_reference.py
 
 .PHONY: lint-k8s
 lint-k8s: ## Run kube-linter on the manifests; compiling it takes several minutes

@@ -36,8 +36,9 @@ done
 if [[ $1 == lint ]]; then
 	(cd python && ruff check && ruff format --diff && mypy) || failed=1
 	(cd python && pyright --pythonpath "$venv/bin/python") || failed=1
+	(cd python && PYTHONPATH=src python tests/app/docstring_examples.py >"$new/examples.py" && MYPYPATH=src mypy --pretty "$new/examples.py") || failed=1
 	# Any other Python has the same rules.
-	mapfile -t others < <(find ../{bench,deploy,examples,test} -name '*.py' -not -path '*/node_modules/*' -not -path '*venv/*')
+	mapfile -t others < <(find ../{bench,deploy,examples,test,tools} -name '*.py' -not -path '*/node_modules/*' -not -path '*venv/*')
 	ruff check --config python/pyproject.toml "${others[@]}" || failed=1
 	ruff format --diff --config python/pyproject.toml "${others[@]}" || failed=1
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/python || failed=1
@@ -48,6 +49,8 @@ if [[ $1 == lint ]]; then
 	frameworks=$(../.ci/venv.sh ../test/e2e/mcpendpoint/testdata/requirements.txt --no-deps)
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml --python-executable "$frameworks/bin/python" --follow-imports silent \
 		"${agents[@]}" ../test/e2e/mcpendpoint/testdata/client.py || failed=1
+	docs=$(../.ci/venv.sh ../tools/docs/requirements.txt)
+	mypy --config-file python/pyproject.toml --python-executable "$docs/bin/python" ../tools/docs || failed=1
 	(cd typescript && tsc && eslint --max-warnings 0) || failed=1
 	# The console's script, and the JavaScript of examples and tests.
 	(cd .. && eslint --max-warnings 0 --config clients/typescript/eslint.scripts.js examples internal test) || failed=1

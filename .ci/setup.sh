@@ -3,6 +3,7 @@
 #
 #   .ci/setup.sh demo    a PostgreSQL server
 #   .ci/setup.sh lint    ShellCheck
+#   .ci/setup.sh docs    Python 3.11 with venv
 #   .ci/setup.sh k8s     PostgreSQL and openssl
 #   .ci/setup.sh bench   PostgreSQL and Python 3.11 with venv
 #   .ci/setup.sh clients PostgreSQL, git, npm (with Node 20) and Python 3.11 with venv
@@ -32,14 +33,14 @@ have_server() {
 }
 
 missing=()
-[[ $goal == lint ]] || have_server || missing+=(postgresql)
+[[ $goal == lint || $goal == docs ]] || have_server || missing+=(postgresql)
 [[ $goal != lint && $goal != test ]] || have shellcheck || missing+=(shellcheck)
 [[ $goal != k8s ]] || have openssl || missing+=(openssl)
 if [[ $goal == test || $goal == clients ]]; then
 	have git || missing+=(git)
 	have npm || missing+=(npm)
 fi
-if [[ $goal == test || $goal == clients || $goal == bench ]]; then
+if [[ $goal == test || $goal == clients || $goal == bench || $goal == docs ]]; then
 	python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 fi
 if [[ $goal == test ]]; then
