@@ -102,7 +102,7 @@ linters:
           files: ["${base-path}/pkg/{dispatcher,reconciler}/**_test.go"]
           deny: [{pkg: github.com/leasehold/leasehold/pkg/worker, desc: *alone}]
         examples:
-          files: ["${base-path}/examples/{agent,customadapter,order,plans}/**"]
+          files: ["${base-path}/examples/{agent,customadapter,guides,order,plans}/**"]
           deny: [{pkg: github.com/leasehold/leasehold/internal, desc: "a user's code cannot import internal packages"}]
         payments:
           list-mode: lax

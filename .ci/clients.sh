@@ -42,10 +42,11 @@ if [[ $1 == lint ]]; then
 	ruff check --config python/pyproject.toml "${others[@]}" || failed=1
 	ruff format --diff --config python/pyproject.toml "${others[@]}" || failed=1
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/python || failed=1
+	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/guides || failed=1
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml ../examples/fastapi-shop ../test/docs/testdata/shop_failures.py || failed=1
 	# The other examples, and the test client of the MCP endpoint, import agent frameworks. Their environment
 	# lacks some dependencies of our package, which is checked above.
-	mapfile -t agents < <(find ../examples -name '*.py' -not -path '../examples/python/*' -not -path '../examples/fastapi-shop/*' -not -path '*venv/*')
+	mapfile -t agents < <(find ../examples -name '*.py' -not -path '../examples/python/*' -not -path '../examples/guides/*' -not -path '../examples/fastapi-shop/*' -not -path '*venv/*')
 	frameworks=$(../.ci/venv.sh ../test/e2e/mcpendpoint/testdata/requirements.txt --no-deps)
 	MYPYPATH=python/src mypy --config-file python/pyproject.toml --python-executable "$frameworks/bin/python" --follow-imports silent \
 		"${agents[@]}" ../test/e2e/mcpendpoint/testdata/client.py || failed=1

@@ -3,24 +3,38 @@
 package docs_test
 
 import (
-	"os"
-	"path/filepath"
+	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
+// goSubmitter is the program around the guide's Go statements.
+const goSubmitter = `package main
+import ("context"; "fmt"; "os"; "time"; "github.com/leasehold/leasehold/pkg/client")
+func main() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	if err := submit(ctx); err != nil { panic(err) }
+}
+func submit(ctx context.Context) error {
+%s
+	return nil
+}
+`
+
 func TestApplicationGuideRunsAsWritten(t *testing.T) {
 	t.Parallel()
-	// The shared folder of test programs can have one named node, so it must not be on PATH.
-	bin := t.TempDir()
-	if err := os.Symlink(filepath.Join(programs.Folder(t, "leasehold"), "leasehold"), filepath.Join(bin, "leasehold")); err != nil {
-		t.Fatal(err)
-	}
-	environ := append(userEnviron(t), "PATH="+bin+":"+os.Getenv("PATH"), "npm_config_audit=false")
-	const lastHeading = "\n## HTTP\n"
-	const checkRole = "\n```sh\ncurl -s -H \"Authorization: Bearer $TOKEN\" $SERVER/api/v1/me | grep 'submitter.*cancel_own'\n```\n"
-	before, after, _ := strings.Cut(doctest.Read(t, "../../docs/guides/applications.md"), lastHeading)
-	doctest.Run(t, strings.ReplaceAll(before+checkRole+after, "127.0.0.1:8088", freeAddress(t)), environ)
+	environ := append(pythonEnviron(t), "npm_config_audit=false")
+	page := doctest.Read(t, "../../docs/guides/applications.md")
+	submit := "```python file=submit.py\n" + strings.Join(doctest.Blocks(page, "python"), "") + "```\n" +
+		"```go file=submit.go\n" + fmt.Sprintf(goSubmitter, strings.Join(doctest.Blocks(page, "go"), "")) + "```\n" +
+		shellBlock(`test "$(python3 submit.py)" = parcel-17
+test "$(go run -C "$LEASEHOLD" "$PWD/submit.go")" = parcel-18
+curl -s -H "Authorization: Bearer $TOKEN" $SERVER/api/v1/me | grep 'submitter.*cancel_own'`)
+	page = regexp.MustCompile("(?s)```(python|go)\n.*?```").ReplaceAllString(page, "")
+	page = insertBefore(t, page, "## Start a task", submit)
+	doctest.Run(t, strings.ReplaceAll(page, "127.0.0.1:8088", freeAddress(t)), environ)
 }

@@ -27,6 +27,9 @@ func TestGuideCommandsDoWhatTheGuidesSay(t *testing.T) {
 		name := strings.TrimSuffix(file.Name(), ".sh")
 		t.Run(name, func(t *testing.T) {
 			page := doctest.Read(t, "../../docs/guides/"+name+".md")
+			if name == "failures" {
+				page += doctest.Read(t, "../../docs/internals/retries.md")
+			}
 			var text strings.Builder
 			for i, command := range shellCommands(page) {
 				fmt.Fprintf(&text, "```sh file=command-%d\n%s```\n", i+1, command)
@@ -57,7 +60,7 @@ func TestEveryShellBlockOfTheGuidesHasATest(t *testing.T) {
 	}{
 		"README":             {"readme_test.go", "TestReadmeMakeTargetsRunAsWritten", ""},
 		"applications":       {"applications_test.go", "TestApplicationGuideRunsAsWritten", ""},
-		"callbacks":          {"../../internal/tool/callbacks/*_test.go", "TestDocumentedShellExampleSendsAValidCallback", "Sending a callback"},
+		"callbacks":          {"../../internal/tool/callbacks/*_test.go", "TestDocumentedShellExampleSendsAValidCallback", "Send a callback"},
 		"connect-your-api":   {"quickstart_test.go", "TestConnectYourAPIRunsAsWritten", ""},
 		"frameworks":         {"../python/*_test.go", "TestFrameworkGuide", ""},
 		"python":             {"python_test.go", "TestPythonGuideRunsAsWritten", ""},

@@ -3,32 +3,34 @@
 package docs_test
 
 import (
+	"os"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
 )
 
-// testCrawl runs the guide's second app against a server whose first response is an error.
-const testCrawl = "```python file=test_crawl.py\n" + `import http.server, threading
-from crawl import crawl, crawler
+// pythonEnviron is the environment of a reader who has installed Leasehold for Python.
+func pythonEnviron(t *testing.T) []string {
+	t.Helper()
+	// The shared folder of test programs can have one named node, so it must not be on PATH.
+	bin := t.TempDir()
+	if err := os.Symlink(filepath.Join(programs.Folder(t, "leasehold"), "leasehold"), filepath.Join(bin, "leasehold")); err != nil {
+		t.Fatal(err)
+	}
+	venv := pythontest.Venv(t, programs.Root, pythontest.ClientRequirements)
+	return slices.Concat(userEnviron(t), pythontest.Environ(venv, programs.Root, "."),
+		[]string{"PATH=" + bin + ":" + venv + "/bin:" + os.Getenv("PATH"), "PYTEST_PLUGINS=leasehold._pytest_plugin"})
+}
 
-class Flaky(http.server.BaseHTTPRequestHandler):
-    statuses = [503, 200, 200]
-    def do_GET(self):
-        self.send_response(self.statuses.pop(0))
-        self.end_headers()
-        self.wfile.write(self.path.encode())
-
-def test_crawl(leasehold_env):
-    server = http.server.HTTPServer(("127.0.0.1", 0), Flaky)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
-    leasehold_env.use(crawler.app, speed=100)
-    urls = [f"http://127.0.0.1:{server.server_port}/{path}" for path in ("a", "bc")]
-    assert leasehold_env.start(crawl, urls).result() == [2, 3]
-` + "```\n```sh\npytest -q test_crawl.py\n```\n"
+func TestPythonCodeOfTheGuidesPassesItsTests(t *testing.T) {
+	t.Parallel()
+	doctest.Run(t, shellBlock(`cp "$LEASEHOLD"/examples/guides/*.{py,yaml} .; pytest -q`), pythonEnviron(t))
+}
 
 func TestPythonGuideRunsAsWritten(t *testing.T) {
 	t.Parallel()
@@ -38,7 +40,7 @@ func TestPythonGuideRunsAsWritten(t *testing.T) {
 			t.Errorf("the guide's %s differs from the example's", name)
 		}
 	}
-	doctest.Run(t, guide+testCrawl, append(userEnviron(t), "PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE="))
+	doctest.Run(t, guide, pythonEnviron(t))
 }
 
 // buildWheel packs $PROGRAM into a wheel, and sets WHEEL.
@@ -47,8 +49,14 @@ WHEEL=$(echo dist/*.whl)` + "\n```\n"
 
 func TestReadmeQuickStartRunsFromTheWheel(t *testing.T) {
 	t.Parallel()
-	const usedTheWheel = "```sh\ntest \"$(command -v leasehold)\" -ef venv/bin/leasehold\n```\n"
+	// TestReadmeMakeTargetsRunAsWritten runs the real `make wheel`.
+	const fakeMake = `make() { test "$*" = wheel; mkdir dist/wheel; mv "$WHEEL" dist/wheel; }` + "\n"
+	install := shellBlock(fakeMake + doctest.Blocks(doctest.Section(t, readme, "Install"), "sh")[0] +
+		`test "$(command -v leasehold)" -ef bin/venv/bin/leasehold; mkdir shop; cd shop`)
+	// The README shows its two commands above the files that they need.
+	page := doctest.Section(t, readme, "Quick start")
+	commands := doctest.Fence.FindString(page) + "\n"
+	page = insertBefore(t, strings.Replace(page, commands, "", 1), "```sh\n", commands)
 	program := filepath.Join(programs.Folder(t, "leasehold"), "leasehold")
-	doctest.Run(t, buildWheel+doctest.Section(t, "../../README.md", "Quick start")+usedTheWheel,
-		append(userEnviron(t), "PROGRAM="+program, "PIP_COMPILE=false"))
+	doctest.Run(t, buildWheel+install+page, append(userEnviron(t), "PROGRAM="+program, "PIP_COMPILE=false"))
 }

@@ -15,14 +15,25 @@ func TestGoQuickStartRunsAsWritten(t *testing.T) {
 
 func TestGettingStartedResolvesALostResponse(t *testing.T) {
 	t.Parallel()
-	environ := userEnviron(t)
-	doctest.Run(t, strings.ReplaceAll(doctest.Read(t, "../../docs/getting-started.md"), "127.0.0.1:8090", freeAddress(t)), environ)
+	runWithLostResponse(t, "getting-started.md", "charges", "pay", `"attempts": 1`+"\n"+`"resolved_by": "query"`)
 }
 
 func TestConnectYourAPIRunsAsWritten(t *testing.T) {
 	t.Parallel()
+	runWithLostResponse(t, "guides/connect-your-api.md", "refunds", "refund", `"attempts": 2`)
+}
+
+// runWithLostResponse runs a page while the sample service drops the first response of an endpoint.
+// The step must succeed with one effect, and its operation must show the lines in want.
+func runWithLostResponse(t *testing.T, page, endpoint, step, want string) {
+	t.Helper()
 	environ := userEnviron(t)
-	doctest.Run(t, strings.ReplaceAll(doctest.Read(t, "../../docs/guides/connect-your-api.md"), "127.0.0.1:8090", freeAddress(t)), environ)
+	text := doctest.Read(t, "../../docs/"+page)
+	text = insertBefore(t, text, "run=$(", `curl -s http://127.0.0.1:8090/faults -d '{"endpoint": "`+endpoint+`", "fault": "drop_answer"}'`+"\n")
+	check := shellBlock(`leasehold operation show "default/$run/` + step + `/1" -o json
+echo "effects: $(grep -c '"kind":"effect"' payments.jsonl)"`)
+	text = insertBefore(t, text, "```sh\nkill", check+"```text\n\"status\": \"succeeded\"\neffects: 1\n"+want+"\n```\n")
+	doctest.Run(t, strings.ReplaceAll(text, "127.0.0.1:8090", freeAddress(t)), environ)
 }
 
 func TestGoTutorialReplaysAfterAKill(t *testing.T) {

@@ -9,10 +9,15 @@ import (
 
 const readme = "../../README.md"
 
-// The test runs every command outside the quick start, which has its own test.
+// The test runs every command of the README and the install page. Those for Python have their own test.
 func TestReadmeMakeTargetsRunAsWritten(t *testing.T) {
 	t.Parallel()
-	commands := shellCommands(strings.Replace(doctest.Read(t, readme), doctest.Section(t, readme, "Quick start"), "", 1))
+	pages := strings.Replace(doctest.Read(t, readme, "../../docs/install.md"), doctest.Section(t, readme, "Quick start"), "", 1)
+	forPython := doctest.Blocks(doctest.Section(t, readme, "Install"), "sh")[0]
+	if strings.Count(pages, forPython) != 2 {
+		t.Fatal("the README and the install page differ in their commands for Python")
+	}
+	commands := shellCommands(strings.ReplaceAll(pages, forPython, ""))
 	// CI runs `make test` as a stage of its own.
 	const setUp = `cd "$LEASEHOLD"
 unset LEASEHOLD MAKEFLAGS

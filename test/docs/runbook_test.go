@@ -172,7 +172,7 @@ func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	r.run(doctest.Read(t, "../../docs/operations/scaling.md"))
 	r.run(strings.ReplaceAll(doctest.Read(t, "../../docs/operations/changing-settings.md"), "--tool payments", "--tool key"))
 	r.run(doctest.Read(t, "../../docs/operations/replacing-a-platform.md"))
-	r.run(doctest.Section(t, "../../docs/guides/stuck.md", "Pausing"))
+	r.run(doctest.Section(t, "../../docs/guides/stuck.md", "Pause a queue or a tool"))
 	r.follow("Planned switchover")
 	r.runTask("after")
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
@@ -23,4 +24,15 @@ func withFiles(t *testing.T, text, folder string) string {
 		}
 		return fmt.Sprintf("```%s file=%s\n%s```", m[1], m[2], content)
 	})
+}
+
+func shellBlock(commands string) string { return "```sh\n" + commands + "\n```\n" }
+
+// insertBefore adds to a page in front of the first mark, which must exist.
+func insertBefore(t *testing.T, page, mark, addition string) string {
+	t.Helper()
+	if !strings.Contains(page, mark) {
+		t.Fatalf("the page has no %q", mark)
+	}
+	return strings.Replace(page, mark, addition+mark, 1)
 }

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// userEnviron is the environment after the README's install step. It names no database.
+// userEnviron is the environment after the install page's steps for Go. It names no database.
 func userEnviron(t *testing.T) []string {
 	t.Helper()
 	environ := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LEASEHOLD_") })

@@ -14,7 +14,7 @@ import (
 
 func TestFrameworkGuide(t *testing.T) {
 	t.Parallel()
-	guide := doctest.Read(t, "../../docs/guides/frameworks.md")
+	guide := doctest.Read(t, "../../docs/guides/frameworks.md", "../../docs/guides/framework-tools.md")
 	t.Run("snippets", func(t *testing.T) {
 		t.Parallel()
 		unindented := func(code string) string { return strings.Join(strings.Fields(code), " ") }
@@ -30,6 +30,8 @@ func TestFrameworkGuide(t *testing.T) {
 		// pip installs the pinned versions, and a free port replaces the model's.
 		const setUp = `unset PYTHONDONTWRITEBYTECODE $(compgen -e LEASEHOLD_)
 export PATH=$PROGRAMS:$PATH PIP_COMPILE=false PIP_CONSTRAINT=$LEASEHOLD/test/python/testdata/frameworks/requirements/all.txt
+python3 -m venv venv && . venv/bin/activate
+pip install "$LEASEHOLD/clients/python[app]"
 `
 		const afterInstall = `echo 'from frameworks import offline; offline.enforce()' >sitecustomize.py
 export PYTHONPATH=$PWD:$LEASEHOLD/test/python/testdata PYTHONPYCACHEPREFIX=$PWD/pycache

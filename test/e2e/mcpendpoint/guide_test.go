@@ -71,7 +71,7 @@ func startDev(t *testing.T, settings string, args ...string) (w *lab.World, dir,
 
 // followGuide makes one refund with the guide's curl command and one with each example, each more than once.
 func followGuide(t *testing.T, receiver *receiver, url, token string) {
-	_, recipe, _ := strings.Cut(doctest.Read(t, guide), "## Plain HTTP")
+	_, recipe, _ := strings.Cut(doctest.Read(t, guide), "## Call it over plain HTTP")
 	environ := []string{
 		"MCP_URL=" + url, "LEASEHOLD_TOKEN=" + token,
 		"OPENAI_BASE_URL=" + startModel(t).BaseURL, "OPENAI_API_KEY=none", "OPENAI_DEFAULT_MODEL=scripted",

@@ -66,6 +66,6 @@ func checkout(ctx context.Context, run *workflow.Run, cents int) (int, error) {
 	return awaitApproval(ctx, run, "")
 }
 
-func report(_ context.Context, _ *workflow.Run, in struct{ Region string }) (string, error) {
-	return "sales in " + in.Region, nil
+func report(_ context.Context, _ *workflow.Run, region string) (string, error) {
+	return "sales in " + region, nil
 }

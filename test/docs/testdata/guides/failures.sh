@@ -55,6 +55,12 @@ prints 'pay-ann.send_again'
 prints 'pay-bob.keep_failure'
 prints 'label.send_again'
 
+guide --fresh
+prints charge
+omits 'reuse|repeats an effect'
+reaches order-1 cancelled
+
+# The remaining commands are in docs/internals/retries.md.
 printf '%s\n' unclear-1 unclear-2 >tasks.txt
 for task in $(<tasks.txt); do
 	submit "$task" order true
@@ -74,8 +80,3 @@ for task in $(<tasks.txt); do
 	reaches "$task" succeeded
 	called 1 "ship \"$task\" 200"
 done
-
-guide --fresh
-prints charge
-omits 'reuse|repeats an effect'
-reaches order-1 cancelled

@@ -6,6 +6,8 @@ prints '30 2 \* \* \*'
 prints Europe/Berlin
 guide trigger
 await nightly leasehold run list --label report=sales --status succeeded
+guide --overlap
+await 'overlap +skip' leasehold schedule show nightly
 guide pause
 await 'state +paused' leasehold schedule show nightly
 guide resume

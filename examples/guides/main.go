@@ -1,0 +1,33 @@
+// Command guides is the leasehold command with the Go code of the guides.
+package main
+
+import (
+	"os"
+
+	"github.com/leasehold/leasehold/pkg/command"
+	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+func main() {
+	p := runner.Builtins()
+	p.Tools = append(p.Tools, chargeTool, refundTool, shipTool, transferTool)
+	p.Workflows = append(p.Workflows, checkout,
+		workflow.Define("account", account),
+		workflow.Define("batch", batch),
+		workflow.Define("buy", buy),
+		workflow.Define("collect", collect),
+		workflow.Define("crawl", crawl),
+		workflow.Define("pay_invoice", payInvoice),
+		workflow.Define("remind", remind),
+		workflow.Define("renew", renew),
+		workflow.Define("report", report),
+		workflow.Define("review", review),
+		workflow.Define("ship_all", shipAll),
+		workflow.Define("ship_checked", shipChecked),
+		workflow.Define("ship_or_refund", shipOrRefund),
+		workflow.Define("ship_when_paid", shipWhenPaid),
+		workflow.Define("trial", trial),
+		workflow.Define("welcome", welcome))
+	os.Exit(command.Main(p))
+}
