@@ -28,7 +28,6 @@ func TestServeReplicasSurviveADeployANewSecretAndKills(t *testing.T) {
 	}
 	stopTraffic := s.sendTraffic(&entrance)
 
-	release := s.service.hold(func(a arrival) bool { return a.name == "mail" && strings.HasPrefix(a.task, "long") })
 	s.secret = rand.Text() + rand.Text()
 	s.app = "served_next:app"
 	s.environ = append(s.environ, "GREETING=hello", "LEASEHOLD_WORKFLOW_ENV=GREETING")
@@ -38,18 +37,9 @@ func TestServeReplicasSurviveADeployANewSecretAndKills(t *testing.T) {
 		tasks    []string
 	)
 	for i, r := range old {
-		tasks = append(tasks, r.submit("order", "long-"+strconv.Itoa(i), 4, false)...)
-		s.await("the long calls run", func() bool { return len(s.service.caught()) == len(tasks) })
 		replicas = append(replicas, s.start().ready())
 		entrance.Store(replicas[i])
-		r.Terminate()
-	}
-	s.await("a call has outlasted the 15 s of a process's own clean-up", func() bool {
-		return s.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'dispatching' AND first_send_at < now() - interval '20s'`) > 0
-	})
-	release()
-	for _, r := range old {
-		r.expectCleanExit()
+		tasks = append(tasks, s.stopDuringCalls(r, []string{"20s", "1s", "1s"}[i])...)
 	}
 	s.dropOldLogins()
 	s.kill(replicas, "workflows", "worker", "console")
@@ -63,6 +53,25 @@ func TestServeReplicasSurviveADeployANewSecretAndKills(t *testing.T) {
 		WHERE j.kind = 'claim' AND o.tool_name = 'charge'`); n != 1 {
 		t.Errorf("the replicas recorded %d senders of one tool", n)
 	}
+}
+
+// stopDuringCalls stops one of four replicas, whose calls go on for a while. It returns their tasks.
+func (s *served) stopDuringCalls(r *replica, interval string) []string {
+	s.t.Helper()
+	release := s.service.hold(func(a arrival) bool { return a.name == "mail" && strings.HasPrefix(a.task, "long") })
+	tasks := r.submit("order", "long-"+strconv.Itoa(r.PID()), 61, false) // the others have 20 slots each
+	s.await("the long calls run", func() bool { return len(s.service.caught()) == len(tasks) })
+	r.Terminate()
+	r.AwaitLog("waiting for running steps and calls")
+	s.await("a call has lasted "+interval, func() bool {
+		return s.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'dispatching' AND first_send_at < now() - $1::text::interval`, interval) > 0
+	})
+	if status, _ := r.request(http.MethodGet, r.admin+"/readyz", ""); status != http.StatusServiceUnavailable {
+		s.t.Errorf("/readyz is %d during the drain", status)
+	}
+	release()
+	r.expectCleanExit()
+	return tasks
 }
 
 // sendTraffic submits orders until stop, which returns them. Like a client, it repeats a submission that failed.
