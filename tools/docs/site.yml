@@ -13,7 +13,7 @@ theme:
 markdown_extensions:
   - tables
   - pymdownx.highlight
-  - pymdownx.superfences: {preserve_tabs: true}
+  - pymdownx.superfences
   - pymdownx.tabbed: {alternate_style: true}
   - toc:
       permalink: true
