@@ -5,8 +5,9 @@ WORKDIR /app
 COPY leasehold-*.whl requirements.txt ./
 RUN pip install --no-cache-dir "$(echo leasehold-*.whl)[app]" -r requirements.txt
 COPY . .
+ENV LEASEHOLD_APP=shop:app
 USER 65532:65532
-EXPOSE 8080 9100
-HEALTHCHECK --start-period=2m CMD ["python3", "-c", "import urllib.request as r; r.urlopen('http://127.0.0.1:9100/livez', timeout=5)"]
+EXPOSE 8088 9110
+HEALTHCHECK --start-period=2m CMD ["python3", "-c", "import urllib.request as r; r.urlopen('http://127.0.0.1:9110/readyz', timeout=5)"]
 # Keep the list form. A shell would not pass SIGTERM on, and running calls would be cut off.
-CMD ["leasehold", "serve", "--app", "shop:app", "--config", "leasehold.yaml", "--listen", ":8080", "--admin-listen", ":9100"]
+CMD ["leasehold", "serve", "--listen", ":8088", "--admin-listen", ":9110"]

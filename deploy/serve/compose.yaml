@@ -6,8 +6,8 @@ services:
       LEASEHOLD_SECRET: ${LEASEHOLD_SECRET:?set it in .env}
       # List your tools' variables here. `env_file: .env` would give them the database's passwords too.
     ports:
-      - 127.0.0.1:8080:8080 # console and API, for a proxy that adds TLS
-      - 127.0.0.1:9100:9100 # health and metrics
+      - 127.0.0.1:8088:8088 # console and API, for a proxy that adds TLS
+      - 127.0.0.1:9110:9110 # health and metrics
     # This also stops the app first, so that it can store its last results.
     depends_on: [postgres]
     restart: unless-stopped
