@@ -1,5 +1,6 @@
 """An app whose calls have derived ids and typed results."""
 
+import asyncio
 from dataclasses import dataclass
 
 import leasehold
@@ -14,8 +15,8 @@ class Receipt:
 
 
 @app.tool
-def post(task: str, name: str, weight: float = 20.0) -> Receipt:
-    return Receipt(service.call("post", task, name))
+async def post(task: str, name: str, weight: float = 20.0) -> Receipt:
+    return Receipt(await asyncio.to_thread(service.call, "post", task, name))
 
 
 @post.lookup
