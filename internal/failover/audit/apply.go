@@ -31,7 +31,7 @@ func (a *Auditor) judgeListed(ctx context.Context) error {
 			effect.Result, effect.At = "", time.Time{}
 			d = &Difference{}
 		}
-		// The effect is applied even without its intent, because it must hold its task.
+		// An effect whose list.intent is invalid is still stored. Otherwise a release would let its task repeat it.
 		listed, invalid := listedEffect(tool, a.sealer, effect)
 		if !step.keepOnly {
 			a.failed = errors.Join(a.failed, invalid)
@@ -82,8 +82,10 @@ type auditStep struct {
 	keepOnly bool
 }
 
-// applyOrder first keeps the effects of prepared operations, or an orphan would take their once_within
-// turn. They are recorded only after the orphans, because a recorded call lets its run go on to those.
+// applyOrder orders the listed effects in three passes. The first stores the effects of prepared operations without
+// recording them, so that an orphan with the same once_within intent does not turn those operations into repeats. The
+// second stores the orphans, which are effects without an operation. The third records the known operations. It comes
+// last because their runs then go on, and must find the orphans of their next calls stored.
 func applyOrder(found []*Difference) []auditStep {
 	var prepared, orphans, known []auditStep
 	for _, d := range found {

@@ -150,7 +150,8 @@ func (a *Auditor) SetPeriod(since time.Duration, chosen bool) {
 // Run returns the findings, also with an error, which means that they are incomplete. An applied audit
 // follows the runs that it lets go on, until none has got further for the time of wait.
 func (a *Auditor) Run(ctx context.Context, wait time.Duration) ([]*Difference, error) {
-	// Lists come first: an undo in one of them must stop a query's find from completing its run.
+	// Read the lists before any query. If a list shows that a run's effects were undone, the database must know that
+	// before a query finds the run's last call. Recording that call would let the run succeed.
 	a.readLists(ctx)
 	err := a.judgeListed(ctx)
 	if err == nil && a.progress.Unfinished {

@@ -21,7 +21,7 @@ func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 	const shortestPause = 100 * time.Millisecond
 	fewest := math.MaxInt
 	for progressed := time.Now(); ; {
-		// This is read first: if no run moved then, every call that they have reached is looked up below.
+		// Read this before the lookups. If no run is moving now, none can register a call that they miss.
 		began := time.Now()
 		lagging, err := a.st.LaggingFamilies(ctx)
 		if err != nil {
@@ -48,9 +48,11 @@ func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 	}
 }
 
-// conclude adds what a release would cover unseen or leave out, and brings the findings up to date.
+// conclude adds the findings that are not about a held call: signals, undos and successes that may be lost, and the
+// tasks that a release would leave out.
 func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
-	// A wait that begins after this is not covered, so the events are read afterwards.
+	// A release assumes that the operator has seen every wait for a signal that began before the audit was recorded.
+	// So record it first, and list the waits afterwards.
 	if a.applyAs != nil {
 		if err := a.recordShown(ctx); err != nil {
 			return err

@@ -184,8 +184,9 @@ func (l *lookup) takeListed(ctx context.Context, opened bool) error {
 	return l.take(ctx, effect)
 }
 
-// coversEntry reports whether the data policy is sure to find the protected values in a list's entry. That of another
-// request has other values. One that lacks a field to be masked or encrypted may have it elsewhere.
+// coversEntry reports whether a list's entry can be stored without exposing a protected value. The policy removes the
+// values of this call's request, so the entry must be of that request. It must also have each result field that is
+// masked or encrypted: an entry of another shape may have the value in another place.
 func (l *lookup) coversEntry(entry string) bool {
 	if l.policy == nil {
 		return true

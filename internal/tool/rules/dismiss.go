@@ -13,7 +13,8 @@ import (
 // Dismissal selects all reports of Process. Without one, it selects those of stopped processes for Tool, or for everything.
 type Dismissal struct {
 	Process, Tool string
-	// ChangeIntents includes the reports that keep stored intents usable. Those of Process always are.
+	// ChangeIntents also drops reports without which intents would be computed differently, so that once_within could
+	// miss a repeat of an earlier call. With Process, those are dropped in any case.
 	ChangeIntents bool
 	DryRun        bool
 }

@@ -31,13 +31,15 @@ type MisfitError struct {
 
 func (e MisfitError) Unwrap() error { return e.error }
 
-// Holds reports whether the call of a task from the given time waits instead of failing.
+// Holds reports whether the refused call waits instead of failing. It does if the schemas have changed since its task
+// was created, or if processes disagree about them, because a rollback may yet make the request valid.
 func (e MisfitError) Holds(created time.Time) bool {
 	return e.schemas.Disputed || e.schemas.ChangedAt.After(created)
 }
 
-// IsOfOtherSignature reports whether the schemas were printed from other signatures than the caller's. If one
-// was printed from the caller's, or all are handwritten, a constraint has refused the request on purpose.
+// IsOfOtherSignature reports whether the refusing schemas were generated from another version of the Python function
+// than the caller's, as during a deploy. If one is from the caller's version, or all are handwritten, the request
+// itself is invalid.
 func (e MisfitError) IsOfOtherSignature(callers string) bool {
 	return callers != "" && len(e.signatures) > 0 && !slices.Contains(e.signatures, callers)
 }

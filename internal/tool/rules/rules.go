@@ -94,7 +94,8 @@ type Sender struct {
 	Protects []Field `json:"protects"`
 }
 
-// Paths has a contract as two digests that include the paths of addresses. They replace it if both sides have them.
+// Paths has digests of the settings for calls and for queries. Unlike the contract's digest, they cover the paths of
+// URLs. Two senders are compared by them if both have them; older releases have none.
 type Paths struct {
 	// Call must be equal for a resend, and Query too for a proof of absence.
 	Call  string `json:"call"`

@@ -40,7 +40,8 @@ func (p *Process) AdoptedFor(tool string, request json.RawMessage) []Field {
 		return !ok
 	})
 	for _, field := range stored.EverEncrypted {
-		// A value may have been encrypted again as a part of a larger one.
+		// If a rule for /card has replaced one for /card/number, the encrypted card may hold an encrypted number.
+		// Decrypt both.
 		if slices.ContainsFunc(sealed, func(outer string) bool { return strings.HasPrefix(field+"/", outer+"/") }) {
 			adopted = append(adopted, Field{Part: "request", Field: field, Action: actionEncrypt})
 		}
@@ -61,7 +62,8 @@ func (p *Process) Senders(ctx context.Context, tools []string) *string {
 		return nil
 	}
 	if p.adopts {
-		// With older rules, the database refuses the claims that need a newer one.
+		// If this read fails, the process describes itself by the rules that it read last. That is safe: the database
+		// gives it no call of a tool that has a newer data rule.
 		_, _ = p.db.forSenders.get(func() (map[string]senderRules, error) {
 			ctx, stop := context.WithTimeout(ctx, reportTimeout)
 			defer stop()

@@ -33,8 +33,9 @@ func (p *Process) FleetHas(ctx context.Context, tool, model string) bool {
 	})
 }
 
-// KeysAreNew reports whether a worker with the rules own has keys for a tool that a task from the given time
-// could not know of: they came into force later, or others are still in force.
+// KeysAreNew reports whether the intent_key or resource_key in own may be newer than a task with the given creation
+// time: the keys came into force after it, or a rollout of them is under way. A request that lacks the key's field
+// then waits for an operator, instead of failing a task that was valid when it was submitted.
 func (p *Process) KeysAreNew(ctx context.Context, tool string, own Tool, created time.Time) bool {
 	all, _ := p.InForce(ctx)
 	inForce := all.For(tool)
@@ -42,7 +43,8 @@ func (p *Process) KeysAreNew(ctx context.Context, tool string, own Tool, created
 		return false // the database lacks this worker's report, and would not guard the call
 	}
 	if own.IntentKey != "" && inForce.IntentKey == "" && inForce.OnceWithinMS == 0 || own.ResourceKey != "" && inForce.ResourceKey == "" {
-		return false // nor does it know this key
+		// The database has not stored this key yet, so it would not hold a request that lacks the field.
+		return false
 	}
 	return inForce.KeysChangedAt.After(created) || inForce.IntentKey != own.IntentKey || inForce.ResourceKey != own.ResourceKey
 }

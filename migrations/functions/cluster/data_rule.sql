@@ -23,7 +23,7 @@ BEGIN
     SELECT coalesce(jsonb_object_agg(n.name, coalesce(t.rules, p.rules, '{}') || jsonb_build_object('ever_encrypted', e.fields || pe.fields)), '{}')
     FROM tool_rules t FULL JOIN encrypted_fields e ON e.tool_name = t.tool_name
     CROSS JOIN LATERAL (SELECT coalesce(t.tool_name, e.tool_name)) n(name)
-    -- A tool whose override has lapsed follows its pattern again.
+    -- A tool that no longer has an entry of its own gets the rules of its server's pattern, such as 'crm.*'.
     LEFT JOIN tool_rules p ON t.tool_name IS NULL AND p.tool_name = tool_pattern(e.tool_name)
     LEFT JOIN encrypted_fields pe ON pe.tool_name = p.tool_name);
 END $$;

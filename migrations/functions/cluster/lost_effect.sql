@@ -157,8 +157,9 @@ BEGIN
                  WHERE (h.tenant_id, h.tool_name, h.intent) = (v_own.tenant_id, v_own.tool_name, v_own.intent) AND h.turn > v_own.turn);
 END $$;
 
--- awaits_recovery reports whether it is too early to stop the repeat p: the holder's family has yet to record the effect,
--- or the lost history may have undone the effect. It is false if p and the holder are in one family.
+-- awaits_recovery reports whether the repeat p must wait for another family's recovery. Stopping p tells its run that
+-- the effect stands. That is too early while the family that caused the effect has yet to record it, or may have
+-- undone it in the lost history.
 CREATE OR REPLACE FUNCTION leasehold.awaits_recovery(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -186,9 +187,10 @@ BEGIN
     OR p_holder IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p.run_id) e)) IS TRUE;
 END $$;
 
--- restore_intent gives an effect the next turn of its intent, in the form that a purge leaves. An unsent
--- operation that has taken the intent meanwhile waits as a repeat again. The turn follows the one before it,
--- which holds the intent again if this effect is undone.
+-- restore_intent makes once_within stop repeats of a lost effect. It adds the next turn of the effect's intent, as a
+-- row without an operation, like that of a purged task. If an unsent operation has taken the intent since the restore,
+-- it waits as a repeat again. The row links to the turn before it, which holds the intent again if this effect is
+-- undone.
 CREATE OR REPLACE FUNCTION leasehold.restore_intent(e leasehold.lost_effects, p_happened_at timestamptz, p_window interval) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

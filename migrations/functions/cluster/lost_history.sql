@@ -60,7 +60,8 @@ BEGIN
     WHEN turn_is_overtaken(p.operation_id) OR key_is_used(p) THEN '-infinity'
     WHEN has_lost_effects(p.run_id) THEN CASE WHEN lost_only_other_steps(p) THEN key_protects_until(p, v_loss) ELSE '-infinity' END
     WHEN p_released THEN NULL
-    -- Any task of the lost history may have had the same intent.
+    -- A once_within call is held even in a new task, because a task that was lost entirely may have made the same
+    -- call.
     WHEN lost_in_failover(p.run_id) OR (p.capabilities ? 'once_within_ms' AND NOT v_loss.released) THEN key_protects_until(p, v_loss)
   END;
 END $$;
@@ -214,8 +215,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- replayed_status is the status that workflow code sees. A call that was withdrawn at the end of its run, and has
--- not happened, would have been cancelled without the loss. A retry must make it again, as a lost retry did.
+-- replayed_status is the status that workflow code sees. When a run ends during a recovery, its held call becomes
+-- unknown, and fails once it is known not to have happened. Without the loss it would have been cancelled, and a task
+-- retry makes cancelled calls again. So it is shown as cancelled, and a retry behaves as one in the lost history did.
 CREATE OR REPLACE FUNCTION leasehold.replayed_status(p_id text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

@@ -65,8 +65,9 @@ BEGIN
     WHERE r.run_id = p_run AND r.status = 'failed' AND r.finished_at >= l.acknowledged_at AND r.workflow <> 'plan') IS TRUE;
 END $$;
 
--- has_unseen_calls reports whether an agent's newest reply is ordered, may date from after the loss, and has calls that are
--- not registered yet. The lost history's reply may have had them first, so an earlier call's absence says nothing about them.
+-- has_unseen_calls reports whether an agent is partway through the calls of a reply that may date from after the loss.
+-- The model now asks for A and then B, but in the lost history it may have asked for B first. That A has not happened
+-- then does not show that B has not, and no audit sees B before it is registered.
 CREATE OR REPLACE FUNCTION leasehold.has_unseen_calls(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -125,7 +126,8 @@ BEGIN
     WHEN EXISTS (SELECT FROM worker_leases l WHERE l.run_id = p.run_id AND l.owner IS NOT NULL) THEN 'runnable'
     -- The run waits for a signal, and has changed since the last audit. That signal may have been lost.
     WHEN p.updated_at > v_loss.audited_at AND EXISTS (SELECT FROM awaited_signals(p.run_id)) THEN 'unaudited'
-    -- The lost history may have started this wait earlier, and seen its end.
+    -- The run has started a timer since the loss. If that is shorter than the lost period, the lost history may have
+    -- seen it end, and made the calls that follow.
     WHEN p.updated_at >= v_loss.acknowledged_at AND v_loss.since + (v_due - now()) < v_loss.acknowledged_at THEN 'timer' END;
 END $$;
 
@@ -155,7 +157,8 @@ BEGIN
       SELECT r.root, 'runnable', NULL, true FROM run r WHERE r.root IN (
         SELECT family_root(u.task_id) FROM child_updates u WHERE NOT cancel_is_deferred(u.kind, u.task_id))
       UNION ALL
-      -- An operator who relies on the audit has not seen what was held after it.
+      -- A call that was held after the last audit has not been looked up or shown to the operator, so the release must
+      -- not send it.
       SELECT root_task(split_part(h.operation_id, '/', 2)::uuid), 'unaudited', h.operation_id, true FROM lost_history l, held_by_lost_history() h
       WHERE l.audited_at IS NOT NULL AND NOT p_despite_audit AND p_tool IN ('', h.tool_name, tool_pattern(h.tool_name))
         AND NOT EXISTS (SELECT FROM operation_holds s WHERE s.operation_id = h.operation_id AND s.shown)
@@ -208,7 +211,8 @@ BEGIN
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
   UPDATE lost_history l SET released = l.released OR p_tool = '', released_tools = array_remove(l.released_tools, p_tool) || p_tool;
-  -- What an earlier release of this tool has covered stays covered.
+  -- Only the first release of a tool marks families as left out. A later one must not hold a family again that the
+  -- first has covered, just because it is running now.
   INSERT INTO failover_tasks AS t (task_id, incarnation, left_out)
   SELECT r.root, max(f.incarnation), ARRAY[p_tool] FROM failover_tasks f, family_root(f.task_id) AS r(root)
   WHERE NOT v_again AND r.root IN (SELECT unnest(p_lagging)) GROUP BY r.root

@@ -66,11 +66,12 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.combine_reports(p_actor text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  -- A process that stops during this call must count as a change in the next.
+  -- Read the live processes once. If one stops during this call, the stored basis still has it as live, so the next
+  -- call sees a change and combines again.
   v_live uuid[] := ARRAY(SELECT p.process_id FROM process_reports p WHERE p.expires_at > now());
   v      record;
 BEGIN
-  -- Protocol 4 stored the schemas in the reports.
+  -- Reports that were stored under protocol 4 contain their whole input schema. Replace it with its digest.
   UPDATE rule_reports r SET rules = store_schema(r.rules) WHERE NOT starts_with(r.rules ->> 'input_schema', 'sha256:');
   FOR v IN
     WITH subject AS (
@@ -79,7 +80,8 @@ BEGIN
             FROM rule_reports r JOIN process_reports p USING (process_id) WHERE r.subject <> '(retention)') d GROUP BY 1
     )
     SELECT tool_name, s.basis FROM subject s FULL JOIN tool_rules t USING (tool_name)
-    -- An override also depends on the reports of its pattern.
+    -- A tool with an entry of its own, such as 'crm.find', is combined with the reports of 'crm.*'. Its basis does not
+    -- cover those, so it is always combined again.
     WHERE s.basis IS NULL OR s.basis IS DISTINCT FROM t.basis
        OR tool_pattern(tool_name) IN (SELECT x.tool_name FROM subject x UNION SELECT x.tool_name FROM tool_rules x)
     ORDER BY 1 DESC

@@ -56,7 +56,8 @@ DECLARE
   v_own process_reports;
 BEGIN
   PERFORM require_field('role', pg_has_role(session_user, 'leasehold_' || replace(p_role, 'console', 'operator'), 'MEMBER'), 'this login cannot make such a report');
-  -- A report that is about to expire is sent again: another process may be dropping it now.
+  -- Do not renew a report that expires within 5 seconds. Another process may be dropping it as expired, so the caller
+  -- must send its rules again.
   UPDATE process_reports p SET expires_at = clock_timestamp() + CASE p_ttl_ms WHEN 0 THEN '0' ELSE checked_ttl(p_ttl_ms, 'report ttl') END
   WHERE p.process_id = p_id AND p.role = p_role AND p.expires_at > now() + CASE p_ttl_ms WHEN 0 THEN '0' ELSE interval '5 seconds' END
   RETURNING * INTO v_own;

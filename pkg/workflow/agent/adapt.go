@@ -75,7 +75,7 @@ func (p *probe) search(ctx context.Context, onText func(string)) (Response, *Mod
 	}
 }
 
-// discard charges a response that does not become the reply.
+// discard counts the tokens of a response that is thrown away, because the provider bills it too.
 func (p *probe) discard(resp Response) { p.spent = p.spent.Add(p.usageOf(resp)) }
 
 // usageOf estimates the usage if the server reports none.
@@ -87,8 +87,9 @@ func (p *probe) usageOf(resp Response) Usage {
 	return Usage{InputTokens: p.req.InputTokens, OutputTokens: estimateTokens(resp.Message.size())}
 }
 
-// confirm repeats the rejected request before content is given up, because the rejection may have been a
-// passing fault of the server. It returns the response to use. After a minimal request, the rejection has recurred already.
+// confirm is called when a rejected request has succeeded without its images or tools. The rejection may have been a
+// passing fault of the server, so it sends the whole request once more, and returns that response if it succeeds. This
+// is needless if sendChecked has already seen the rejection twice (p.Answered).
 func (p *probe) confirm(ctx context.Context, adapted Response, changes, shortened []adaptation) (Response, *ModelError) {
 	loses := func(c adaptation) bool { return c.Part == partImages || c.Part == partTools }
 	if p.Answered || !slices.ContainsFunc(changes, loses) {
@@ -136,7 +137,8 @@ func (p *probe) send(ctx context.Context, changes []adaptation, onText func(stri
 	return p.ask(ctx, question)
 }
 
-// ask makes one request, if the limits allow it. The request step has checked them for the first.
+// ask makes one request, unless the responses that were discarded have used up max_tokens. For the first request,
+// nextReply has checked the limits.
 func (p *probe) ask(ctx context.Context, question Request) (Response, *ModelError) {
 	if spent := p.spent.Total(); spent > 0 && p.limits.MaxTokens > 0 && p.reachedLimit(spent+p.req.InputTokens) != "" {
 		return Response{}, &ModelError{Kind: overLimit, Message: "the model did not accept the request, and max_tokens allows no further one"}

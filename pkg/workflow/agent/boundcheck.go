@@ -14,7 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// checkBounds checks what needs no tool's schema. taken has the paths that ancestors have bound.
+// checkBounds validates Bind and ApproveUnless as far as it can without the tools' schemas. taken has the arguments
+// that the agent's ancestors have bound.
 func (v *validator) checkBounds(path string, in Input, taken [][]string) {
 	v.require(in.inherited == nil, path+".inherited", "is set by the agent")
 	for _, key := range slices.Sorted(maps.Keys(in.Bind)) {
@@ -115,7 +116,8 @@ func (a *agent) fitBinding(key string, value json.RawMessage, tools []*offer) er
 		}) {
 			return fmt.Errorf("for %s, it %s", o.Target, plainError(misfit))
 		}
-		// If this parks the run, the step is not journaled.
+		// Encrypt may park the run for a worker that has the tool's data rules. The enclosing step is then not
+		// journaled, so that worker repeats this check.
 		if sealed, _ := a.run.Encrypt("bounds", o.Target, b.apply(nil, b.path)); protocol.HoldsSealed(sealed) {
 			return fmt.Errorf("is encrypted by the data policy of %s, but a task's input is stored as it is; bind an id instead", o.Target)
 		}

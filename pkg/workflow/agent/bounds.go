@@ -49,7 +49,7 @@ func (a *agent) bindTool(o *offer, schema json.RawMessage) json.RawMessage {
 	if o.Kind != CallTool {
 		return schema
 	}
-	// An ancestor's value is applied last.
+	// An ancestor's value is applied last, so that a sub-agent cannot override an argument that its parent has bound.
 	for _, b := range slices.Backward(a.bounds) {
 		for _, key := range slices.Sorted(maps.Keys(b.Bind)) {
 			var declared []json.RawMessage

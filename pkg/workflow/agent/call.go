@@ -38,7 +38,7 @@ type retries struct {
 	// ownRejected reports that the task's own model has rejected the request in this round.
 	ownRejected  bool
 	rounds, lost int
-	// searches has the state of each model's search.
+	// searches records, for each model, which changes to a rejected request have been tried.
 	searches map[string]searchState
 	// summaryWords is the latest adaptedReply.SummaryWords.
 	summaryWords int
@@ -58,7 +58,9 @@ func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, r
 	case reply.RetryMS > 0:
 		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost, searches: tried.searches, summaryWords: tried.summaryWords}
 	default:
-		return nil // a limit or a stopped worker has ended the call, or a released worker has dropped images or reasoning
+		// The reply asks for neither a fallback nor a backoff: the call reached a limit, its worker stopped, or a
+		// worker of an earlier release dropped images or reasoning in order to try again.
+		return nil
 	}
 	if reply.Failure == Lost {
 		tried.lost++
@@ -140,7 +142,9 @@ func (a *agent) makeCall(ctx context.Context, step protocol.StepID, req request,
 
 	resp, failure := p.searchChecked(ctx, tried, onText)
 	if failure == nil && p.accepted.notice != "" {
-		req.Compacts = 0 // the user is told before a summary is written without the content
+		// If this request was for a summary, give that up. The user must learn that content was refused before a
+		// summary without it replaces the history.
+		req.Compacts = 0
 		p.discard(resp)
 		resp, failure = p.tellUser(ctx)
 	}
@@ -193,7 +197,9 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 	return reply, err
 }
 
-// reclassify decides whether the run can wait. An overflow that no compaction answers goes to the next model.
+// reclassify changes the kind of two failures. A rejection of the account, such as a revoked key, becomes an outage if
+// the run waits for those. A request that is too long, and that a summary cannot shorten, becomes a rejection, so that
+// the next fallback model gets it.
 func (p *probe) reclassify(ctx context.Context, failure ModelError) ModelError {
 	switch {
 	case failure.Kind == Rejected && failure.Account && p.outlastsRefusals(ctx):

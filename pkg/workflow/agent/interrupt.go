@@ -13,7 +13,8 @@ import (
 var errEnded = errors.New("the user has ended the conversation")
 
 // awaitInterrupt returns the interrupt that arrives before the futures are ready, or nil. It leaves the message
-// unread, because the database stops the run's calls only until then. Outside a conversation it does not wait.
+// unread: the database holds back the run's unsent calls only while an interrupt is unread, and the caller has yet to
+// cancel them. Outside a conversation it does not wait.
 func (a *agent) awaitInterrupt(ctx context.Context, point stepctx.InterruptPoint, futures ...workflow.Waitable) (*stepctx.InterruptError, error) {
 	if !a.in.Conversation {
 		return nil, nil

@@ -33,7 +33,8 @@ func (m *UserMessage) UnmarshalJSON(data []byte) error {
 	if err := decodeStrictly(data, (*fields)(m)); err != nil {
 		return err
 	}
-	// The database, unlike the decoder, compares keys exactly.
+	// The decoder also accepts the key "Interrupt". The database would not see that as an interrupt, and would keep
+	// sending the run's calls.
 	var v validator
 	v.require(!m.Interrupt || object(data)["interrupt"] != nil, "interrupt", "must be written in lower case")
 	return errors.Join(append(v.errs, m.Validate())...)

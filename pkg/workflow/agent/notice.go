@@ -16,8 +16,8 @@ const (
 		"Your next message continues without them, so repeat the instructions that still apply)"
 )
 
-// tellUser returns the notice of the accepted trial as an answer without calls. The model must not act on
-// a guess at what was set aside.
+// tellUser returns an answer without calls, which tells the user what the model has refused to read. It replaces the
+// model's own response, which was written without that content and might make calls on a guess.
 func (p *probe) tellUser(ctx context.Context) (Response, *ModelError) {
 	switch {
 	case p.answerSchema != nil:
@@ -28,8 +28,9 @@ func (p *probe) tellUser(ctx context.Context) (Response, *ModelError) {
 	return Response{Message: Message{Content: string(p.accepted.notice)}}, nil
 }
 
-// tellInSchema has the model write the notice, because only it can write an answer that fits the schema.
-// A wrong answer counts as lost: a turn that corrects it could make calls.
+// tellInSchema has the model write the notice, because only it can write an answer that fits answer_schema. An answer
+// that does not fit is requested again, like a lost one. The usual further turn to correct it would let the model make
+// calls.
 func (p *probe) tellInSchema(ctx context.Context) (Response, *ModelError) {
 	resp, failure := p.ask(ctx, Request{Messages: []Message{
 		{Role: RoleSystem, Content: p.history.system},

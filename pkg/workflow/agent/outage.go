@@ -29,14 +29,17 @@ func (p *probe) checkOutage(ctx context.Context) *ModelError {
 		return failure
 	}
 	if failure.Kind != Unavailable {
-		p.searchState = searchState{} // the outage may be why those trials failed
+		// The model rejects every request now, so the changes that were tried may have failed only for that reason.
+		// Try them again after the outage.
+		p.searchState = searchState{}
 	}
 	failure.Kind = Unavailable
 	return failure
 }
 
-// sendChecked is send, but it believes a rejection only if that recurs after a minimal request has succeeded.
-// It believes an overflow of the task's model, which costs history, only if a minimal request fits.
+// sendChecked is send with a check for an outage. A broken server may reject every request, or call every request too
+// long, and the agent would then drop content for nothing. So it first sends a minimal request, and reports an outage
+// if that fails too. Otherwise it sends a rejected request once more.
 func (p *probe) sendChecked(ctx context.Context, changes []adaptation, onText func(string)) (Response, *ModelError) {
 	resp, failure := p.send(ctx, changes, onText)
 	if p.Answered || !p.outlastsRefusals(ctx) {

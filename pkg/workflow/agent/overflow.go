@@ -24,8 +24,9 @@ func (p *probe) compactsInstead() bool {
 	return p.lastResort || !h.hasLongPromptAtFallback()
 }
 
-// hasLongPromptAtFallback reports whether only a prompt and a fallback's shorter exchange are left. A
-// compaction would hardly help, and that fallback would never read the results of its calls.
+// hasLongPromptAtFallback reports whether the history is only a long prompt and one shorter exchange with a fallback
+// model. Summarizing that exchange would save little, and would remove the results of the fallback's calls before it
+// has read them.
 func (h *history) hasLongPromptAtFallback() bool {
 	return len(h.exchanges) == 1 && h.exchanges[0].fallback != "" && h.prompt.size() > h.exchanges[0].size
 }
@@ -55,7 +56,8 @@ func (p *probe) shorter(changes, previous []adaptation) []adaptation {
 	return nil
 }
 
-// declineLongMessage sets aside a new message that no model can take, if the request fits without it.
+// declineLongMessage handles a user's new message that is too long for every model. If the request fits without it,
+// the message is left out from now on and the user is told, so that the conversation goes on.
 func (p *probe) declineLongMessage(ctx context.Context, current trial, overflow *ModelError) (Response, *ModelError) {
 	if !p.in.Conversation || !p.lastResort || !p.history.awaitsAnswer() || p.req.Compacts > 0 {
 		return Response{}, overflow

@@ -92,10 +92,11 @@ type Reply struct {
 	Hidden bool `json:"hidden,omitempty"`
 }
 
-// searchState is where the next attempt with a model resumes its search. A rate limit would otherwise restart it without end.
+// searchState records which changes to a rejected request have been tried with a model. If a rate limit interrupts
+// those trials, the next attempt resumes them. Starting over could hit the limit at the same trial for ever.
 type searchState struct {
-	// NextTrial counts the trials that have not helped. The member "failed_trials" of earlier releases
-	// counts in another list, so neither side may read the other's.
+	// NextTrial is an index into probe.trials. Earlier releases store an index into a different list as
+	// "failed_trials", so this one has another name in the journal.
 	NextTrial int `json:"next_trial,omitempty"`
 	// Answered reports that the model has answered a minimal request.
 	Answered bool `json:"answered,omitempty"`
@@ -112,7 +113,8 @@ type adaptedReply struct {
 	DiscardedTokens int `json:"discarded_tokens,omitempty"`
 	// SummaryWords is the length to request after this summary, which was cut off.
 	SummaryWords int `json:"summary_words,omitempty"`
-	// Writes goes with a summary. It replaces the earlier list.
+	// Writes is set if the reply is a summary. It lists the writes of all summarized exchanges, and replaces the list
+	// of the previous summary.
 	Writes writeList `json:"writes,omitzero"`
 	// Stages is the order of the calls, unless they all start together.
 	Stages []stage `json:"stages,omitempty"`

@@ -134,7 +134,9 @@ func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Req
 	out.Extra = nil
 	out.Problem = ""
 	for i, c := range out.Calls {
-		if protocol.HoldsSealed(c.Arguments) { // by a rule that only other processes have
+		// The arguments were encrypted by a rule that another process has reported. The raw reply has them in plain
+		// text, so it must not be journaled.
+		if protocol.HoldsSealed(c.Arguments) {
 			return out, r.refuseEncrypting(c.Target)
 		}
 		out.Calls[i].Extra = nil

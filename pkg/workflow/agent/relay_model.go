@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/internal/python/relay"
 )
 
-// relayedModel sends a framework's request in place of one without messages. The minimal request of
-// the outage rule goes as it is.
+// relayedModel sends a framework's raw request when the agent asks it with no messages. A request with messages is the
+// minimal one of checkOutage, and is sent unchanged.
 type relayedModel struct {
 	Model
 

@@ -75,7 +75,9 @@ func (a *agent) subAgentResult(ctx context.Context, f workflow.Future[Output], i
 		a.usage = a.usage.Add(out.Usage)
 		return a.resultText(out.Answer), true, err
 	}
-	used := Usage{InputTokens: in.MaxTokens} // an older release has journaled no report
+	// A failure that an older release journaled has no report of usage. Assume that the sub-agent spent its whole
+	// budget.
+	used := Usage{InputTokens: in.MaxTokens}
 	report, ok := errors.AsType[*stepctx.AgentReportError](err)
 	if ok {
 		used = Usage{report.Usage["input_tokens"], report.Usage["output_tokens"], report.Usage["cached_tokens"], report.Usage["reasoning_tokens"]}

@@ -5,14 +5,14 @@ import (
 	"slices"
 )
 
-// maxSingleResults results of the newest reply are set aside one at a time.
+// maxSingleResults limits how many tool results are left out one by one to find the one that a model refuses.
 const maxSingleResults = 16
 
 // trial is one way to adapt a rejected request.
 type trial struct {
 	changes []adaptation
-	// notice, if set, replaces the model's response, so that no call follows.
-	// Invariant: it is set if the changes set aside what the user wrote.
+	// notice, if set, replaces the model's response, so that no call follows. It must be set if the changes leave out
+	// something that the user wrote.
 	notice notice
 }
 
@@ -58,7 +58,8 @@ func (p *probe) trials() (list []trial) {
 	return list
 }
 
-// refusedByOthers sets aside the results that other models have refused. They are the likeliest cause.
+// refusedByOthers returns changes that leave out the tool results which other models have refused. When a fallback
+// rejects the same history, those are the likeliest cause.
 func (p *probe) refusedByOthers() (list []adaptation) {
 	for _, c := range p.history.adaptations {
 		if c.Part != partResult || c.Issuer == "" {
@@ -72,8 +73,8 @@ func (p *probe) refusedByOthers() (list []adaptation) {
 	return list
 }
 
-// textTrials sets aside what the model has not read yet, and then the earlier history as a whole.
-// Their number does not grow with the history.
+// textTrials returns trials that leave text out of the request: first the new message and results, which no model has
+// accepted yet, and then the earlier history as a whole. Their number does not grow with the history.
 func (p *probe) textTrials() (list []trial) {
 	h := p.history
 	// lastRead is the position before the new message and the new results.
@@ -103,15 +104,18 @@ func (p *probe) textTrials() (list []trial) {
 	return list
 }
 
-// resultTrials sets aside the results of an exchange, singly and together. The last of together has all of the exchange.
+// resultTrials returns trials that leave out the results of an exchange, singly and together. The last trial of
+// together leaves out the model's reply and all results.
 func (p *probe) resultTrials(e exchange, at int) (singly, together []trial) {
-	// outputs leaves the errors, denials and answers in view.
+	// outputs leaves out only what tools have returned. The model still reads errors, denials and the user's answers.
 	var outputs, all []adaptation
 	for _, m := range e.messages[1:] {
 		t := trial{changes: p.change(partResult, at, at)}
 		t.changes[0].CallID = m.CallID
 		if p.isUsersAnswer(e, m) {
-			t.changes[0].Issuer = "" // as for a message
+			// The user is told that this answer was refused, so hide it from every model, or a fallback could act on
+			// it later.
+			t.changes[0].Issuer = ""
 			t.notice = messageRefused
 		} else if !m.IsError {
 			outputs = append(outputs, t.changes...)

@@ -20,8 +20,8 @@ const (
 	partSize    part = "size"
 	partSchemas part = "schemas"
 	partTools   part = "tools"
-	// partResult is the result of one call. It is not partText with a call, which a worker that does not know
-	// that member would apply to all results of the exchange.
+	// partResult is the result of the call CallID. It is a part of its own because older workers ignore CallID: as
+	// partText, the change would make them leave out all results of the exchange.
 	partResult part = "result"
 	// partReplyText is partReply, except that calls keep their arguments.
 	partReplyText part = "reply_text"

@@ -67,7 +67,8 @@ func (h *history) setWrites(l writeList) {
 	h.writes = l
 }
 
-// listWrites returns the list that follows a compaction. What was set aside stays so.
+// listWrites returns the list of writes that the model reads after a summary. It leaves out arguments and results that
+// the model has refused, because bringing them back would have every later request rejected.
 func (a *agent) listWrites(ctx context.Context, summary adaptedReply) writeList {
 	h := a.history
 	limit := min(max(h.size/5, minWriteListBytes), maxWriteListBytes)
@@ -83,7 +84,9 @@ func (a *agent) listWrites(ctx context.Context, summary adaptedReply) writeList 
 			}
 			result := messages[n+1]
 			room := minResultBytes
-			if o.Kind == CallAgent && result.IsError { // it lists the sub-agent's own writes
+			// A failed sub-agent's error lists its writes, which the model must not ask for again, so it gets more
+			// room.
+			if o.Kind == CallAgent && result.IsError {
 				room = limit / 2
 			}
 			arguments := shorten(cmp.Or(h.amended[c.ID], c.Arguments), minViewBytes)

@@ -96,7 +96,9 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 		e.Kind = agent.Unavailable
 	case status == http.StatusTooManyRequests && aboveRate.MatchString(text):
 		e.Kind = agent.ContextFull
-	case strings.Contains(p.Code+p.Type, "insufficient_quota"): // edition 1 fails the run, even under 429
+	// An exhausted quota may come with status 429, but is no rate limit. It is a fault of the account, which fails a
+	// task of edition 1.
+	case strings.Contains(p.Code+p.Type, "insufficient_quota"):
 		e.Account = true
 	case status == http.StatusTooManyRequests:
 		e.Kind = agent.Unavailable
@@ -107,7 +109,9 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 		e.Kind = agent.ContextFull
 	case c.hasFields && reasoningRejected.MatchString(text):
 		e.Kind = agent.ReasoningRejected
-	case status == http.StatusNotFound && c.edition >= 2: // edition 1 would fail a run that an adaptation can save
+	// A 404 usually means a wrong address or model name, which edition 2 waits out. Under edition 1 it stays a plain
+	// rejection, so that a changed request is tried before the run fails.
+	case status == http.StatusNotFound && c.edition >= 2:
 		e.Account = true
 	case status == 0, status == http.StatusGatewayTimeout, status == statusOriginTimeout:
 		e.Kind = agent.Lost // the model may have finished behind the gateway
