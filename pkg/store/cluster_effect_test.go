@@ -275,9 +275,13 @@ func TestEqualIntentKeyDoesNotRecordAnotherRequest(t *testing.T) {
 	b := setup(t)
 	agent := b.running()
 	b.loseHistory()
-	b.applyEffect(effectWithIntent(agent.operation("call", "pay", oncePerInvoice, `{"amount":10,"invoice":1}`)))
+	lost := effectWithIntent(agent.operation("call", "pay", oncePerInvoice, `{"amount":10,"invoice":1}`))
+	b.applyEffect(lost)
 	changed := agent.operation("call", "pay", oncePerInvoice, `{"amount":99,"invoice":1}`)
 	agent.planWith(changed, "")
+	if v := b.applyEffect(lost); v.Records {
+		t.Errorf("a second audit: %+v", v)
+	}
 	b.decideRepeats()
 	b.releaseTool("")
 	b.wantHolds("failover", changed.ID)

@@ -23,7 +23,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.id_names_request(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  RETURN substring(p.step_id, ':([0-9a-f]{10}):[0-9]+$') = left(p.request_digest, 10)
+  RETURN coalesce(substring(p.step_id, ':([0-9a-f]{10}):[0-9]+$'), '') = left(p.request_digest, 10)
      -- An amendment keeps the step id, so a later version may have had any request.
      AND p.effect_version = 1
      -- The id leaves out protected arguments. The lost call may have had one that this call lacks.
