@@ -82,7 +82,7 @@ func (s *served) sendTraffic(entrance *atomic.Pointer[replica]) (stop func() []s
 		sending sync.WaitGroup
 	)
 	sending.Go(func() {
-		for loops.Sleep(ctx, 200*time.Millisecond) {
+		for loops.Sleep(ctx, 500*time.Millisecond) {
 			task := "traffic-" + strconv.Itoa(len(tasks))
 			if status, _ := entrance.Load().trySubmit("order", task, false); status/100 == 2 {
 				tasks = append(tasks, task)
