@@ -53,10 +53,7 @@ func TestReadmeQuickStartRunsFromTheWheel(t *testing.T) {
 	const fakeMake = `make() { test "$*" = wheel; mkdir dist/wheel; mv "$WHEEL" dist/wheel; }` + "\n"
 	install := shellBlock(fakeMake + doctest.Blocks(doctest.Section(t, readme, "Install"), "sh")[0] +
 		`test "$(command -v leasehold)" -ef bin/venv/bin/leasehold; mkdir shop; cd shop`)
-	// The README shows its two commands above the files that they need.
 	page := doctest.Section(t, readme, "Quick start")
-	commands := doctest.Fence.FindString(page) + "\n"
-	page = insertBefore(t, strings.Replace(page, commands, "", 1), "```sh\n", commands)
 	program := filepath.Join(programs.Folder(t, "leasehold"), "leasehold")
 	doctest.Run(t, buildWheel+install+page, append(userEnviron(t), "PROGRAM="+program, "PIP_COMPILE=false"))
 }
