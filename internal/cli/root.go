@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -159,7 +160,7 @@ func (e *env) operatorDSN() (*config.Config, config.Secret, error) {
 		return nil, config.Secret{}, err
 	}
 	dsn, err := cfg.Database.ResolveDSN(config.RoleOperator)
-	if err != nil {
+	if err := cmp.Or(err, e.requireServeExec()); err != nil {
 		return nil, dsn, usageError{err}
 	}
 	return cfg, dsn, nil

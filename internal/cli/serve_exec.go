@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 	"strings"
 
@@ -76,4 +77,13 @@ func (s *installation) loadFor(role config.Role, set []string) (*config.Config, 
 	o.Role = role
 	o.Set = slices.Concat(o.Set, s.database.Settings(), set)
 	return config.Load(o)
+}
+
+// requireServeExec refuses a plain command in the environment of serve, such as one that a message has advised.
+// It would connect as the owner and know no tool, so an audit would look nothing up.
+func (e *env) requireServeExec() error {
+	if e.served != nil || e.file() != "" || e.appFile() != "" || os.Getenv(config.SecretVariable)+os.Getenv(config.SecretFileVariable) == "" {
+		return nil
+	}
+	return errors.New("this shell has the secret of `leasehold serve`: run the command as `leasehold serve exec ...`, which knows your tools and logins")
 }

@@ -45,6 +45,7 @@ func TestServeNamesTheCureWhenItCannotStart(t *testing.T) {
 		environ := append(s.variables(), "GREETING=hello", "LEASEHOLD_CONSOLE_LISTEN="+pythontest.ReserveAddress(t), c.variable)
 		s.expectRefusal(programs.Run(t, t.TempDir(), environ, "leasehold", "serve", "--admin-listen", "127.0.0.1:0"), c.code, c.cure)
 	}
+	s.expectRefusal(programs.Run(t, t.TempDir(), append(s.variables(), "LEASEHOLD_CONFIG="), "leasehold", "failover", "audit"), 2, "serve exec")
 }
 
 func TestServeWaitsForItsDatabaseAndKeepsSecretsApart(t *testing.T) {
