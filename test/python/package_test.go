@@ -34,14 +34,16 @@ leasehold task create -f a.json --wait | grep parcel-a
 [[ $(cut -d' ' -f1 effects.log | xargs) == "charge ship" ]]
 `
 	runTests = `cp -R "$REPO/clients/python/tests/app" tests
-pytest -q --tb=short tests --ignore tests/test_unruly_tools.py # TestStalledToolsRunNoAbandonedCall runs it
-`
+pytest -q --tb=short `
+	// TestStalledToolsRunNoAbandonedCall runs test_unruly_tools.py.
+	otherTests = "tests --ignore tests/test_examples.py --ignore tests/test_unruly_tools.py"
 )
 
 func TestInstalledPackage(t *testing.T) {
 	t.Parallel()
 	for name, script := range map[string]string{
-		"passes its tests":              fromWheel + runTests,
+		"passes its tests":              fromWheel + runTests + otherTests,
+		"runs its docstrings":           fromWheel + runTests + "tests/test_examples.py",
 		"runs the example from a wheel": fromWheel + runExample,
 		"runs the example from git":     fromGit + runExample,
 	} {
