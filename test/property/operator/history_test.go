@@ -66,7 +66,7 @@ func (e event) isEffect() bool          { return e.kind == executed && e.request
 
 // ofCompensation reports whether a compensation run made the request, and not the workflow itself.
 func (e event) ofCompensation() bool {
-	return e.request.Undoes != "" && strings.Contains(e.operation, ":")
+	return e.request.Undoes != "" && strings.Contains(e.operation, ":") && !strings.Contains(e.operation, ".undo/")
 }
 
 // lostBefore reports whether the database had lost e when later happened.
