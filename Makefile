@@ -85,7 +85,7 @@ test-clients: ## Install the Python and TypeScript clients and test them against
 .PHONY: test-python
 test-python: ## Test Python workflows and tools with real processes (ONLY=regexp; DURATION: go on with fresh seeds; SEED: the first seed)
 	@.ci/setup.sh clients
-	SEED='$(SEED)' DURATION='$(DURATION)' go test -tags full -count=1 -parallel 6 -vet=off -timeout 0 -v -run '$(ONLY)' ./test/python
+	SEED='$(SEED)' DURATION='$(DURATION)' go test -tags full -count=1 -parallel 6 -vet=off -timeout 0 -v -run '$(ONLY)' -skip '$(SKIP)' ./test/python
 
 .PHONY: test-frameworks
 test-frameworks: ## Test Python agent frameworks through faults (ONLY=regexp: some of them)

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -45,7 +44,7 @@ result with "leasehold config validate".`,
 				return usageError{errors.New("the configuration is printed as YAML, and cannot be combined with -o json")}
 			case len(e.set) > 0:
 				return usageError{errors.New("--set is not copied: put the setting in the file of --config")}
-			case isSameFile(o.to, e.appFile()):
+			case sameFile(o.to, e.appFile()):
 				return usageError{errors.New("--to is the file of --config, whose entries would no longer follow the code: name another file")}
 			}
 			if err := checkBaseURL(o.tools.Address); err != nil {
@@ -108,10 +107,4 @@ func (o completeOptions) describe(ctx context.Context) (appconfig.Description, e
 		return description, usageError{fmt.Errorf("--description: %s is not the output of `python -m leasehold describe MODULE:app`", o.descriptionFile)}
 	}
 	return description, nil
-}
-
-func isSameFile(a, b string) bool {
-	infoA, errA := os.Stat(a)
-	infoB, errB := os.Stat(b)
-	return cmp.Or(errA, errB) == nil && os.SameFile(infoA, infoB)
 }

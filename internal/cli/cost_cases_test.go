@@ -243,13 +243,13 @@ var growing = map[string]string{
 
 // unmeasured lists the commands and routes without a case, by reason.
 var unmeasured = map[string]string{
-	"does not query the ledger": `version, size, config print, config validate, config complete, keys new, keys rotate, keys seal,
+	"does not query the ledger": `version, size, config print, config validate, config complete, keys new, keys rotate, keys seal, serve credentials,
 		console hash-password, console new-token, console new-cookie-key,
 		tool entries, tool import, tool preview, completion bash, completion zsh, completion fish, completion powershell,
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,
 	"replays every live run":                    `run check`,
-	"starts a process":                          `dev, process`,
-	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback`,
+	"starts a process":                          `dev, process, serve, serve exec`,
+	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback, serve drop-logins`,
 	"processes the whole history, in batches":   `archive run, archive check, archive export, archive verify`,
 	"changes rows that it finds by key; TestActionsDoNotReadHistory measures most": `task create, task cancel, task say, run signal, run continue, queue pause, queue resume, tool pause, tool resume, tool dismiss,
 		schedule create, schedule pause, schedule resume, schedule delete, schedule update, schedule trigger,
