@@ -37,9 +37,13 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 		"operation_id", claim.OperationID, "run_id", rd.op.RunID, "owner", claim.Owner, "revision", claim.Revision,
 		"tool", rd.op.Tool, "attempt", request.Attempt, "kind", v.Kind, "detail", v.Detail)
 
+	delay := r.backoff(rd)
+	if rd.op.Authorized { // the backoff grew while the operation waited for its operator
+		delay = r.firstBackoff()
+	}
 	// A rejection is proposed as a failure. If it does not cover the earlier
 	// attempts, the database refuses it and settled records it as evidence.
-	c := rd.resent(v, max(left, r.backoff(rd)))
+	c := rd.resent(v, max(left, delay))
 	if !c.Status.Final() && c.Attention == "" {
 		c.Attention = step.Attention
 	}

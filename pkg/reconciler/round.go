@@ -151,7 +151,16 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step) time.Duration 
 	if f.Asked == "" && f.Cancelled == "" && s.Wait > 0 {
 		return s.Wait
 	}
+	// An empty query was too early to count, as after a restart of the database. The next one decides, and an
+	// old operation's backoff would put off its resend or review for minutes.
+	if f.Asked == tools.Absent && f.Cancelled == "" && s.Wait > f.RetryAfter {
+		return max(s.Wait, r.firstBackoff())
+	}
 	return max(s.Wait, r.backoff(rd))
+}
+
+func (r *Reconciler) firstBackoff() time.Duration {
+	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, 1)
 }
 
 func (r *Reconciler) backoff(rd round) time.Duration {
