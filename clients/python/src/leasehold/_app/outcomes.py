@@ -8,7 +8,10 @@ Leasehold-Per-Tenant says that the function has read its tenant, so a refusal ma
 
 import logging
 import math
+import os
+import re
 import traceback
+import urllib.parse
 from dataclasses import dataclass
 from typing import Literal
 
@@ -21,6 +24,8 @@ from .values import Codec, UnstorableError
 _MAX_ERROR = 3000
 _MAX_TRACEBACK = 8000
 _MAX_CAUSES = 20
+_SECRET_NAME = re.compile("(KEY|TOKEN|SECRET|PASSWORD)$")
+_MIN_SECRET = 16  # a shorter value may be an ordinary word
 
 _log = logging.getLogger("leasehold")
 
@@ -31,7 +36,15 @@ def _respond(status: int, outcome: str, body: object) -> Response:
 
 def fail(status: int, outcome: str, text: str, trace: str = "") -> Response:
     """Without an outcome, the status decides. The caller then allows for an earlier attempt that was executed."""
-    return _respond(status, outcome, {"error": _bounded(text)} | ({"traceback": trace} if trace else {}))
+    return _respond(status, outcome, {"error": _bounded(_without_secrets(text))} | ({"traceback": trace} if trace else {}))
+
+
+def _without_secrets(text: str) -> str:
+    """The errors of HTTP clients quote their URL, which may have an API key. Notifications would pass it on."""
+    for name, value in os.environ.copy().items():
+        if len(value) >= _MIN_SECRET and _SECRET_NAME.search(name):
+            text = text.replace(value, "***").replace(urllib.parse.quote_plus(os.fsencode(value)), "***")
+    return text
 
 
 def _bounded(text: str, prefix: str = "") -> str:
