@@ -248,7 +248,7 @@ var unmeasured = map[string]string{
 		tool entries, tool import, tool preview, completion bash, completion zsh, completion fish, completion powershell,
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,
 	"replays every live run":                    `run check`,
-	"starts a process":                          `dev, process, serve, serve exec`,
+	"starts a process":                          `dev, process, serve exec`,
 	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback, serve drop-logins`,
 	"processes the whole history, in batches":   `archive run, archive check, archive export, archive verify`,
 	"changes rows that it finds by key; TestActionsDoNotReadHistory measures most": `task create, task cancel, task say, run signal, run continue, queue pause, queue resume, tool pause, tool resume, tool dismiss,

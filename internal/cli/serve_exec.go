@@ -13,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 )
 
 func (e *env) serveExec(o *serveOptions) *cobra.Command {
@@ -68,7 +69,11 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 			return err
 		}
 	}
-	return inner.execute(ctx, root, args)
+	err = inner.execute(ctx, root, args)
+	if _, refused := errors.AsType[notConnectedError](err); refused && !dbconn.IsUnavailable(err) {
+		return fmt.Errorf("%w: %s must be one with which serve has started", err, config.SecretVariable)
+	}
+	return err
 }
 
 // loadFor loads the configuration of a command under `serve exec`.

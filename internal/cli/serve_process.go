@@ -66,6 +66,7 @@ func (s *installation) serve(ctx context.Context) error {
 		}
 	}
 	r.health.Drain()
+	r.log.InfoContext(ctx, "stopping")
 	return errors.Join(unlessStopped(ctx, err), stopGroups(ctx, func() { r.log.InfoContext(ctx, "waiting for running steps and calls") }, group))
 }
 

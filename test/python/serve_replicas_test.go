@@ -32,6 +32,7 @@ func TestServeReplicasSurviveADeployANewSecretAndKills(t *testing.T) {
 	s.app = "served_next:app"
 	s.environ = append(s.environ, "GREETING=hello", "LEASEHOLD_WORKFLOW_ENV=GREETING")
 	s.expectRefusal(s.command("drop-logins"), 4, "in use")
+	s.expectRefusal(s.command("exec", "run", "list"), 1, "LEASEHOLD_SECRET")
 	var (
 		replicas []*replica
 		tasks    []string

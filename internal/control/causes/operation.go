@@ -61,7 +61,7 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 			"The reconciler queries the tool or resends the call."+endingAdvice(o))
 	case unknown:
 		return cause(store.CauseLostResponse, "outcome of the call to "+o.Tool+" is unknown",
-			"The reconciler queries the tool or resends the call. If this lasts, check that the tool and a reconciler are running.")
+			"The reconciler queries the tool or resends the call, and asks for a review if neither can settle it. If this lasts, check that the tool and a reconciler are running.")
 	case !o.Pause.ByOperator && o.Pause.Until.Add(probeTime).After(f.Now):
 		return cause(store.CauseToolDown, strings.TrimSuffix("tool "+o.Tool+" is unavailable: "+o.Pause.Reason, ": "), retried)
 	case o.LimitedBy != "" && o.Hold == "":

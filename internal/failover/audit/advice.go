@@ -9,7 +9,7 @@ import (
 // Remedies says once what the findings of each verdict ask of the operator.
 func Remedies(found []*Difference) (lines []string) {
 	const resolve = "leasehold operation resolve ID --happened --remote-id REMOTE --result JSON --reason WHY"
-	const rejected = "the release sends these. If one was rejected and its workflow went on, deny it, so that the next audit shows what followed"
+	const rejected = "the release sends these, but one with status unknown may still need review. If one was rejected and its workflow went on, deny it, so that the next audit shows what followed"
 	for _, remedy := range []struct{ verdict, text string }{
 		{MayHaveHappened, `look for each request ("leasehold operation show ID") at its service, also if its tool has a key. If it took effect: ` + resolve},
 		{auditNotListed, rejected},
