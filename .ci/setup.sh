@@ -47,6 +47,7 @@ if [[ $goal == test ]]; then
 	have gcc || have clang || missing+=(gcc libc6-dev)
 	have redis-server || missing+=(redis-server)
 	have ps || missing+=(procps)
+	[[ $(id -u) != 0 ]] || /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for a user without privileges
 	have curl || missing+=(curl ca-certificates)
 	have openssl || missing+=(openssl)
 	have promtool || missing+=(prometheus)

@@ -23,16 +23,18 @@ func TestProductionPageServesTheReadmesAppFromTheWheel(t *testing.T) {
 		}
 	}
 	const (
-		venv   = "```sh\ncd \"$FOLDER\"; umask 0; python3 -m venv venv; . venv/bin/activate\n```\n"
+		venv   = "```sh\ncd \"$FOLDER\"; umask 0; ${PYTHON:-python3} -m venv venv; . venv/bin/activate\n```\n"
 		checks = "```sh\ntest \"$(grep -c inv-8 charges.log)\" = 1\nleasehold serve exec doctor\n```\n"
 	)
 	console := pythontest.ReserveAddress(t)
 	start := strings.ReplaceAll(doctest.Section(t, "../../docs/operations/production.md", "Start"), "127.0.0.1:8088", console)
 	folder := lab.SharedDir(t)
+	environ := userEnviron(t)
 	if os.Geteuid() == 0 {
+		environ = append(environ, "PYTHON=/usr/bin/python3") // root's own may be in its home folder
 		start = strings.Replace(start, "leasehold serve &", "chmod a+rwx .; TMPDIR=$PWD setpriv --reuid 65532 --regid 65532 --clear-groups leasehold serve &", 1)
 	}
-	out := doctest.Run(t, venv+buildWheel+files.String()+start+checks, append(userEnviron(t),
+	out := doctest.Run(t, venv+buildWheel+files.String()+start+checks, append(environ,
 		"PROGRAM="+filepath.Join(programs.Folder(t, "leasehold"), "leasehold"), "PIP_COMPILE=false", "FOLDER="+folder,
 		"DSN="+pgtest.NewOwned(t).OwnerDSN(), "LEASEHOLD_CONSOLE_LISTEN="+console, "LEASEHOLD_HTTP_LISTEN=127.0.0.1:0"))
 	for _, item := range []string{"PUBLIC", "console.public_url", "console.users", "console.tokens", "notify", "retention.rules"} {

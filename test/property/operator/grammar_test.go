@@ -35,8 +35,8 @@ var changes = []change{
 	{command: "run cancel", methods: "CancelRun"},
 	{command: "task cancel", methods: "CancelTask"},
 	{command: "run signal", methods: "SendSignal"},
-	{command: "operation approve", methods: "ApproveOperation"},
-	{command: "operation deny", methods: "DenyOperation"},
+	{command: "operation approve", methods: "ApproveOperation EnsureApproved"},
+	{command: "operation deny", methods: "DenyOperation EnsureDenied"},
 	{command: "operation amend", methods: "AmendOperation"},
 	{command: "operation resolve", methods: "DecideOperation"},
 	{command: "operation resend", methods: "AuthorizeResend"},
@@ -80,8 +80,8 @@ var changes = []change{
 	{"dev", "HastenRuns", "it has a database of its own; test/python reloads an app on it"},
 }
 
-// otherCommands change no state, or start a process.
-var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate)|` +
+// otherCommands leave the ledger alone, or start a process.
+var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate|complete)|serve (credentials|exec|drop-logins)|` +
 	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|check|questions|watch)|` +
 	`tool (entries|import|preview)|archive check|rollout inventory|doctor|process|size|top|version)$`)
 
