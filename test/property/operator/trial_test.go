@@ -145,6 +145,11 @@ func (t *trial) finish() {
 		waiting := slices.ContainsFunc(t.jobs, func(j *activeJob) bool { return !j.ended() })
 		return !waiting || time.Since(progressed) > patience
 	})
+	// A task cannot be erased while its call may be in flight, which the timeouts of a fixed scenario make last ten seconds.
+	t.Until("no settled call can be in flight", func() bool {
+		return !t.fixed || t.Number(`SELECT count(*) FROM leasehold.tool_operations o
+			WHERE o.status = 'unknown' AND o.settled_at IS NOT NULL AND leasehold.in_flight_until(o) > now()`) == 0
+	})
 	for _, j := range t.jobs {
 		j.repeatErasures()
 		// A settlement writes the effect off.
