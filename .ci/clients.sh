@@ -36,6 +36,7 @@ done
 if [[ $1 == lint ]]; then
 	(cd python && ruff check && ruff format --diff && mypy) || failed=1
 	(cd python && pyright --pythonpath "$venv/bin/python") || failed=1
+	rm "$new/types.py" # beside examples.py, mypy would take it for the standard module
 	(cd python && PYTHONPATH=src python tests/app/docstring_examples.py >"$new/examples.py" && MYPYPATH=src mypy --pretty "$new/examples.py") || failed=1
 	# Any other Python has the same rules.
 	mapfile -t others < <(find ../{bench,deploy,examples,test,tools} -name '*.py' -not -path '*/node_modules/*' -not -path '*venv/*')

@@ -36,7 +36,8 @@ def _respond(status: int, outcome: str, body: object) -> Response:
 
 def fail(status: int, outcome: str, text: str, trace: str = "") -> Response:
     """Without an outcome, the status decides. The caller then allows for an earlier attempt that was executed."""
-    return _respond(status, outcome, {"error": _bounded(_without_secrets(text))} | ({"traceback": trace} if trace else {}))
+    error = _bounded(_without_secrets(text))
+    return _respond(status, outcome, {"error": error} | ({"traceback": trace} if trace else {}))
 
 
 def _without_secrets(text: str) -> str:
