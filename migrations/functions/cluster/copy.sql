@@ -3,8 +3,9 @@
 
 -- live_database returns the OID of this database. It cannot change within a session, so the function is declared
 -- IMMUTABLE: the planner then calls it once, and enter_gate does not read pg_database for every write.
+-- The statistics of pg_database are rarely current, so the planner would scan the rows of all databases.
 CREATE OR REPLACE FUNCTION leasehold.live_database() RETURNS bigint
-LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS
 $$ SELECT d.oid::bigint FROM pg_database d WHERE d.datname = current_database() $$;
 
 -- is_restored_copy reports whether this ledger is a copy that could repeat the calls of its original. A copy with
