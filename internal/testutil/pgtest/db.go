@@ -82,8 +82,8 @@ func (s site) clone(t testing.TB) *DB {
 		}
 	})
 	// The gate would accept the clone at its first write. Rows that a test inserts directly before that
-	// would make it look like a restored copy.
-	if err := s.asAdmin(t.Context(), name, "SELECT leasehold.enter_gate(false)"); err != nil {
+	// would make it look like a restored copy. The commit is local, because a test may name a standby that is absent.
+	if err := s.asAdmin(t.Context(), name, "SET synchronous_commit = local", "SELECT leasehold.require_known_database()"); err != nil {
 		t.Fatalf("open the gate of the test database: %v", err)
 	}
 	return db
