@@ -24,6 +24,8 @@ const root = "../.."
 var exempt = map[string]string{
 	`dbquery."SET LOCAL ROLE leasehold_owner"`: "the migrator connects directly",
 	"dbquery.unfinishedRunsSQL":                "the migrator connects directly",
+	"dbquery.loginFactsSQL":                    "the migrator connects directly",
+	"dbquery.loginStatementsSQL":               "the migrator connects directly",
 }
 
 func TestEveryStatementRunsInEachDocumentedMode(t *testing.T) {
