@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
 
@@ -45,6 +46,7 @@ func TestWorkflowsDoWhatTheGuidesSay(t *testing.T) {
 		{workflow.Define("batch", batch), "[" + order + "]", nil, `["parcel-1"] charge ship`},
 		{workflow.Define("buy", buy), `"tea"`, nil, `"payment-1" charge`},
 		{workflow.Define("collect", collect), order, keepUnsent, `"transfer-a" transfer`},
+		{workflow.Define("count_failures", countFailures), "[" + order + "]", reject, `1 charge refund`},
 		{workflow.Define("crawl", crawl), `["a", "bc"]`, nil, `[1,2]`},
 		{workflow.Define("pay_twice", payTwice), `"7"`, stopRepeats, `"transfer-7" transfer`},
 		{workflow.Define("remind", remind), `"ann"`, payLate, `5 mail`},
@@ -73,6 +75,23 @@ func TestWorkflowsDoWhatTheGuidesSay(t *testing.T) {
 				t.Errorf("got %s, %v; want %s", got, err, c.want)
 			}
 		})
+	}
+}
+
+// echoModel answers with the last message.
+type echoModel struct{}
+
+func (echoModel) Complete(_ context.Context, req agent.Request) (agent.Response, error) {
+	last := req.Messages[len(req.Messages)-1]
+	return agent.Response{Message: agent.Message{Role: agent.RoleAssistant, Content: last.Content}}, nil
+}
+
+func TestAgentRunsAsAChild(t *testing.T) {
+	t.Parallel()
+	env := setup(t, agent.New(agent.Config{Models: map[string]agent.Model{"main": echoModel{}}}))
+	out, err := workflowtest.Run(env, workflow.Define("triage", triage), "lost parcel")
+	if err != nil || string(out.Answer) != `"lost parcel"` {
+		t.Errorf("got %s, %v", out.Answer, err)
 	}
 }
 

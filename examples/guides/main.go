@@ -17,6 +17,7 @@ func main() {
 		workflow.Define("batch", batch),
 		workflow.Define("buy", buy),
 		workflow.Define("collect", collect),
+		workflow.Define("count_failures", countFailures),
 		workflow.Define("crawl", crawl),
 		workflow.Define("pay_invoice", payInvoice),
 		workflow.Define("remind", remind),
@@ -27,6 +28,7 @@ func main() {
 		workflow.Define("ship_checked", shipChecked),
 		workflow.Define("ship_or_refund", shipOrRefund),
 		workflow.Define("ship_when_paid", shipWhenPaid),
+		workflow.Define("triage", triage),
 		workflow.Define("trial", trial),
 		workflow.Define("welcome", welcome))
 	os.Exit(command.Main(p))

@@ -165,6 +165,23 @@ async def batch(run: leasehold.Run, orders: list[Order]) -> list[str]:
 
 
 @app.workflow
+async def count_failures(run: leasehold.Run, orders: list[Order]) -> int:
+    children = [await run.start(run.child(f"order-{order.id}", checkout, order)) for order in orders]
+    failures = 0
+    for child in children:
+        try:
+            await child
+        except leasehold.ChildError:
+            failures += 1
+    return failures
+
+
+@app.workflow
+async def triage(run: leasehold.Run, ticket: str) -> object:
+    return await run.child("ask", "agent", {"model": "main", "prompt": ticket})
+
+
+@app.workflow
 async def account(run: leasehold.Run, balance: int) -> int:
     cents = await run.signal("deposit", "deposit", int)
     if cents == 0:

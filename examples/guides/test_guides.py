@@ -1,7 +1,9 @@
 """Checks what the other guides say about their code. The stubs are the tools' own functions."""
 
 import http.server
+import json
 import threading
+from pathlib import Path
 
 import leasehold
 import pytest
@@ -56,6 +58,32 @@ def test_failed_read_is_retried(env: Env) -> None:
 def test_parallel_results_keep_their_order(env: Env) -> None:
     assert env.start(shop.ship_all, ORDERS).result() == ["parcel-a", "parcel-b"]
     assert env.start(shop.batch, ORDERS).result() == ["parcel-a", "parcel-b"]
+
+
+def test_parent_goes_on_after_a_failed_child(env: Env) -> None:
+    assert env.start(shop.count_failures, [Order("nowhere", 3), *ORDERS]).result() == 1
+    assert called(env).count("ship") == 3
+
+
+def test_agent_runs_as_a_child(env: Env, tmp_path: Path) -> None:
+    class Echo(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
+            message = {"role": "assistant", "content": request["messages"][-1]["content"]}
+            self.send_response(200)
+            self.send_header("Content-Type", "application/json")
+            self.end_headers()
+            self.wfile.write(json.dumps({"choices": [{"message": message, "finish_reason": "stop"}]}).encode())
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Echo) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        config = tmp_path / "leasehold.yaml"
+        config.write_text(f"models: [{{name: main, model: echo, base_url: 'http://127.0.0.1:{server.server_port}'}}]")
+        env.use(shop.app, config)
+        result = env.start(shop.triage, "lost parcel").result()
+        server.shutdown()
+    assert isinstance(result, dict)
+    assert result["answer"] == "lost parcel"
 
 
 def test_status_is_published(env: Env) -> None:

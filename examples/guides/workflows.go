@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
 var checkout = workflow.Define("checkout",
@@ -126,6 +127,27 @@ func batch(ctx context.Context, run *workflow.Run, orders []Order) ([]string, er
 		children = append(children, checkout.Start(ctx, run, workflow.StepID("order-"+order.ID), order))
 	}
 	return workflow.All(ctx, run, children...)
+}
+
+func countFailures(ctx context.Context, run *workflow.Run, orders []Order) (int, error) {
+	var children []workflow.Future[string]
+	for _, order := range orders {
+		children = append(children, checkout.Start(ctx, run, workflow.StepID("order-"+order.ID), order))
+	}
+	failures := 0
+	for _, child := range children {
+		_, err := child.Get(ctx)
+		if _, failed := errors.AsType[*workflow.ChildError](err); failed {
+			failures++
+		} else if err != nil {
+			return 0, err
+		}
+	}
+	return failures, nil
+}
+
+func triage(ctx context.Context, run *workflow.Run, ticket string) (agent.Output, error) {
+	return agent.Child.Call(ctx, run, "ask", agent.Input{Model: "main", Prompt: ticket})
 }
 
 func account(ctx context.Context, run *workflow.Run, balance int) (int, error) {

@@ -12,7 +12,7 @@ func TestGuidesShowTheCodeOfTheirExample(t *testing.T) {
 	t.Parallel()
 	const folder = "../../examples/guides/"
 	for _, name := range []string{
-		"change-a-workflow", "failures", "repeats", "schedules", "signals-and-children", "testing-workflows", "tools", "workflows",
+		"agents", "change-a-workflow", "failures", "repeats", "schedules", "signals-and-children", "testing-workflows", "tools", "workflows",
 	} {
 		page := doctest.Read(t, "../../docs/guides/"+name+".md")
 		for language, files := range map[string]string{"python": "*.py", "go": "*.go", "yaml\ntools:": "*.yaml"} {
