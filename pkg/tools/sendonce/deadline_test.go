@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/http/httptrace"
-	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -17,16 +16,27 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// pausedUntilLate simulates a process that freezes between its last check and its first byte. It
-// blocks while the request is being encoded, until the deadline has passed.
-func pausedUntilLate(ctx context.Context) (context.Context, *atomic.Bool) {
-	paused := &atomic.Bool{}
-	var once sync.Once
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		WroteHeaderField: func(string, []string) {
-			once.Do(func() { paused.Store(true); <-ctx.Done() })
-		},
-	}), paused
+// sendLate simulates a process that freezes between its last check and its first byte. It blocks
+// while the request is being encoded, until the deadline has passed. On a busy machine the deadline
+// can pass before that, during a handshake, so it then tries again with a longer one.
+func sendLate(t *testing.T, c *sendonce.Client, req sendonce.Request) sendonce.Exchange {
+	t.Helper()
+	for timeout := 500 * time.Millisecond; ; timeout *= 2 {
+		ctx := within(t, timeout)
+		var paused atomic.Bool
+		x := c.Do(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
+			WroteHeaderField: func(string, []string) {
+				paused.Store(true)
+				<-ctx.Done()
+			},
+		}), req)
+		if paused.Load() {
+			return x
+		}
+		if timeout > limit {
+			t.Fatalf("the request was never encoded: %v", x.Err)
+		}
+	}
 }
 
 func TestProcessResumedAfterDeadlineSendsNothing(t *testing.T) {
@@ -48,11 +58,10 @@ func TestProcessResumedAfterDeadlineSendsNothing(t *testing.T) {
 			}
 			before := len(r.received())
 
-			ctx, paused := pausedUntilLate(within(t, 100*time.Millisecond))
-			x := c.Do(ctx, post(r.url("/"), "{}"))
+			x := sendLate(t, c, post(r.url("/"), "{}"))
 			mustNotBeSent(t, x)
-			if !paused.Load() || x.Reused != tc.warm {
-				t.Errorf("paused %t, reused %t: this test proves nothing", paused.Load(), x.Reused)
+			if x.Reused != tc.warm {
+				t.Errorf("reused %t: this test proves nothing", x.Reused)
 			}
 			if !errors.Is(x.Err, context.DeadlineExceeded) {
 				t.Errorf("error %v does not say that it was too late", x.Err)
@@ -71,11 +80,7 @@ func TestProcessResumedAfterDeadlineSendsNothingOverHTTP2(t *testing.T) {
 	c := client(t, sendonce.Options{Idle: time.Minute, HTTP2: true})
 	mustSucceed(t, c.Do(within(t, limit), post(r.url("/"), "{}")))
 
-	ctx, paused := pausedUntilLate(within(t, 100*time.Millisecond))
-	mustNotBeSent(t, c.Do(ctx, post(r.url("/"), "{}")))
-	if !paused.Load() {
-		t.Error("it never paused: this test proves nothing")
-	}
+	mustNotBeSent(t, sendLate(t, c, post(r.url("/"), "{}")))
 	mustSucceed(t, c.Do(within(t, limit), post(r.url("/"), "{}")))
 	if r.seen() != 2 {
 		t.Errorf("the server saw %d requests, want 2", r.seen())
@@ -90,11 +95,7 @@ func TestDeadlineIsCheckedBelowTLS(t *testing.T) {
 	c := client(t, sendonce.Options{TLS: srv.Client().Transport.(*http.Transport).TLSClientConfig})
 	u := mustParse(t, srv.URL)
 
-	ctx, paused := pausedUntilLate(within(t, 500*time.Millisecond))
-	mustNotBeSent(t, c.Do(ctx, post(u, "{}")))
-	if !paused.Load() {
-		t.Error("it never paused: this test proves nothing")
-	}
+	mustNotBeSent(t, sendLate(t, c, post(u, "{}")))
 	mustSucceed(t, c.Do(within(t, limit), post(u, "{}")))
 	if seen.Load() != 1 {
 		t.Errorf("the server saw %d requests, want 1", seen.Load())

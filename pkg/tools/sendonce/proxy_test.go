@@ -183,11 +183,7 @@ func TestDeadlineIsCheckedBelowTLSInTunnel(t *testing.T) {
 		}
 		x := tunnel(t, m)
 		c := client(t, x.options(t, sendonce.Proxy{TLS: &tls.Config{RootCAs: proxyCA.Pool, MinVersion: tls.VersionTLS12}}))
-		ctx, paused := pausedUntilLate(within(t, 2*time.Second))
-		mustNotBeSent(t, c.Do(ctx, post(x.url, "{}")))
-		if !paused.Load() {
-			t.Error("it never paused: this test proves nothing")
-		}
+		mustNotBeSent(t, sendLate(t, c, post(x.url, "{}")))
 		mustSucceed(t, c.Do(within(t, limit), post(x.url, "{}")))
 		if x.seen.Load() != 1 {
 			t.Errorf("the remote saw %d requests, want 1", x.seen.Load())
