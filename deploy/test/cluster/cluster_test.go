@@ -98,7 +98,7 @@ func (s *site) validate() {
 metadata: {name: %[2]s.monitoring.coreos.com}, spec: {group: monitoring.coreos.com, scope: Namespaced, names: {kind: %[1]s, plural: %[2]s},
 versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`, crd[0], crd[1]))
 	}
-	s.run(`bases() { echo "$(go list -C "$REPOSITORY/deploy/test" -m -f '{{.Dir}}' "$1")/config/crd/bases"; }
+	s.run(`bases() { go mod download -C "$REPOSITORY/deploy/test" "$1"; echo "$(go list -C "$REPOSITORY/deploy/test" -m -f '{{.Dir}}' "$1")/config/crd/bases"; }
 kubectl create -f crds -f "$(bases github.com/cloudnative-pg/cloudnative-pg)/postgresql.cnpg.io_clusters.yaml" \
   -f "$(bases github.com/kedacore/keda/v2)/keda.sh_scaledobjects.yaml"
 for attempt in {1..100}; do kubectl wait crd --all --for condition=Established && break; done # it fails while a status is null
