@@ -116,7 +116,7 @@ accept: ## Run the acceptance experiments and print a report
 .PHONY: programs
 programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: the first seed)
 	@.ci/setup.sh demo
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms$$' ./test/property/replay
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms(InMemory)?$$' ./test/property/replay
 
 .PHONY: operators
 operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed; ONLY=advice or changes: one kind of seed)

@@ -58,7 +58,7 @@ quick() {
 # The tiers more and rare divide their work by these lists.
 rare_suites=(test/e2e/{agent,failover,fieldcases,load,mcp,mcpendpoint,repeat,tools} test/property/{model,operator,replay,verdict})
 # These are `make programs`, `make operators` and `make ordinary`.
-generated='^TestGenerated(Programs|Operators|Days)$'
+generated='^TestGenerated(Programs|ProgramsInMemory|Operators|Days)$'
 runbooks=$(tests_in test/docs/{moving,readme,release,runbook}_test.go)
 rare_files='^(internal/console/|internal/cli/cost|pkg/store/doctor_size)'
 files_without_race() { grep -rlx --include='*_test.go' '//go:build full && !race' pkg internal; }

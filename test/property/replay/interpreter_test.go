@@ -307,7 +307,9 @@ func (e *execution) child(ctx context.Context, path string, s statement) error {
 // do runs a local step. A flaky one fails until the workflow has returned its error or gone on.
 func (e *execution) do(ctx context.Context, path string, s statement) error {
 	id := workflow.StepID(path)
-	fn := func(context.Context) (json.RawMessage, error) {
+	fn := func(ctx context.Context) (json.RawMessage, error) {
+		e.use("Progress")
+		workflow.Progress(ctx, path)
 		switch {
 		case e.repaired.Load():
 		case s.Variant == "broken":
