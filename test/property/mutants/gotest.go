@@ -45,6 +45,7 @@ func goTest(ctx context.Context, dir string, tests ...test) (result, error) {
 	args := []string{
 		"test", "-json", "-count=1", "-failfast", "-timeout", testLimit.String(), "-vet=off", "-tags=full",
 		"-run", "^(" + strings.Join(names, "|") + ")$",
+		"-o", "bin/tests/", // a binary that is kept is linked again only if its Go code has changed
 	}
 	cmd := exec.CommandContext(ctx, "go", append(args, pkgs...)...)
 	cmd.Dir = dir

@@ -37,7 +37,19 @@ func copyTree(ctx context.Context, root string) (tree, error) {
 			return tree{}, err
 		}
 	}
+	if err := readSQLFromDisk(dir); err != nil {
+		t.remove()
+		return tree{}, err
+	}
 	return t, nil
+}
+
+// readSQLFromDisk makes the copy read its migrations at run time instead of embedding them. Most
+// mutants change only SQL, and would otherwise recompile every package that uses the database.
+func readSQLFromDisk(dir string) error {
+	folder := filepath.Join(dir, "migrations")
+	source := fmt.Appendf(nil, "package migrations\n\nimport \"os\"\n\nvar files = os.DirFS(%q)\n", folder)
+	return os.WriteFile(filepath.Join(folder, "embed.go"), source, 0o600)
 }
 
 func copyFile(from, to, name string) error {
