@@ -46,17 +46,32 @@ func (b *bundle) expired(run protocol.RunID) bool {
 
 const lockLease = `SELECT FROM leasehold.worker_leases WHERE run_id = $1 FOR UPDATE`
 
+// waitPastExpiry makes a call wait for the lock of a live lease until that lease has expired, and returns its error.
+// On a busy machine the lease can expire before the wait begins, which proves nothing, so it then starts over.
+func (b *bundle) waitPastExpiry(statement string, call func(*held) error) error {
+	b.t.Helper()
+	for range 20 {
+		h := b.acquire(b.task(nil), 500*time.Millisecond)
+		release := b.hold(lockLease, h.lease.RunID.String())
+		done := make(chan error, 1)
+		go func() { done <- call(h) }()
+		b.until("the call's wait", func() bool { return b.waits(statement) })
+		wasLive := !b.expired(h.lease.RunID)
+		b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
+		release()
+		if err := <-done; wasLive {
+			return err
+		}
+	}
+	b.t.Fatal("the lease always expired before the call began to wait")
+	return nil
+}
+
 func TestARenewalThatWaitedPastExpiryDoesNotReviveTheLease(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.acquire(b.task(nil), 300*time.Millisecond)
-	release := b.hold(lockLease, h.lease.RunID.String())
-	done := make(chan error, 1)
-	go func() { done <- b.worker.ConfirmLease(b.ctx, h.lease, ttl) }() // may wait 3 s
-	b.until("the renewal's wait", func() bool { return b.waits("renew_leases") })
-	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
-	release()
-	if err := <-done; !errors.Is(err, protocol.ErrLeaseLost) {
+	err := b.waitPastExpiry("renew_leases", func(h *held) error { return b.worker.ConfirmLease(b.ctx, h.lease, ttl) })
+	if !errors.Is(err, protocol.ErrLeaseLost) {
 		t.Fatalf("renewal after the wait: %v", err)
 	}
 }
@@ -64,15 +79,9 @@ func TestARenewalThatWaitedPastExpiryDoesNotReviveTheLease(t *testing.T) {
 func TestAWriteThatWaitedPastExpiryIsRefused(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.acquire(b.task(nil), 300*time.Millisecond)
-	release := b.hold(lockLease, h.lease.RunID.String())
-	done := make(chan store.WriteResult, 1)
-	go func() { done <- h.write(store.WriteComplete, nil) }()
-	b.until("the write's wait", func() bool { return b.waits("commit_") })
-	b.until("the lease's expiry", func() bool { return b.expired(h.lease.RunID) })
-	release()
-	if r := <-done; !errors.Is(r.Err, protocol.ErrLeaseLost) {
-		t.Fatalf("write after the wait: %v", r.Err)
+	err := b.waitPastExpiry("commit_", func(h *held) error { return h.write(store.WriteComplete, nil).Err })
+	if !errors.Is(err, protocol.ErrLeaseLost) {
+		t.Fatalf("write after the wait: %v", err)
 	}
 }
 
