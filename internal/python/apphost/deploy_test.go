@@ -49,6 +49,30 @@ func TestRemovedCallDoesNotAnswerACallAfterAWait(t *testing.T) {
 	app.play(`< {"op":"reply","ref":21,"value":"balance"}`)
 }
 
+// The operator's permission covers one cause, so the first cause must be the one that each replay finds.
+func TestBlockAfterANewSignalHasTheCauseOfItsReplay(t *testing.T) {
+	const (
+		request  = `> {"op":"signal","ref":1,"id":"go","name":"go","alone":true}`
+		validate = `
+			< {"op":"validate","ref":1}
+			> {"op":"result","ref":1}`
+		reply = `
+			< {"op":"reply","ref":1}`
+		wait = request + reply
+	)
+	s := setup(t)
+	app := s.paidDeposit()
+	s.signal("go", `7`)
+	app.replay().play(request + validate + validate + reply).play(payBalance).play(`< closed`)
+	s.execution().play(wait).play(payBalance).play(`< closed`)
+	app = s.continued("a recorded call was skipped").play(wait).play(payBalance)
+	s.succeed("pay", `"balance"`)
+	app.play(`< {"op":"reply","ref":21,"value":"balance"}`)
+	if s.hasRecord("the request changed") {
+		t.Error("the run was first blocked for another cause")
+	}
+}
+
 func TestExcusedCallsAreNotSentAgain(t *testing.T) {
 	const newCall = `> {"op":"call","ref":1,"name":"refund","value":{},"alone":true}`
 	s := setup(t)

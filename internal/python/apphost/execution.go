@@ -84,8 +84,8 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 		if err != nil {
 			return nil, err
 		}
-		if followsUnreadReply(m) && e.engine.Wrote() {
-			// The next execution gets the committed reply at once. It writes nothing before this point, so it does not return here.
+		if (followsUnreadReply(m) || isChangedCall(m)) && e.engine.Wrote() {
+			// The next execution reads what this one has committed. It writes nothing before this point, so it does not return here.
 			e.worker.Interrupt(hosting.ErrReplay)
 			return nil, hosting.ErrReplay
 		}

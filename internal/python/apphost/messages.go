@@ -220,6 +220,8 @@ type callRequest struct {
 
 	// derived says that the worker has chosen ID.
 	derived bool
+	// changed says that ID is that of a recorded call with another request.
+	changed bool
 	// passed is the value of sequence.passed when the call arrived.
 	passed int
 	// timedOut is the timeout that a call with ForModel has turned into text.

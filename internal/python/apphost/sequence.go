@@ -57,6 +57,13 @@ func (s *sequence) isAhead(recorded protocol.StepID, call *callRequest) bool {
 	return s.rank[recorded] > call.passed
 }
 
+// isChangedCall reports whether m was paired with a recorded call. That depends on the steps that are recorded, so a replay
+// can decide otherwise if this execution has added one, such as a signal. An operator would then have allowed the wrong mismatch.
+func isChangedCall(m message) bool {
+	call, ok := m.(*callRequest)
+	return ok && call.changed
+}
+
 // endsWith reports whether no recorded step is expected after r.
 func (s *sequence) endsWith(r message) bool {
 	return len(s.expected) == 0 || len(s.expected) == 1 && slices.Contains(r.steps(), s.expected[0])
@@ -69,7 +76,9 @@ func (s *sequence) next(ctx context.Context, arrivals *inbox) (message, error) {
 		s.receive(arrivals)
 		if r := s.take(expired); r != nil {
 			if call, ok := r.(*callRequest); ok && call.derived && s.isNew(call) {
-				call.ID = s.naming.asChanged(call, func(id protocol.StepID) bool { return s.isAhead(id, call) })
+				paired := s.naming.asChanged(call, func(id protocol.StepID) bool { return s.isAhead(id, call) })
+				call.changed = paired != call.ID
+				call.ID = paired
 			}
 			for _, id := range r.steps() {
 				s.passed = max(s.passed, s.rank[id])
