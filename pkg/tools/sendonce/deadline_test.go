@@ -33,6 +33,7 @@ func sendLate(t *testing.T, c *sendonce.Client, req sendonce.Request) sendonce.E
 		if paused.Load() {
 			return x
 		}
+		mustNotBeSent(t, x)
 		if timeout > limit {
 			t.Fatalf("the request was never encoded: %v", x.Err)
 		}
