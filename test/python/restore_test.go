@@ -5,6 +5,7 @@ package python_test
 import (
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -51,4 +52,55 @@ func TestCallsThatALookupFindsAfterARestoreNeedNoDecision(t *testing.T) {
 	s.cli("failover", "open", "--reason=recovered")
 	s.cli("failover", "release", "--all", "--reason=compared")
 	s.expectSuccess(append(tasks, "unsent"), "first", "receipt of first")
+}
+
+func TestLookupCannotRuleOutTheUndoOfACallThatWasRecordedByHand(t *testing.T) {
+	t.Parallel()
+	const queried = "config: {capabilities: {class: operation_query}}"
+	s := newSite(t, "letters:app", "[withdrawn]", "[{name: post, "+queried+"}, {name: recall, "+queried+"}]")
+	run := s.submitAs("letter", "withdrawn")
+	dump := filepath.Join(t.TempDir(), "dump")
+	s.postgres("pg_dump", "--schema=leasehold", "--format=custom", "--file", dump)
+	s.startServers(s.workflows, s.tools)
+	worker := s.Start("leasehold", s.As("worker"), lab.WithFile(s.File(s.config)))
+	dispatcher := s.Start("leasehold", s.As("dispatcher"), lab.WithFile(s.File(s.config)))
+	s.awaitCause(run, "never")
+	s.Cancel(run).Must(t)
+	s.await("the undos end", func() bool { return s.unfinished() == 0 })
+	worker.Kill()
+	dispatcher.Kill()
+
+	s.postgres("pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
+	s.startRoles("worker", "dispatcher", "reconciler")
+	s.cli("failover", "acknowledge", "--fenced", "--no-dispatch", "--reason=restored")
+	audit := func() string { return s.cli("failover", "audit", "--apply", "--wait=1m", "--reason=found") }
+	heldCall := func() (id string) {
+		s.await("a call is held", func() bool {
+			id = s.Text(`SELECT coalesce(min(operation_id), '') FROM leasehold.tool_operations WHERE status = 'prepared'`)
+			return id != ""
+		})
+		return id
+	}
+	recordByHand := func(result string) {
+		if found := audit(); !strings.Contains(found, "may have used another id") {
+			t.Fatalf("the audit does not ask for a search at the service:\n%s", found)
+		}
+		id := heldCall()
+		s.cli("operation", "resolve", id, "--happened", "--remote-id", id, "--result", result, "--reason=seen")
+	}
+	recordByHand(`{"text": "receipt of changed"}`)
+	s.awaitCause(run, "never")
+	s.Cancel(run).Must(t)
+	recordByHand(`"recalled"`)
+
+	if s.Text(`SELECT fixed::text FROM leasehold.read_held_call($1, '{}')`, heldCall()) != "true" {
+		t.Error("the audit has found the first letter by its id, but doubts the id of its undo")
+	}
+	audit()
+	s.cli("failover", "open", "--reason=recovered")
+	s.cli("failover", "release", "--all", "--reason=compared")
+	s.await("the undos end", func() bool { return s.unfinished() == 0 })
+	if got, want := s.service.effects("letter"), []string{"same", "changed", "recall changed", "recall same"}; !slices.Equal(got, want) {
+		t.Errorf("the effects are %q, want %q", got, want)
+	}
 }

@@ -69,7 +69,7 @@ type HeldCall struct {
 	Status protocol.OperationStatus
 	// SettleLeft is the time until a query is sure to see a lost send.
 	SettleLeft time.Duration
-	// Fixed is set if its id stands for the same request in the lost history.
+	// Fixed is set if the lost history would have made this call with the same id and request.
 	Fixed bool
 	// Settled is set if an operator has marked it compensated.
 	Settled bool

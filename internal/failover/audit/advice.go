@@ -11,7 +11,8 @@ func Remedies(found []*Difference) (lines []string) {
 	const resolve = "leasehold operation resolve ID --happened --remote-id REMOTE --result JSON --reason WHY"
 	const rejected = "the release sends these, but one with status unknown may still need review. If one was rejected and its workflow went on, deny it, so that the next audit shows what followed"
 	for _, remedy := range []struct{ verdict, text string }{
-		{MayHaveHappened, `look for each request ("leasehold operation show ID") at its service, also if its tool has a key. If it took effect: ` + resolve},
+		{MayHaveHappened, `look for each request ("leasehold operation show ID") at its service, also if its tool has a key. ` +
+			"A model or code from before a deploy may have sent it with other arguments. If it took effect in either form: " + resolve},
 		{auditNotListed, rejected},
 		{auditNotFound, rejected},
 		{auditUndo, "look for this undo at its service. If it is there, first record the task's calls that have happened, and audit again. If this row stays, cancel the task"},

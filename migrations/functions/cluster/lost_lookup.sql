@@ -7,6 +7,22 @@ CREATE OR REPLACE FUNCTION leasehold.looks_elsewhere(p_tool text, p_sender jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT lost_path_differs(p_tool, p_sender, 'call') OR lost_path_differs(p_tool, p_sender, 'query') $$;
 
+-- undoes_uncertain_id reports whether p undoes a call that the lost history may have made under another id: an operator
+-- has recorded that call, and no audit has found it under its present id. An undo's id is derived from its call's,
+-- so a query for p would miss the lost undo.
+CREATE OR REPLACE FUNCTION leasehold.undoes_uncertain_id(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_call_id text := (SELECT s.step ->> 'operation_id' FROM agent_runs r, jsonb_array_elements(r.input -> 'steps') AS s(step)
+                     WHERE r.run_id = p.run_id AND r.workflow = 'compensation' AND s.step ->> 'id' = p.step_id LIMIT 1);
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM tool_operations o, lost_history l
+    WHERE o.operation_id = v_call_id AND o.resolved_by = 'operator' AND o.registered_incarnation >= l.incarnation
+      AND NOT has_fixed_request(o)
+      AND NOT EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = v_call_id AND e.recorded_as = v_call_id));
+END $$;
+
 -- read_held_call returns a call that has the hold 'failover'. p_sender describes the caller's tool (sender.sql).
 CREATE OR REPLACE FUNCTION leasehold.read_held_call(p_id text, p_sender jsonb) RETURNS TABLE (
   task_id text, status text, run_id uuid, step_id text, request_digest text, request_body jsonb, capabilities jsonb, remote_id text,
@@ -20,8 +36,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
          -- A call of the lost history may still have been running at the acknowledgement.
          coalesce(milliseconds(l.acknowledged_at + capability_ms(o.capabilities, 'settle_ms') - now()
            + greatest(capability_ms(o.capabilities, 'max_request_ms'), capability_ms(p_sender -> 'capabilities', 'max_request_ms'))), 0),
-         (o.registered_incarnation < l.incarnation OR has_fixed_request(o)) IS TRUE, o.settled_at IS NOT NULL,
-         looks_elsewhere(o.tool_name, p_sender),
+         (o.registered_incarnation < l.incarnation OR (has_fixed_request(o) AND NOT undoes_uncertain_id(o))) IS TRUE,
+         o.settled_at IS NOT NULL, looks_elsewhere(o.tool_name, p_sender),
          EXISTS (SELECT FROM rules_of(o.tool_name) r WHERE lacks_data_rule(p_sender, r.rules))
   FROM tool_operations o JOIN agent_tasks t ON t.task_id = root_task(o.run_id) LEFT JOIN lost_history l ON true
   WHERE o.operation_id = p_id AND has_hold(p_id, 'failover')
