@@ -51,14 +51,15 @@ func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
 	case d.Repeats:
 		return "`run continue` needs --repeat-effects, because it may repeat an effect under a new name. It would send " + d.Sends + ", although " + standing + "."
 	case d.Sends != "" && len(skips) > 0:
-		return "`run continue` would send " + d.Sends + ", although " + standing + "."
+		return "`run continue` would send " + d.Sends + ", although " + standing +
+			". Later calls are sent too. If you have moved and changed a skipped call, do not continue: it would take effect again."
 	case d.Sends != "":
 		return "`run continue` would send " + d.Sends + ", and skip " + m.Recorded + "."
 	case len(skips) > 0:
 		return "`run continue` would end the run as the current code does, although " + standing + "."
 	case len(d.Fields) > 0:
 		return "`run continue` would keep " + m.Recorded + " as it is, and never send the change of " + strings.Join(d.Fields, ", ") +
-			". If you have inserted or moved a call, do not continue: that call would get the recorded one's result."
+			". If you have inserted, removed or moved a call, do not continue: another call would get the recorded one's result."
 	}
 	return "`run continue` would go on with the current code, past " + m.Recorded + ". A changed call keeps its recorded outcome, and a new call is sent."
 }
