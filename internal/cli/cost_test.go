@@ -3,6 +3,7 @@
 package cli_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"html"
@@ -128,7 +129,11 @@ func (m *meter) send(request string) (status int, output string) {
 func (m *meter) flushIdle(ctx context.Context) []uint32 {
 	pids := []uint32{m.stats.PgConn().PID()}
 	for _, pool := range []*pgxpool.Pool{m.Worker.Pool(), m.Dispatcher.Pool(), m.Operator.Pool(), m.Reconciler.Pool(), m.Probe()} {
-		for _, conn := range pool.AcquireAllIdle(ctx) {
+		// The next request gets the connection that is released last. It must always be the same one, because
+		// PostgreSQL plans a statement's first five executions on each connection, and planning reads buffers.
+		idle := pool.AcquireAllIdle(ctx)
+		slices.SortFunc(idle, func(a, b *pgxpool.Conn) int { return cmp.Compare(b.Conn().PgConn().PID(), a.Conn().PgConn().PID()) })
+		for _, conn := range idle {
 			pids = append(pids, conn.Conn().PgConn().PID())
 			_, err := conn.Exec(ctx, `SELECT pg_stat_force_next_flush()`)
 			conn.Release()
