@@ -1,6 +1,7 @@
 package load_test
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -59,6 +60,28 @@ func (m mailer) untilPaused() {
 	})
 }
 
+// countPauses counts the pauses of the whole tool in a dispatcher's log. A call that fails during a pause
+// can extend it, which is logged like a new one and is not counted.
+func countPauses(t *testing.T, dispatcher *lab.Process) (n int) {
+	t.Helper()
+	var end time.Time
+	for _, record := range dispatcher.Records("claiming of a tool is paused") {
+		if record["tenant"] != "" {
+			continue
+		}
+		at, badTime := time.Parse(time.RFC3339Nano, fmt.Sprint(record["time"]))
+		length, badLength := time.ParseDuration(fmt.Sprint(record["pause"]))
+		if err := errors.Join(badTime, badLength); err != nil {
+			t.Fatal(err)
+		}
+		if at.After(end) {
+			n++
+		}
+		end = at.Add(length)
+	}
+	return n
+}
+
 func TestGoodCallsPassBadRecords(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ bad, status int }{{60, 500}, {1000, 500}, {60, 409}} {
@@ -80,12 +103,12 @@ func TestGoodCallsPassBadRecords(t *testing.T) {
 			m.Until("the good calls are queued", func() bool {
 				return m.Number(`SELECT count(*) FROM leasehold.tool_operations`) == int64(c.bad+20)
 			})
-			pauses := func() int { return dispatcher.Count("claiming of a tool is paused", `"tenant":""`) }
-			before := pauses()
+			before := countPauses(t, dispatcher)
 			m.Until("the good calls have succeeded", func() bool { return m.calls("succeeded") == 20 })
-			t.Logf("they took %s, and %d more pauses began", time.Since(began), pauses()-before)
+			pauses := countPauses(t, dispatcher) - before
+			t.Logf("they took %s, and %d more pauses began", time.Since(began), pauses)
 			// One may follow a probe that was in flight, and one the bad calls that leave with the last good ones.
-			if pauses()-before > 2 {
+			if pauses > 2 {
 				t.Error("want at most 2")
 			}
 		})
