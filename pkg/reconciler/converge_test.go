@@ -108,21 +108,21 @@ func TestUnexecutedOperationIsResentUntilToolRecovers(t *testing.T) {
 // and the resource was created twice.
 func TestAbsenceIsProofOnlyAfterSettleWindow(t *testing.T) {
 	t.Parallel()
+	// The window is longer than maxRequest, and the first query falls inside it even on a busy machine.
+	// The second query follows its end.
+	const window = 4 * time.Second
 	for name, tc := range map[string]struct {
 		visible bool
-		window  time.Duration
 		want    protocol.OperationStatus
 	}{
-		// The window is long enough that the first query falls inside it even on a busy machine.
-		// The second query follows its end.
-		"the effect becomes visible late": {visible: true, window: 4 * time.Second, want: protocol.OperationSucceeded},
-		"the effect never happened":       {visible: false, window: time.Second, want: protocol.OperationFailedFinal},
+		"the effect becomes visible late": {visible: true, want: protocol.OperationSucceeded},
+		"the effect never happened":       {visible: false, want: protocol.OperationFailedFinal},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := setup(t)
 			settling := queried()
-			settling.SettleMS, settling.AbsenceIsProof = tc.window.Milliseconds(), true
+			settling.SettleMS, settling.AbsenceIsProof = window.Milliseconds(), true
 			began := time.Now() // the window starts later, at the send
 			id := b.unknownOperation(t, "pay", settling, tools.Unknown, tc.visible)
 			var asked atomic.Int32
@@ -139,7 +139,7 @@ func TestAbsenceIsProofOnlyAfterSettleWindow(t *testing.T) {
 			switch n := b.remote.Queries(id); {
 			case tc.visible && n != 2:
 				t.Errorf("concluded after %s and %d queries", took, n)
-			case !tc.visible && (took < tc.window || n > 8):
+			case !tc.visible && (took < window+maxRequest*time.Millisecond || n > 8):
 				t.Errorf("concluded after %s and %d queries", took, n)
 			}
 			if arrived := b.remote.Arrivals(id); arrived > 1 {
@@ -170,9 +170,7 @@ func TestInconclusiveAbsenceIsQueriedWithBackoff(t *testing.T) {
 func TestOperationInProgressIsPolledUntilDone(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	patient := queried()
-	patient.MaxRequestMS = 2000 // a poll that times out would be counted twice
-	id := b.unknownOperation(t, "pay", patient, tools.InProgress, true)
+	id := b.unknownOperation(t, "pay", queried(), tools.InProgress, true)
 	var polls atomic.Int32
 	b.remote.Query(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
 		if polls.Add(1) > 3 {
@@ -181,7 +179,7 @@ func TestOperationInProgressIsPolledUntilDone(t *testing.T) {
 		w.WriteHeader(http.StatusAccepted)
 		return false
 	})
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", patient, 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	if n := b.remote.Queries(id); n != 4 || b.remote.Arrivals(id) != 1 {
 		t.Errorf("%d polls, %d arrivals", n, b.remote.Arrivals(id))

@@ -40,7 +40,6 @@ func (s *countedCalls) GrantLimitedResend(
 func TestPollClaimsOnlyForToolsWithDueOperations(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
-	c.MaxRequestMS = 2000
 	st, list := &countedCalls{Store: b.Reconciler}, slices.Repeat([]tools.Tool{b.remote.Tool(t, "pay", c, 4, nil)}, 1000)
 	for i := range list {
 		list[i].Name = fmt.Sprint("tool", i)
@@ -56,7 +55,6 @@ func TestPollClaimsOnlyForToolsWithDueOperations(t *testing.T) {
 func TestResendWaitsForAFleetSlot(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
-	c.MaxRequestMS = 2000
 	id := b.unknownOperation(t, "pay", c, tools.NotSent, false)
 	b.Plan("pay", c, `{}`)
 	held := b.claim(t, "pay", time.Hour)

@@ -37,7 +37,6 @@ func TestAcceptedOperationIsPolledAtReturnedAddress(t *testing.T) {
 	b := setup(t)
 	c := unkeyed()
 	c.Polls = true
-	c.MaxRequestMS = 2000 // it limits the timeout, and a poll that times out never reads Retry-After
 	id := b.accepted(t, "render", c, b.remote.URL+"/effects")
 	b.remote.Seed(id)
 	b.remote.Query(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {

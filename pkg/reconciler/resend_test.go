@@ -36,7 +36,6 @@ func (s *lostGrant) GrantResend(ctx context.Context, c protocol.Claim, call prot
 func TestGrantIsRecoveredAfterLostReply(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
-	c.MaxRequestMS = 2000
 	id := b.unknownOperation(t, "mail", c, tools.NotSent, false)
 	cfg := fast()
 	cfg.ClaimTTL = 10 * time.Second

@@ -17,9 +17,9 @@ import (
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
-// maxRequest is short, because a resend waits this many milliseconds after the end of the last
-// claim.
-const maxRequest = 300
+// maxRequest limits the tools' timeout, in milliseconds. It must suffice on a busy machine, because tests count
+// requests. A longer one slows the tests: a resend waits this long after the end of the last claim.
+const maxRequest = 2000
 
 func keyed() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassIdempotencyKey, MaxRequestMS: maxRequest, RetentionMS: time.Hour.Milliseconds()}
@@ -27,13 +27,6 @@ func keyed() tools.Capabilities {
 
 func queried() tools.Capabilities {
 	return tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: maxRequest}
-}
-
-// slowQueried is like queried, with a request timeout that allows for a slow query.
-func slowQueried() tools.Capabilities {
-	c := queried()
-	c.MaxRequestMS = 2000
-	return c
 }
 
 func unkeyed() tools.Capabilities {

@@ -123,7 +123,7 @@ func TestDrainStoresResultOfQueryInFlight(t *testing.T) {
 		<-leave
 		return true
 	})
-	stop := ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", slowQueried(), 4, nil)))
+	stop := ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
 	<-asked
 	time.AfterFunc(200*time.Millisecond, func() { close(leave) }) // during the drain
 	if err := stop(); err != nil {
