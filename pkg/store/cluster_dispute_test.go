@@ -58,6 +58,33 @@ func TestDisputedWindowHoldsARepeatUntilProcessesAgree(t *testing.T) {
 	}
 }
 
+func TestWindowThatIsDismissedDuringADecisionStopsNoCall(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.reportTools("lax", toolRules{"pay": {}})
+	stray := b.reportTools("stray", toolRules{"pay": {OnceWithinMS: dayMS}})
+	b.call("pay", classNone, `{}`)
+	second := b.call("pay", classNone, `{}`)
+	b.finishNext("pay", protocol.OperationSucceeded)
+	stray.again(0)
+
+	// The decision reads this table after the window, and before it looks for a dispute.
+	release := b.hold(`LOCK TABLE leasehold.intent_resources`)
+	done := make(chan error, 1)
+	go func() {
+		_, err := b.worker.DecideRepeats(b.ctx)
+		done <- err
+	}()
+	b.until("the decision waits", func() bool {
+		return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'relation'`) == "1"
+	})
+	b.dismiss("stray")
+	release()
+	b.noError(<-done)
+	b.decideRepeats()
+	b.wantClaimed("pay", second.ID)
+}
+
 func TestRestartingRoleGoesOnDisputingAWindow(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -151,7 +151,9 @@ BEGIN
     PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
     PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
-  ELSIF awaits_recovery(p) OR stop_is_disputed(p, p_op.tool_name, v_at) THEN
+  -- A dismissal that has committed since relax_repeat has ended both the window and its dispute. So the window is read
+  -- again, in the same snapshot as the dispute. If it has changed, the next pass decides.
+  ELSIF awaits_recovery(p) OR stop_is_disputed(p, p_op.tool_name, v_at) OR relaxed_capabilities(p_op) <> p_op.capabilities THEN
     RETURN NULL;
   END IF;
 
