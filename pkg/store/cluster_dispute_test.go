@@ -85,6 +85,46 @@ func TestWindowThatIsDismissedDuringADecisionStopsNoCall(t *testing.T) {
 	b.wantClaimed("pay", second.ID)
 }
 
+func TestWindowThatIsDismissedDuringARegistrationStopsNoCall(t *testing.T) {
+	t.Parallel()
+	for _, subject := range []string{"shop.pay", "shop.*"} {
+		t.Run(subject, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			b.reportTools("lax", toolRules{subject: {}})
+			b.reportTools("stray", toolRules{"shop.pay": {OnceWithinMS: dayMS}}).again(0)
+			b.call("shop.pay", classNone, `{}`)
+			b.finishNext("shop.pay", protocol.OperationSucceeded)
+
+			commit := b.hold(`SELECT leasehold.dismiss_report('stray', $1, $2)`, ann.Name, ann.Reason)
+			registered := make(chan protocol.OperationID, 1)
+			go func() {
+				defer close(registered)
+				registered <- b.call("shop.pay", classNone, `{}`).ID
+			}()
+			b.until("the registration has ended or waits", func() bool {
+				return len(registered) == 1 ||
+					b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = 'advisory'`) == "1"
+			})
+			commit()
+			second := <-registered
+			b.decideRepeats()
+			b.wantClaimed("shop.pay", second)
+		})
+	}
+}
+
+func TestOpenRegistrationDelaysNoDismissal(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.reportTools("lax", toolRules{"pay": {}})
+	b.reportTools("stray", toolRules{"pay": {OnceWithinMS: dayMS}}).again(0)
+	b.hold(`SELECT leasehold.await_relaxation()`)
+	if done := b.dismissReports(rules.Dismissal{Process: "stray"}); len(done.Changes) != 1 {
+		t.Errorf("the dismissal has changed %v, want the rules of one tool", done.Changes)
+	}
+}
+
 func TestRestartingRoleGoesOnDisputingAWindow(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -109,7 +109,7 @@ BEGIN
   IF p_basis IS NULL THEN
     v_new := NULL;
     DELETE FROM tool_rules t WHERE t.tool_name = p_tool;
-    UPDATE tool_rules t SET relaxed_at = p_at WHERE t.tool_name = tool_pattern(p_tool) AND v_old.rules ? 'once_within_ms';
+    UPDATE tool_rules t SET relaxed_at = begin_relaxation() WHERE t.tool_name = tool_pattern(p_tool) AND v_old.rules ? 'once_within_ms';
   ELSE
     v_new.rules := combined_rules(p_tool, (SELECT x.rules FROM rules_of(p_tool) x));
     v_new.disputed := disputed_members(p_tool, v_new.rules);
@@ -123,7 +123,8 @@ BEGIN
       keys_changed_at = CASE WHEN (differing_members(t.rules, v_new.rules) || t.disputed) && v_keys
                                OR (v_new.rules ? 'once_within_ms' AND NOT t.rules ? 'once_within_ms') THEN p_at ELSE t.keys_changed_at END,
       schemas_changed_at = CASE WHEN t.schemas <> v_new.schemas OR 'checks_input' = ANY (t.disputed) THEN p_at ELSE t.schemas_changed_at END,
-      relaxed_at = CASE WHEN capability_ms(v_new.rules, 'once_within_ms') < capability_ms(t.rules, 'once_within_ms') THEN p_at ELSE t.relaxed_at END;
+      relaxed_at = CASE WHEN capability_ms(v_new.rules, 'once_within_ms') < capability_ms(t.rules, 'once_within_ms')
+                        THEN begin_relaxation() ELSE t.relaxed_at END;
   END IF;
   IF coalesce(v_old.rules, '{}') <> coalesce(v_new.rules, '{}') THEN
     PERFORM write_audit(p_actor, 'rules', NULL, NULL, NULL, 'the reported rules have changed', jsonb_build_object(

@@ -83,6 +83,7 @@ DECLARE
   v_waiting text[];
 BEGIN
   IF EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
+    PERFORM await_relaxation();
     SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
   END IF;
   SELECT bool_or(o.effect_version > 1) AS versions, bool_or(o.capabilities ? 'intent_key') AS intent_keys,

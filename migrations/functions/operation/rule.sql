@@ -162,6 +162,27 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
 $$;
 
+-- begin_relaxation returns relaxed_at for a transaction that shortens or removes a once_within. Until that commits, others
+-- still read the old window. A call that got it then would be newer than relaxed_at, and would keep it. The lock prevents that.
+CREATE OR REPLACE FUNCTION leasehold.begin_relaxation() RETURNS timestamptz
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM pg_advisory_xact_lock(hashtextextended('rule relaxation', 2));
+  RETURN clock_timestamp();
+END $$;
+
+-- await_relaxation waits for a transaction that has called begin_relaxation. A registration calls it after reading the clock
+-- and before reading the rules, so it either gets the new window or is older than relaxed_at.
+CREATE OR REPLACE FUNCTION leasehold.await_relaxation() RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM pg_advisory_xact_lock_shared(hashtextextended('rule relaxation', 2));
+  -- Rolling the block back releases the lock, so that a slow registration delays no report or dismissal.
+  RAISE raise_exception;
+EXCEPTION WHEN raise_exception THEN
+  NULL;
+END $$;
+
 -- relaxed_capabilities returns the capabilities of a waiting repeat. If the once_within in force was shortened or removed
 -- after the repeat's registration, they have that change.
 CREATE OR REPLACE FUNCTION leasehold.relaxed_capabilities(p leasehold.tool_operations) RETURNS jsonb
