@@ -91,3 +91,29 @@ func TestRefusedSharedWriteWritesNothing(t *testing.T) {
 		t.Errorf("got\n%s\nwant\n%s", after, before)
 	}
 }
+
+func TestWindowThatIsReportedDuringASharedWriteGuardsEveryCall(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	holder, other, repeat := h.planEntry("a", keyed, `1`), h.planEntry("b", keyed, `2`), h.planEntry("c", keyed, `1`)
+
+	// The write inserts into this table after it has checked the rules, and before it registers the calls.
+	release := b.hold(`LOCK TABLE leasehold.run_journal IN SHARE MODE`)
+	done := make(chan error, 1)
+	go func() { done <- b.worker.Commit(b.ctx, h.sharing(holder, other, repeat)).Err }()
+	b.until("the write waits", func() bool { return b.waitsForLock("relation") })
+	b.reportTools("new", toolRules{"pay": {OnceWithinMS: dayMS}})
+	release()
+	b.noError(<-done)
+
+	// A claim that gives calls their rules may leave them to the next claim.
+	claimed := append(b.claim("pay", 10, ttl), b.claim("pay", 10, ttl)...)
+	if len(claimed) != 2 {
+		t.Fatalf("claimed %d calls, want one of each intent", len(claimed))
+	}
+	for _, c := range claimed {
+		b.finish(c, protocol.OperationSucceeded)
+	}
+	b.wantStopped(refund{h, holder.Operations[0]}, refund{h, repeat.Operations[0]})
+}

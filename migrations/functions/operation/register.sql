@@ -82,7 +82,9 @@ DECLARE
   v_has     record;
   v_waiting text[];
 BEGIN
-  IF EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
+  -- Spaced items cannot get an intent here, and check_entries has found that they lack no rule. If a process has
+  -- reported one since then, they get it before their first claim.
+  IF p_spacing = '0' AND EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
     PERFORM await_relaxation();
     SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
   END IF;
