@@ -33,12 +33,6 @@ func (b *bundle) wantCause(id protocol.OperationID, texts ...string) {
 	}
 }
 
-// waitsForLock reports whether a session waits for a lock of a kind, such as "relation".
-func (b *bundle) waitsForLock(kind string) bool {
-	b.t.Helper()
-	return b.text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database() AND wait_event = $1`, kind) != "0"
-}
-
 func TestDisputedWindowHoldsARepeatUntilProcessesAgree(t *testing.T) {
 	t.Parallel()
 	for _, isStray := range []bool{true, false} {
@@ -82,7 +76,7 @@ func TestWindowThatIsDismissedDuringADecisionStopsNoCall(t *testing.T) {
 		done <- err
 	}()
 	b.until("the decision waits", func() bool {
-		return b.waitsForLock("relation")
+		return b.waits("decide_repeats")
 	})
 	b.dismiss("stray")
 	release()
@@ -109,7 +103,7 @@ func TestWindowThatIsDismissedDuringARegistrationStopsNoCall(t *testing.T) {
 				registered <- b.call("shop.pay", classNone, `{}`).ID
 			}()
 			b.until("the registration has ended or waits", func() bool {
-				return len(registered) == 1 || b.waitsForLock("advisory")
+				return len(registered) == 1 || b.waits("commit_")
 			})
 			commit()
 			second := <-registered

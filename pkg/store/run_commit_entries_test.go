@@ -102,7 +102,7 @@ func TestWindowThatIsReportedDuringASharedWriteGuardsEveryCall(t *testing.T) {
 	release := b.hold(`LOCK TABLE leasehold.run_journal IN SHARE MODE`)
 	done := make(chan error, 1)
 	go func() { done <- b.worker.Commit(b.ctx, h.sharing(holder, other, repeat)).Err }()
-	b.until("the write waits", func() bool { return b.waitsForLock("relation") })
+	b.until("the write waits", func() bool { return b.waits("commit_entries") })
 	b.reportTools("new", toolRules{"pay": {OnceWithinMS: dayMS}})
 	release()
 	b.noError(<-done)
