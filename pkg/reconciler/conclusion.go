@@ -130,7 +130,7 @@ func (rd round) postpone(f tools.Facts, s tools.Step, reply sending.Verdict, lef
 	}
 	// After many rounds, s.Attention puts the operation in the inbox. The rounds continue.
 	c.RemoteID, c.NextAttempt, c.Attention = reply.RemoteID, left, s.Attention
-	c.Evidence = roundEvidence(s.Reason, reply)
+	c.Evidence = roundRecord{Reason: s.Reason, Asked: reply.Kind, Answer: reply.Evidence, EarlyQuery: isEarlyQuery(f)}.encode()
 	return c
 }
 
@@ -168,17 +168,25 @@ func (c conclusion) asUnknown(reason string, err error, attention string, left t
 	return c
 }
 
-// roundEvidence encodes the reason for a round's decision and the tool's response, if any.
-func roundEvidence(reason string, reply sending.Verdict) json.RawMessage {
-	b, err := json.Marshal(struct {
-		Reason string          `json:"reason"`
-		Asked  tools.Kind      `json:"asked,omitempty"`
-		Answer json.RawMessage `json:"answer,omitempty"`
-	}{reason, reply.Kind, reply.Evidence})
+// roundRecord is the evidence of a round: the reason for its decision, and the tool's response, if any.
+type roundRecord struct {
+	Reason string          `json:"reason"`
+	Asked  tools.Kind      `json:"asked,omitempty"`
+	Answer json.RawMessage `json:"answer,omitempty"`
+	// EarlyQuery tells the SQL function write_resolutions not to count the round.
+	EarlyQuery bool `json:"early_query,omitempty"`
+}
+
+func (r roundRecord) encode() json.RawMessage {
+	b, err := json.Marshal(r)
 	if err != nil {
-		return jsonObject("reason", reason)
+		return jsonObject("reason", r.Reason)
 	}
 	return b
+}
+
+func roundEvidence(reason string, reply sending.Verdict) json.RawMessage {
+	return roundRecord{Reason: reason, Asked: reply.Kind, Answer: reply.Evidence}.encode()
 }
 
 func jsonObject(key, value string) json.RawMessage {

@@ -109,7 +109,6 @@ func TestUnexecutedOperationIsResentUntilToolRecovers(t *testing.T) {
 func TestAbsenceIsProofOnlyAfterSettleWindow(t *testing.T) {
 	t.Parallel()
 	// The window is longer than maxRequest, and the first query falls inside it even on a busy machine.
-	// The second query follows its end.
 	const window = 4 * time.Second
 	for name, tc := range map[string]struct {
 		visible bool
@@ -136,10 +135,12 @@ func TestAbsenceIsProofOnlyAfterSettleWindow(t *testing.T) {
 			ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", settling, 4, nil)))
 			b.awaitStatus(id, tc.want)
 			took := time.Since(began)
+			// The delay between early queries reaches its cap within 15 of them.
+			most := 15 + int(took/fast().RetryCap)
 			switch n := b.remote.Queries(id); {
 			case tc.visible && n != 2:
 				t.Errorf("concluded after %s and %d queries", took, n)
-			case !tc.visible && (took < window+maxRequest*time.Millisecond || n > 8):
+			case !tc.visible && (took < window+maxRequest*time.Millisecond || n > most):
 				t.Errorf("concluded after %s and %d queries", took, n)
 			}
 			if arrived := b.remote.Arrivals(id); arrived > 1 {
@@ -158,7 +159,11 @@ func TestInconclusiveAbsenceIsQueriedWithBackoff(t *testing.T) {
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s, %d arrivals", b.Status(id), b.remote.Arrivals(id))
 	}
-	asked := b.remote.Asked()
+	early, err := strconv.Atoi(b.Text(`SELECT count(*)::text FROM leasehold.operation_journal WHERE evidence ? 'early_query'`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	asked := b.remote.Asked()[early:]
 	// From the fifth round on, the backoff is at its cap of 400 ms. Jitter at most halves it.
 	for i := 5; i < len(asked); i++ {
 		if gap := asked[i].Sub(asked[i-1]); gap < 200*time.Millisecond {

@@ -8,22 +8,29 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-func TestOldOperationBacksOffOnlyAfterAnInconclusiveQuery(t *testing.T) {
+func TestDelayAfterAQueryWithoutAnOutcome(t *testing.T) {
 	t.Parallel()
+	const second, minute, hour = time.Second, time.Minute, time.Hour
+	const took = 10 * second
 	r := &Reconciler{cfg: DefaultConfig()}
-	old := round{op: store.Doubt{Rounds: 10}}
 	for name, c := range map[string]struct {
-		facts    tools.Facts
-		backsOff bool
+		facts            tools.Facts
+		age, least, most time.Duration
 	}{
-		"the query was too early": {tools.Facts{Asked: tools.Absent, SettleLeft: time.Minute, Authorized: true}, false},
-		"it proves nothing":       {tools.Facts{Asked: tools.Absent}, true},
-		"it has a Retry-After":    {tools.Facts{Asked: tools.Absent, RetryAfter: time.Second}, true},
-		"it failed":               {tools.Facts{Asked: tools.Unknown, SettleLeft: time.Minute}, true},
+		"the call has just failed":    {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 0, second / 2, second},
+		"it failed a while ago":       {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 80 * second, 30 * second, 50 * second},
+		"it failed long ago":          {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, hour, 5 * minute, 5 * minute},
+		"the window ends soon":        {tools.Facts{Asked: tools.Absent, SettleLeft: minute}, hour, minute - took, minute - took},
+		"the query failed before it":  {tools.Facts{Asked: tools.Unknown, SettleLeft: minute}, hour, minute - took, minute - took},
+		"it ended during the query":   {tools.Facts{Asked: tools.Absent, SettleLeft: second}, hour, second / 2, second},
+		"the query has a Retry-After": {tools.Facts{Asked: tools.NotExecuted, SettleLeft: minute, RetryAfter: hour}, 0, hour, hour},
+		"absence proves nothing":      {tools.Facts{Asked: tools.Absent}, 0, 150 * second, 5 * minute},
+		"a later query failed":        {tools.Facts{Asked: tools.Unknown, RetryAfter: second}, 0, 150 * second, 5 * minute},
 	} {
+		rd := round{op: store.Doubt{Rounds: 10, SinceSend: c.age, UnknownSince: 2 * hour}}
 		step := tools.Converge(tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: 1000}, c.facts)
-		if delay := r.delay(old, c.facts, step); step.Do != tools.ActionWait || delay < step.Wait || (delay > time.Minute) != c.backsOff {
-			t.Errorf("%s: %+v is followed after %s", name, step, delay)
+		if delay := r.delay(rd, c.facts, step, took); step.Do != tools.ActionWait || delay < c.least || delay > c.most {
+			t.Errorf("%s: %+v is followed after %s, want %s to %s", name, step, delay, c.least, c.most)
 		}
 	}
 }

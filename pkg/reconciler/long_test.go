@@ -2,6 +2,7 @@ package reconciler_test
 
 import (
 	"context"
+	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -60,4 +61,35 @@ func TestQueryOfALongToolStartsWithinTheUsualClaim(t *testing.T) {
 	id := b.unknownOperation(t, "render", long.Capabilities, tools.Unknown, false)
 	b.startSenders(t, long)
 	b.awaitStatus(id, protocol.OperationSucceeded)
+}
+
+func TestLateEffectOfALongCallIsFoundWithoutAnOperator(t *testing.T) {
+	t.Parallel()
+	for name, earlyReply := range map[string]error{"absent": functool.ErrAbsent, "inconclusive": errors.New("the search is down")} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			var calls, queries atomic.Int32
+			var finished atomic.Bool
+			options := functool.Options{Timeout: 10 * time.Minute, AbsenceIsProof: true}
+			long := goTool(t, "render", options, scripted(&calls, errors.New("504")), func(context.Context, order) (string, error) {
+				queries.Add(1)
+				if finished.Load() {
+					return "done", nil
+				}
+				return "", earlyReply
+			})
+			id := b.Plan("render", long.Capabilities, `{}`)[0]
+			b.startSenders(t, long)
+			b.Until("many queries", func() bool { return queries.Load() > tools.RoundsBeforePerson+1 })
+			if attention := b.Column(id, "attention"); attention != "null" {
+				t.Errorf("the call entered the inbox while it could still take effect: %s", attention)
+			}
+			finished.Store(true)
+			b.awaitStatus(id, protocol.OperationSucceeded)
+			if calls.Load() != 1 {
+				t.Errorf("%d calls, want 1", calls.Load())
+			}
+		})
+	}
 }

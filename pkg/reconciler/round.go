@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
-	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -141,30 +140,7 @@ func (r *Reconciler) conclude(
 		return rd.forReview(facts, step, reply), true
 	case tools.ActionWait, tools.ActionQuery, tools.ActionPoll, tools.ActionCancel:
 	}
-	return rd.postpone(facts, step, reply, r.delay(rd, facts, step)), true
-}
-
-// delay returns the time until the operation's next round. A known wait, such as the time until no
-// sender can be alive, is used exactly. After an inconclusive response, the backoff grows with the
-// number of rounds, which the ledger stores.
-func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step) time.Duration {
-	if f.Asked == "" && f.Cancelled == "" && s.Wait > 0 {
-		return s.Wait
-	}
-	// An empty query was too early to count, as after a restart of the database. The next one decides, and an
-	// old operation's backoff would put off its resend or review for minutes.
-	if f.Asked == tools.Absent && f.Cancelled == "" && s.Wait > f.RetryAfter {
-		return max(s.Wait, r.firstBackoff())
-	}
-	return max(s.Wait, r.backoff(rd))
-}
-
-func (r *Reconciler) firstBackoff() time.Duration {
-	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, 1)
-}
-
-func (r *Reconciler) backoff(rd round) time.Duration {
-	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, rd.op.Rounds)
+	return rd.postpone(facts, step, reply, r.delay(rd, facts, step, reply.Took)), true
 }
 
 func (r *Reconciler) logStep(ctx context.Context, rd round, f tools.Facts, s tools.Step) {

@@ -130,7 +130,8 @@ func TestSenderOfALongCallEndsItsWindow(t *testing.T) {
 		want     time.Duration
 	}{
 		"unrecorded": {`{}`, 40 * time.Minute},
-		"recorded":   {`{"window":{"left_ms":300000,"max_request_ms":600000}}`, 5 * time.Minute},
+		"recorded":   {`{"window":{"left_ms":900000,"max_request_ms":600000}}`, 15 * time.Minute},
+		"too-short":  {`{"window":{"left_ms":60000,"max_request_ms":600000}}`, 10 * time.Minute},
 		"beyond":     {`{"window":{"left_ms":3600000,"max_request_ms":600000}}`, 40 * time.Minute},
 		"outdated":   {`{"window":{"left_ms":300000,"max_request_ms":60000}}`, 40 * time.Minute},
 	} {

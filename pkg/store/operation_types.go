@@ -146,7 +146,8 @@ type Doubt struct {
 	Authorized bool
 	// Late is a trusted, definite response that arrived outside a live claim.
 	Late *LateAnswer
-	// Rounds counts how often a reconciler has claimed the operation.
+	// Rounds counts how often a reconciler has claimed the operation, except for queries that
+	// found no outcome while the effect could still appear.
 	Rounds int
 }
 

@@ -74,6 +74,7 @@ type Facts struct {
 type Step struct {
 	Do Action
 	// Wait is the minimum delay for ActionWait. The caller's backoff may be longer.
+	// Another query may come sooner, as long as it obeys [Facts.RetryAfter].
 	Wait time.Duration
 	// Reason is a constant one-line explanation for operators.
 	Reason string

@@ -62,8 +62,10 @@ type Outcome struct {
 	OwnDetail string
 	// Ended says how a call with the kind [Unknown] ended, if the adapter knows.
 	Ended Ending
-	// MaxRequest, if positive, replaces the tool's max_request for this attempt of a long call. Set it only if
-	// the tool's code has ended by itself, so that only the requests that it made can still take effect.
+	// MaxRequest is ignored.
+	//
+	// Deprecated: A service can go on working after its caller got an error, so every attempt
+	// gets the tool's whole [Capabilities.MaxRequestMS].
 	MaxRequest time.Duration
 	// PauseByTenant reports that the call depended on its tenant, as with a credential for each. It has the
 	// effect of [Tool.PauseByTenant] for this call.

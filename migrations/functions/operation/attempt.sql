@@ -113,13 +113,19 @@ END $$;
 -- A claim for a long call may last an hour, although the call fails in its first second. Its holder therefore records with
 -- the result how long the attempt can still act. That time cannot be computed here: the stored max_request is the
 -- worker's, which may not have the sender's long timeout yet.
+--
+-- A sender of protocol 6 records too short a time after a function's error. So an attempt that may
+-- have been executed gets at least its sender's max_request.
 CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_max_request interval := greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms'));
 BEGIN
   RETURN least(coalesce(p.last_send_until, p.created_at) + v_max_request, (
-    SELECT max(e.created_at + capability_ms(e.evidence -> 'window', 'left_ms')) FROM last_attempt_results(p.operation_id) e
+    SELECT max(e.created_at + greatest(
+             capability_ms(e.evidence -> 'window', 'left_ms'),
+             CASE WHEN e.basis NOT IN ('not_sent','not_executed') THEN capability_ms(e.evidence -> 'window', 'max_request_ms') END))
+    FROM last_attempt_results(p.operation_id) e
     WHERE e.evidence ? 'window' AND capability_ms(e.evidence -> 'window', 'max_request_ms') >= v_max_request));
 END $$;
 

@@ -30,11 +30,9 @@ func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took ti
 	switch {
 	case ctx.Err() != nil, o.Kind != tools.Unknown && o.Kind != tools.NotExecuted:
 		o.Ended = ""
-		o.MaxRequest = 0
 	case o.Ended == tools.EndedByTimeout, timeout > 0 && took >= timeout:
 		const words = "; the call reached the tool's timeout setting"
 		o.Ended = tools.EndedByTimeout
-		o.MaxRequest = 0
 		o.Detail += words
 		if o.OwnDetail != "" {
 			o.OwnDetail += words
@@ -48,13 +46,10 @@ func windowOf(o tools.Outcome, tool tools.Tool, d Deadline, took time.Duration) 
 		return nil
 	}
 	declared := tool.Capabilities.MaxRequest()
-	// If the connection broke at once, the tool may go on for its whole timeout.
+	// An error shortens nothing. After a gateway's 504 or a broken connection, the service may work for the whole timeout.
 	acts := max(declared, toolcall.Timeout(tool))
-	switch {
-	case o.Kind == tools.NotSent, o.Kind == tools.NotExecuted:
+	if o.Kind == tools.NotSent || o.Kind == tools.NotExecuted {
 		acts = min(declared, d.usualTTL)
-	case o.MaxRequest > 0:
-		acts = max(o.MaxRequest, min(declared, d.usualTTL))
 	}
 	// A long claim never gives a shorter window than a usual one, which counts from the claim's end.
 	left := max(0, d.usualTTL-took) + acts

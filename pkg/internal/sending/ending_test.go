@@ -25,8 +25,8 @@ func TestLongCallRecordsHowLongItCanStillAct(t *testing.T) {
 		ended             tools.Ending
 		left              time.Duration
 	}{
-		"it raises at once":       {long, 0, time.Hour, tools.EndedWithError, 2 * minute},
-		"it raises later":         {long, 5 * minute, time.Hour, tools.EndedWithError, minute},
+		"it raises at once":       {long, 0, time.Hour, tools.EndedWithError, 11 * minute},
+		"it raises later":         {long, 5 * minute, time.Hour, tools.EndedWithError, 10 * minute},
 		"an explicit max_request": {functool.Options{Timeout: 10 * minute, MaxRequest: 20 * minute}, 5 * minute, time.Hour, tools.EndedWithError, 20 * minute},
 		"it reaches its timeout":  {long, time.Hour, time.Hour, tools.EndedByTimeout, 10 * minute},
 		"it is cancelled":         {long, time.Hour, 2 * minute, "", 10 * minute},

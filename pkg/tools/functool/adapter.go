@@ -23,8 +23,6 @@ const maxErrorText = 4 << 10
 type caller[In, Out any] struct {
 	call    Func[In, Out]
 	timeout time.Duration
-	// afterReturn is how long the function's own requests can take effect after it has returned.
-	afterReturn time.Duration
 }
 
 func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
@@ -76,12 +74,12 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 		return o
 	}
 	if err != nil {
-		return c.returned(failure(classify(err), err), tools.EndedWithError)
+		return returned(failure(classify(err), err), tools.EndedWithError)
 	}
 	result, err := json.Marshal(&out)
 	if err != nil {
 		err = fmt.Errorf("the function succeeded, but its output cannot be encoded: %w", err)
-		return c.returned(failure(tools.Unknown, err), tools.EndedWithBadResult)
+		return returned(failure(tools.Unknown, err), tools.EndedWithBadResult)
 	}
 	body := verdict.Complete(result)
 	if len(result) > protocol.MaxValueBytes {
@@ -91,9 +89,8 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 }
 
 // returned adds to o that the function has returned. The sender ignores that if the call was cancelled or reached its timeout.
-func (c caller[In, Out]) returned(o tools.Outcome, how tools.Ending) tools.Outcome {
+func returned(o tools.Outcome, how tools.Ending) tools.Outcome {
 	o.Ended = how
-	o.MaxRequest = c.afterReturn
 	return o
 }
 

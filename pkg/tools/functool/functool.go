@@ -82,7 +82,7 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 	if name == "" {
 		panic("functool: empty tool name")
 	}
-	base := caller[In, Out]{call, options.Timeout, cmp.Or(options.MaxRequest, verdict.DefaultMaxRequest)}
+	base := caller[In, Out]{call, options.Timeout}
 	var adapter tools.Adapter = base
 	if query != nil {
 		adapter = querier[In, Out]{base, query}

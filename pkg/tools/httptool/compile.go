@@ -32,8 +32,6 @@ type spec struct {
 	perTenant bool
 	// timeout is how long the sender waits for a response.
 	timeout time.Duration
-	// afterReturn is how long the requests of a Python function can take effect after it has ended by itself.
-	afterReturn time.Duration
 
 	operationID, runID, key Place
 	incarnation, epoch      Place
@@ -68,14 +66,12 @@ type endpoint struct {
 // compile validates and compiles cfg. It reads no secrets and opens no files or connections.
 func compile(cfg *Config) (*spec, error) {
 	c := &checker{}
-	afterReturn := cmp.Or(cfg.Capabilities.MaxRequest, verdict.DefaultMaxRequest)
 	cfg = cfg.expand(c)
 	identity := []string{
 		exprOperation, exprRun, exprStep, exprTool, exprKey, exprDigest, exprRequest, exprIncarnation, exprEpoch, exprTenant,
 	}
 	s := &spec{
 		timeout:     cfg.Timeout + responseTime(cfg),
-		afterReturn: afterReturn,
 		operationID: c.place("operation_id", cfg.OperationID),
 		runID:       c.place("run_id", cfg.RunID),
 		incarnation: c.place("incarnation", cfg.Incarnation),

@@ -6,12 +6,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-const (
-	// endedHeader says how the function of a Python app ended without a result.
-	endedHeader = "Leasehold-Ended"
-	// leftoversHeader says that a task or thread which the function has started still runs.
-	leftoversHeader = "Leasehold-Leftovers"
-)
+// endedHeader says how the function of a Python app ended without a result.
+const endedHeader = "Leasehold-Ended"
 
 // addEnding adds to an unknown outcome how its call ended.
 func (s *spec) addEnding(o *tools.Outcome, x response) {
@@ -22,9 +18,6 @@ func (s *spec) addEnding(o *tools.Outcome, x response) {
 		}
 	case s.python:
 		s.addPythonEnding(o, x.Header.Get(endedHeader))
-		if x.Header.Get(leftoversHeader) != "" {
-			o.MaxRequest = 0 // that work has the whole timeout
-		}
 	case isServiceError(x.Status) && !x.Proxied:
 		o.Ended = tools.EndedWithError
 	}
@@ -35,11 +28,9 @@ func (s *spec) addPythonEnding(o *tools.Outcome, ended string) {
 	switch ended {
 	case "raised":
 		o.Ended = tools.EndedWithError
-		o.MaxRequest = s.afterReturn
 		setDetail(o, "the function raised an error")
 	case "returned":
 		o.Ended = tools.EndedWithBadResult
-		o.MaxRequest = s.afterReturn
 		setDetail(o, "the function returned a value that cannot be stored")
 	case "limit":
 		setDetail(o, "the function gave no result") // the sender adds the timeout

@@ -28,6 +28,9 @@ func TestQueryBackoffDoesNotOverflowAfterManyRounds(t *testing.T) {
 		return err == nil && w.Op(op).Status == string(protocol.OperationUnknown)
 	})
 	w.Exec(`UPDATE leasehold.tool_operations SET rounds = 69`)
+	w.Start("reconciler")
+	// While the call can still take effect, its queries are not counted and have another backoff.
+	w.Until("rounds are counted", func() bool { return w.Number(`SELECT rounds FROM leasehold.tool_operations`) > 70 })
 
 	var (
 		mu sync.Mutex
@@ -42,7 +45,6 @@ func TestQueryBackoffDoesNotOverflowAfterManyRounds(t *testing.T) {
 		}
 	})
 	// The configured backoff is 250 ms to 2 s, and jitter removes at most half of it.
-	w.Start("reconciler")
 	queries := func() []time.Time { mu.Lock(); defer mu.Unlock(); return at[:len(at):len(at)] }
 	w.Until("it has been looked at four times", func() bool { return len(queries()) >= 4 })
 	for i, a := range queries()[1:] {

@@ -64,9 +64,8 @@ func attempts() []mutant {
 		},
 		{"long call: lost list", "an audit lists nothing while a lost call runs", code("internal/failover/audit/lookup.go", "&& l.mayOutlastList()", "&& false"), audit},
 		{
-			"long call: leftovers", "a call is resent while a task of its function runs",
-			code("pkg/tools/httptool/ending.go", `x.Header.Get(leftoversHeader) != ""`, "false"),
-			test{"./pkg/tools/httptool", "TestFunctionThatLeavesWorkRunningKeepsItsMaxRequest"},
+			"long call: error", "a call is resent while its service still works",
+			code(endingGo, "o.Kind == tools.NotSent ||", "o.Ended == tools.EndedWithError ||"), window,
 		},
 		{"long call: claim", "a call outlasts its claim", code("pkg/dispatcher/claim.go", "TTL: length", "TTL: d.cfg.ClaimTTL"), long},
 		{"long call: grant", "a resend outlasts its grant", code("pkg/reconciler/resend.go", "ClaimLength(rd.tool,", "ClaimLength(tools.Tool{},"), long},

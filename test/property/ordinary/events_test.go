@@ -37,6 +37,7 @@ var events = []event{
 	{name: "py-raise", profiles: []profile{pyDef, pyProof, pyAttempts, pyRead}, play: raisingFunction, finish: awaitReadErrors},
 	{name: "py-fork", profiles: []profile{pyForking}, play: forkingFunction},
 	{name: "py-hang", profiles: []profile{pyDef, pyAsync, pyAttempts, pyRead}, play: hangingFunction},
+	{name: "py-late", profiles: []profile{pyLookup, pyProof, pyAttempts}, play: lateService, timeout: 10 * time.Minute},
 	{name: "py-odd", profiles: []profile{pyDef, pyAttempts}, play: oddResults},
 	{name: "py-outage", profiles: []profile{pyDef, pyAttempts, pyRead}, play: outage},
 	{name: "py-frozen", profiles: []profile{pyLookup, pyProof, pyAttempts}, play: freezeReplica, finish: thawReplica, ownApp: true},

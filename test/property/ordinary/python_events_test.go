@@ -8,6 +8,8 @@ import (
 const (
 	// longCall exceeds the default claim_ttl and drain_timeout, and a Python tool's default timeout.
 	longCall = 70 * time.Second
+	// lateEffect exceeds the default claim_ttl plus the default max_request, after which a short call counts as absent.
+	lateEffect = 150 * time.Second
 	// shortestFreeze exceeds the claim of a Python tool with default settings.
 	shortestFreeze = 80 * time.Second
 )
@@ -47,6 +49,13 @@ func forkingFunction(l *lane) { l.submit(4, good, l.planOrAgent, tenants) }
 func hangingFunction(l *lane) {
 	l.service.set(faults{hangs: 2})
 	l.submit(6, good, l.planOrAgent, tenants)
+}
+
+// lateService goes on working after its caller got an error. The tool's timeout is longer than recoveryLimit,
+// so the tasks finish in time only if lookups go on while the call can still take effect.
+func lateService(l *lane) {
+	l.service.set(faults{lateBy: lateEffect})
+	l.submit(2, good, l.planOrAgent, tenants)
 }
 
 // oddResults submits a task for each of ODD_VALUES in testdata/records.py.

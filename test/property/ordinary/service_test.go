@@ -33,7 +33,9 @@ type faults struct {
 	// loseNext executes the next call and drops its response.
 	loseNext bool
 	// hangs is the number of further calls that never get a response. Every other one is executed.
-	hangs   int
+	hangs int
+	// lateBy makes a gateway answer each call with 504 at once, while the service executes it this much later.
+	lateBy  time.Duration
 	latency time.Duration
 }
 
@@ -208,6 +210,11 @@ func (s *service) handle(r *http.Request, ref string) request {
 		entry.status = hung
 		entry.ambiguous = true
 		entry.effect = s.faults.hangs%2 == 0 && s.execute(r)
+	case s.faults.lateBy > 0:
+		entry.status = http.StatusGatewayTimeout
+		entry.ambiguous = true
+		entry.effect = true
+		s.executeLate(r.Header.Get("X-Operation-Id"))
 	case s.faults.loseNext:
 		s.faults.loseNext = false
 		entry.status = noResponse
@@ -228,6 +235,15 @@ func (s *service) execute(r *http.Request) bool {
 	s.keys[key] = true
 	s.operations[r.Header.Get("X-Operation-Id")] = true
 	return true
+}
+
+// executeLate lets a search find an effect once the service has finished its work. The caller holds mu.
+func (s *service) executeLate(operation string) {
+	time.AfterFunc(s.faults.lateBy, func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.operations[operation] = true
+	})
 }
 
 // respond sends body with 200, and an error with any other status.

@@ -144,10 +144,7 @@ class Attempt:
         # At the exit of the process, a cancellation can race with the function's thread.
         with contextlib.suppress(concurrent.futures.InvalidStateError):
             try:
-                response = respond()
-                if self._leftovers.exist():
-                    response.headers["Leasehold-Leftovers"] = "1"
-                self.ended.set_result(response)
+                self.ended.set_result(respond())
             except BaseException as error:  # the operation would otherwise stay in progress for ever
                 self.ended.set_exception(error)
 

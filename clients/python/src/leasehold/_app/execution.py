@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from typing import Any, NoReturn
 
 from .._errors import LeaseholdError
-from . import errors, leftovers, wire
+from . import errors, wire
 from .model_calls import ModelCalls
 from .notices import warn_once
 from .reaction import ModelClient, let_code_run
@@ -378,7 +378,6 @@ def caller_of(tool: str) -> Execution:
 def track_task(loop: asyncio.AbstractEventLoop, coroutine: Any, **options: Any) -> asyncio.Task[Any]:
     """The loop's task factory. It tells each execution which tasks could still send a request."""
     task: asyncio.Task[Any] = asyncio.Task(coroutine, loop=loop, **options)
-    leftovers.track(task)
     if (execution := current.get()) and not _inside.get():
         execution.tasks.add(task)
         task.add_done_callback(execution.forget)

@@ -1,22 +1,20 @@
-"""Work that a tool's function has started, and that can go on after the function has raised or was cancelled.
+"""Threads that a tool's function has started, and that go on after the function has raised or was cancelled.
 
-`asyncio.gather` raises the first error while its other tasks run on, and no cancellation stops `asyncio.to_thread`.
-That work is not cancelled here, because a task may also belong to a connection pool that the function has opened.
+No cancellation stops `asyncio.to_thread`, so the call stays in progress until its threads have ended.
 """
 
-import asyncio
 import concurrent.futures
 import contextvars
 from collections.abc import Callable
 from typing import Any
 
-Work = asyncio.Future[Any] | concurrent.futures.Future[Any]
+Work = concurrent.futures.Future[Any]
 
 _current: contextvars.ContextVar[set[Work] | None] = contextvars.ContextVar("leftovers", default=None)
 
 
 def track(work: Work) -> None:
-    """Note a new task, or a new job of the loop's executor."""
+    """Note a new job of the loop's executor."""
     if (running := _current.get()) is not None:
         running.add(work)
         work.add_done_callback(running.discard)
@@ -30,13 +28,10 @@ class Leftovers:
         """Track what the current task starts from now on, directly or through other tasks."""
         _current.set(self._running)
 
-    def exist(self) -> bool:
-        return not all(work.done() for work in self._running.copy())
-
     def after_threads(self, callback: Callable[[], None]) -> None:
         """Call back, in any thread, once no job of the executor runs."""
         for work in self._running.copy():
-            if isinstance(work, concurrent.futures.Future) and not work.done():
+            if not work.done():
                 work.add_done_callback(lambda _: self.after_threads(callback))
                 return
         callback()

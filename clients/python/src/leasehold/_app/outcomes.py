@@ -2,7 +2,6 @@
 
 Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
 `returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
-Leasehold-Leftovers says that a task or thread which the function has started still runs.
 Leasehold-Per-Tenant says that the function has read its tenant, so a refusal may concern only that tenant.
 """
 
@@ -129,6 +128,8 @@ class Outcomes:
         _log.warning("%s. Its outcome is unknown. See `leasehold operation show %s`%s", event, self.operation, below)
         response = fail(500, "unknown", evidence or event, stack if self.wants_traceback else "")
         response.headers["Leasehold-Ended"] = ended
+        # Without this, a sender of release 0.6 assumes that the function's work has ended with it.
+        response.headers["Leasehold-Leftovers"] = "1"
         return response
 
 

@@ -1,0 +1,44 @@
+package reconciler
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// delay returns the time until the operation's next round. A known wait, such as the time until no
+// sender can be alive, is used exactly. After an inconclusive response, the backoff grows with the
+// number of rounds, which the ledger stores. took is the duration of this round's query.
+func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Duration) time.Duration {
+	switch {
+	case isEarlyQuery(f):
+		// The effect may appear at any moment, and finding it needs no wait. These rounds are not counted, so the
+		// backoff grows with the attempt's age. It never postpones the first query that can prove absence.
+		age := min(rd.op.SinceSend, rd.op.UnknownSince)
+		next := min(backoff.Spread(age/2), r.cfg.RetryCap, windowLeft(f)-took)
+		return max(next, f.RetryAfter, r.firstBackoff())
+	case f.Asked == "" && f.Cancelled == "" && s.Wait > 0:
+		return s.Wait
+	}
+	return max(s.Wait, r.backoff(rd))
+}
+
+// windowLeft returns how long after the start of the round a query can still miss the effect.
+func windowLeft(f tools.Facts) time.Duration { return max(f.SettleLeft, f.ResendAfter) }
+
+// isEarlyQuery reports whether the round's query found nothing or failed, at a time when the effect could still appear.
+// A failed poll of a job that the service has accepted is not early: the service should know that job already.
+func isEarlyQuery(f tools.Facts) bool {
+	failed := f.Asked == tools.Unknown || f.Asked == tools.NotSent || f.Asked == tools.NotExecuted
+	missed := f.Asked == tools.Absent || failed && f.Basis != tools.InProgress
+	return missed && f.Cancelled == "" && windowLeft(f) > 0
+}
+
+func (r *Reconciler) firstBackoff() time.Duration {
+	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, 1)
+}
+
+func (r *Reconciler) backoff(rd round) time.Duration {
+	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, rd.op.Rounds)
+}
