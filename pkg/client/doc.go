@@ -8,6 +8,9 @@
 // The token identifies the operator, so only the reason of a [store.Actor] is
 // sent. To protect the token, plain HTTP is allowed only on loopback or with [WithPlainHTTP].
 //
+// To list runs, use [Client.Runs], which fetches pages as you iterate. Use [Client.ListRuns] only
+// for the runs of one task. [Client.BrowseRuns] returns just the first page of [Client.Runs].
+//
 // A write that gets no response returns [ErrOutcomeUnknown] and may have
 // been applied. The client retries only reads, signals with a key and task
 // creation, which is idempotent by task ID. Writes that carry an expected revision

@@ -132,7 +132,7 @@ func (c *Client) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Run
 	return got.RunID, err
 }
 
-// ListRuns returns up to p.Limit matching runs, newest first.
+// ListRuns returns up to p.Limit matching runs, newest first. Prefer [Client.Runs], unless you filter by task.
 func (c *Client) ListRuns(ctx context.Context, f store.RunFilter, p store.Page) ([]store.RunView, error) {
 	ask := get("runs")
 	ask.query = values("status", string(f.Status), "task_id", string(f.TaskID), "workflow", f.Workflow, "label", f.Labels, "queue", f.Queue, "tenant", f.Tenant)

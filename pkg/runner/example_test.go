@@ -10,8 +10,8 @@ import (
 
 // This runs a worker with a custom workflow and the built-in ones.
 func Example() {
-	greet := workflow.New("greet", func(context.Context, *workflow.Run) (any, error) {
-		return "hello", nil
+	greet := workflow.Define("greet", func(_ context.Context, _ *workflow.Run, name string) (string, error) {
+		return "hello, " + name, nil
 	})
 	p := runner.Builtins()
 	p.Workflows = append(p.Workflows, greet)

@@ -1,6 +1,9 @@
 // Package store is Leasehold's PostgreSQL client. The roles and the control plane read and write
 // all their state through it.
 //
+// An application should use [github.com/leasehold/leasehold/pkg/client] to submit tasks, send
+// signals and read results. From this package it needs only the types that the client mentions.
+//
 // Every state transition is a call of a function in migrations/functions, in autocommit. Those
 // functions check leases and claims under row locks, by the database clock; this package does not.
 // No transaction waits for a tool or for workflow code. A method may make several calls, as

@@ -6,6 +6,7 @@ import (
 	"go/types"
 	"io"
 	"iter"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -15,13 +16,8 @@ import (
 // Code outside this module cannot name an internal type, and apidiff does not track its changes.
 func TestPublicAPIMentionsNoInternalType(t *testing.T) {
 	t.Parallel()
-	exportData := map[string]string{}
-	for line := range strings.Lines(goList(t, "-export", "-f", "{{.ImportPath}} {{.Export}}", "./pkg/...", "./migrations/...")) {
-		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
-		exportData[path] = file
-	}
-	imports := importer.ForCompiler(token.NewFileSet(), "gc", func(path string) (io.ReadCloser, error) { return os.Open(exportData[path]) })
-	for path := range exportData {
+	imports, paths := publicImporter(t, token.NewFileSet())
+	for path := range paths {
 		if isInternal(path) {
 			continue
 		}
@@ -33,6 +29,18 @@ func TestPublicAPIMentionsNoInternalType(t *testing.T) {
 			t.Error(leak)
 		}
 	}
+}
+
+// publicImporter returns an importer of the packages in pkg and migrations, and their import paths.
+func publicImporter(t *testing.T, positions *token.FileSet) (types.Importer, iter.Seq[string]) {
+	t.Helper()
+	exportData := map[string]string{}
+	for line := range strings.Lines(goList(t, "-export", "-f", "{{.ImportPath}} {{.Export}}", "./pkg/...", "./migrations/...")) {
+		path, file, _ := strings.Cut(strings.TrimSpace(line), " ")
+		exportData[path] = file
+	}
+	open := func(path string) (io.ReadCloser, error) { return os.Open(exportData[path]) }
+	return importer.ForCompiler(positions, "gc", open), maps.Keys(exportData)
 }
 
 func isInternal(path string) bool {
