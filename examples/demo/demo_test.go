@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"go.uber.org/goleak"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -33,6 +35,12 @@ func TestDemoSucceedsAndEndsWithASummary(t *testing.T) {
 	if got.Demo != "ok" || got.Duplicates != 0 || got.Lost != 0 || got.Cancelled != 1 || got.Unknown != 1 ||
 		got.Stale < 1 || got.Takeovers < 1 || got.Runs < 11 || got.Effects < 20 {
 		t.Errorf("summary = %+v", got)
+	}
+	excerpt := doctest.Blocks(doctest.Section(t, "../../README.md", "Fencing"), "text")[0]
+	for line := range strings.Lines(excerpt) {
+		if !strings.Contains(out.String(), line) {
+			t.Errorf("the demo did not print the README's line %q", line)
+		}
 	}
 	checkNoProcesses(t, dir)
 }

@@ -6,11 +6,13 @@ import (
 	"github.com/spf13/cobra"
 )
 
-const aboutHelp = `Leasehold runs durable workflows and agents whose effects must not happen
-twice, such as charging a card. It keeps their state in PostgreSQL.`
+const aboutHelp = `Leasehold runs workflows and agents, in Go or Python, whose effects must not
+happen twice, such as charging a card. Its workers, dispatchers and reconcilers
+keep their state in PostgreSQL.`
 
-const startHelp = `Start here:
-  leasehold dev --app shop:app               Run the app in shop.py, with a local database
+const startHelp = `Start here, with a local database:
+  go run . dev                               Run a Go program that calls command.Main
+  leasehold dev --app shop:app               Run the Python app in shop.py
   leasehold task create -f task.yaml --wait  Submit a task, and wait for its result
 
 Manual: https://github.com/leasehold/leasehold/blob/main/docs/README.md`

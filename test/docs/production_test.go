@@ -14,10 +14,10 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-func TestProductionPageServesTheReadmesAppFromTheWheel(t *testing.T) {
+func TestProductionPageServesTheQuickStartsAppFromTheWheel(t *testing.T) {
 	t.Parallel()
 	var files strings.Builder
-	for _, block := range doctest.Fence.FindAllStringSubmatch(doctest.Read(t, "../../README.md"), -1) {
+	for _, block := range doctest.Fence.FindAllStringSubmatch(doctest.Read(t, pythonQuickStart), -1) {
 		if block[2] != "" {
 			files.WriteString(block[0] + "\n")
 		}

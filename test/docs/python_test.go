@@ -47,13 +47,13 @@ func TestPythonGuideRunsAsWritten(t *testing.T) {
 const buildWheel = "```sh\n" + `VERSION=1a2b3c-dirty "$LEASEHOLD/.ci/wheel.sh" "$PROGRAM" ` + runtime.GOOS + "_" + runtime.GOARCH + ` dist
 WHEEL=$(echo dist/*.whl)` + "\n```\n"
 
-func TestReadmeQuickStartRunsFromTheWheel(t *testing.T) {
+func TestPythonQuickStartRunsFromTheWheel(t *testing.T) {
 	t.Parallel()
 	// TestReadmeMakeTargetsRunAsWritten runs the real `make wheel`.
 	const fakeMake = `make() { test "$*" = wheel; mkdir dist/wheel; mv "$WHEEL" dist/wheel; }` + "\n"
-	install := shellBlock(fakeMake + doctest.Blocks(doctest.Section(t, readme, "Install"), "sh")[0] +
+	install := shellBlock(fakeMake + pythonInstallCommands(t) +
 		`test "$(command -v leasehold)" -ef bin/venv/bin/leasehold; mkdir shop; cd shop`)
-	page := doctest.Section(t, readme, "Quick start")
+	page := doctest.Read(t, pythonQuickStart)
 	program := filepath.Join(programs.Folder(t, "leasehold"), "leasehold")
 	doctest.Run(t, buildWheel+install+page, append(userEnviron(t), "PROGRAM="+program, "PIP_COMPILE=false"))
 }

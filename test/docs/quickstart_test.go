@@ -2,15 +2,46 @@ package docs_test
 
 import (
 	"net"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
+const (
+	readme           = "../../README.md"
+	installPage      = "../../docs/install.md"
+	pythonQuickStart = "../../docs/quickstart-python.md"
+)
+
+func pythonInstallCommands(t *testing.T) string {
+	t.Helper()
+	return doctest.Blocks(doctest.Section(t, installPage, "Install for Python"), "sh")[0]
+}
+
 func TestGoQuickStartRunsAsWritten(t *testing.T) {
 	t.Parallel()
-	doctest.Run(t, doctest.Read(t, "../../docs/quickstart-go.md"), userEnviron(t))
+	section, page := doctest.Section(t, readme, "Quick start"), doctest.Read(t, "../../docs/quickstart-go.md")
+	if !slices.Equal(doctest.Fence.FindAllString(section, -1), doctest.Fence.FindAllString(page, -1)) {
+		t.Error("the README and the Go quick start have different code")
+	}
+	lookedUp := shellBlock(`./shop operation list -o json | grep '"resolved_by": "query"'`)
+	doctest.Run(t, section+lookedUp+readmeAdapterSteps(t), userEnviron(t))
+}
+
+// readmeAdapterSteps adds the README's adapter to the quick start's program, and loads the README's configuration.
+func readmeAdapterSteps(t *testing.T) string {
+	t.Helper()
+	section := doctest.Section(t, readme, "Extend, configure and deploy")
+	return "```go file=register\n" + doctest.Blocks(section, "go")[0] + "```\n" +
+		"```yaml file=leasehold.yaml\n" + doctest.Blocks(section, "yaml")[0] + "```\n" +
+		shellBlock(`mkdir ticket
+cp "$LEASEHOLD"/examples/customadapter/ticket/{ticket,factory}.go ticket
+sed -i.bak -e '/runner.Builtins/r register' -e 's|"strings"|&; "shop/ticket"|' main.go
+go build -o tickets
+./tickets config validate --config leasehold.yaml
+LEASEHOLD_WORKER_SLOTS=37 ./tickets config print --config leasehold.yaml | grep 'slots.*37'`)
 }
 
 func TestGettingStartedResolvesALostResponse(t *testing.T) {

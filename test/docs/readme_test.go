@@ -7,16 +7,11 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
-const readme = "../../README.md"
-
-// The test runs every command of the README and the install page. Those for Python have their own test.
+// The test runs every command of the README and the install page. The quick start and the Python install have their own tests.
 func TestReadmeMakeTargetsRunAsWritten(t *testing.T) {
 	t.Parallel()
-	pages := strings.Replace(doctest.Read(t, readme, "../../docs/install.md"), doctest.Section(t, readme, "Quick start"), "", 1)
-	forPython := doctest.Blocks(doctest.Section(t, readme, "Install"), "sh")[0]
-	if strings.Count(pages, forPython) != 2 {
-		t.Fatal("the README and the install page differ in their commands for Python")
-	}
+	pages := strings.Replace(doctest.Read(t, readme, installPage), doctest.Section(t, readme, "Quick start"), "", 1)
+	forPython := pythonInstallCommands(t)
 	commands := shellCommands(strings.ReplaceAll(pages, forPython, ""))
 	// CI runs `make test` as a stage of its own.
 	const setUp = `cd "$LEASEHOLD"

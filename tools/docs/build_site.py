@@ -20,7 +20,7 @@ REPOSITORY = "https://github.com/leasehold/leasehold/blob/main/"
 Navigation = list[dict[str, "str | Navigation"]]
 
 _BODY = r"(?:(?!```).*\n)*```$"
-_LANGUAGE_PAIR = re.compile(rf"^(```python\b.*\n{_BODY})(?:\s|<!--(?s:(?!-->).)*-->)*^(```go\b.*\n{_BODY})", re.M)
+_LANGUAGE_PAIR = re.compile(rf"^(```go\b.*\n{_BODY})(?:\s|<!--(?s:(?!-->).)*-->)*^(```python\b.*\n{_BODY})", re.M)
 _CODE_OR_LINK = re.compile(r"^ *```(?s:.*?)^ *```$|`[^`\n]*`|\]\(([^):#\s]+)(#[^)\s]*)?\)", re.M)
 
 
@@ -66,15 +66,15 @@ def relink(page: str, text: str, files: Collection[str]) -> str:
 
 
 def convert_blocks(text: str) -> str:
-    """Turn a Python block and the Go block after it into tabs, and a block's `file=NAME` into its title."""
+    """Turn a Go block and the Python block after it into tabs, and a block's `file=NAME` into its title."""
 
     def fence(match: re.Match[str]) -> str:
         file = re.search(r"\bfile=(\S+)", match[2])
         return match[1] + (f' title="{file[1]}"' if file else "")
 
     def tabs(match: re.Match[str]) -> str:
-        python, go = (textwrap.indent(block, "    ") for block in match.groups())
-        return f'\n===! "Python"\n\n{python}\n\n=== "Go"\n\n{go}\n'
+        go, python = (textwrap.indent(block, "    ") for block in match.groups())
+        return f'\n===! "Go"\n\n{go}\n\n=== "Python"\n\n{python}\n'
 
     return _LANGUAGE_PAIR.sub(tabs, re.sub(r"(?m)^( *```\w+) (.*)", fence, text))
 

@@ -20,10 +20,10 @@ class SiteTest(unittest.TestCase):
         return build(self.root)
 
     def test_page_has_tabs_and_loads_only_its_own_files(self) -> None:
-        apart = f"{PYTHON}<!-- a -->\n\nSee [this](../go.mod).\n\n<!-- b -->\n{GO}"
-        self.assertEqual(self.build(f"{apart}\n{PYTHON}\n<!-- test -->\n{GO}\n{PYTHON}{GO}"), 0)
+        apart = f"{GO}<!-- a -->\n\nSee [this](../go.mod).\n\n<!-- b -->\n{PYTHON}"
+        self.assertEqual(self.build(f"{apart}\n{GO}\n<!-- test -->\n{PYTHON}\n{GO}{PYTHON}"), 0)
         html = (self.root / "dist/docs/site/guide/index.html").read_text()
-        self.assertEqual(re.findall(r'<label for="__tabbed_\d_[12]">(\w+)', html), ["Python", "Go"] * 2)
+        self.assertEqual(re.findall(r'<label for="__tabbed_\d_[12]">(\w+)', html), ["Go", "Python"] * 2)
         self.assertEqual(html.count('"filename">shop.py'), 3)
         self.assertEqual(re.findall(re.escape(REPOSITORY) + r"([\w./]+)", html), ["go.mod"])
         self.assertNotRegex(html, r'<(link|script|img)\b[^>]*(href|src)="(https?:)?//')
