@@ -1,4 +1,4 @@
-# Selects edition 2 for every process (docs/reference/editions.md). Releases up to protocol 3 refuse it.
+# Selects edition 2 for every process (docs/reference/editions.md). Releases up to 0.3 refuse it.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 
