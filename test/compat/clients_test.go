@@ -3,10 +3,14 @@
 package compat_test
 
 import (
+	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/pythontest"
 	"github.com/leasehold/leasehold/test/clients"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -29,6 +33,13 @@ func TestClientsRunTheReleasedPrograms(t *testing.T) {
 					installed := c.method.Install(t, source, release.Root)
 					server := clients.StartServer(t, &current.Programs)
 					server.FollowRefund(installed)
+					if release.guidesExample {
+						// The page uses both clients. npm builds in source, so it must not run beside the other npm.
+						if c.method == clients.NodeTarball {
+							runApplicationGuide(t, release, source)
+						}
+						return
+					}
 					for name, content := range guide {
 						writeFile(t, filepath.Join(installed.Dir, name), content)
 					}
@@ -37,6 +48,22 @@ func TestClientsRunTheReleasedPrograms(t *testing.T) {
 			}
 		}
 	})
+}
+
+// runApplicationGuide runs the page's Python, JavaScript and shell blocks with the clients in the folder source.
+func runApplicationGuide(t *testing.T, release *tree, source string) {
+	page := readFile(t, release.Root, "docs/guides/applications.md")
+	submit := "```python file=submit.py\n" + strings.Join(doctest.Blocks(page, "python"), "") + "```\n" +
+		shellBlock(`test "$(python3 submit.py)" = parcel-17`)
+	page = strings.NewReplacer(
+		"## Start a task", submit,
+		"127.0.0.1:8088", pythontest.ReserveAddress(t),
+		`--install-links "$LEASEHOLD"`, fmt.Sprintf("--no-audit --install-links %q", source),
+	).Replace(regexp.MustCompile("(?s)```(python|go)\n.*?```").ReplaceAllString(page, ""))
+	environ := installedEnviron(t, release, source)
+	devPorts.Lock()
+	defer devPorts.Unlock()
+	doctest.Run(t, page, environ)
 }
 
 func runPythonGuide(t *testing.T, server *clients.Server, installed clients.Installation) {

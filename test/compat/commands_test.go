@@ -103,7 +103,12 @@ func storeScriptData(u *upgrade) scriptData {
 func (s site) copyFor(v version, name string) version {
 	v.t.Helper()
 	s.db.copyTo(v.t, name)
-	v.World = newWorld(v.t, database{s.db.Cluster, name}, &v.tree.Programs)
+	db := database{s.db.Cluster, name}
+	if s.old.tree.protocol(v.t) >= 6 {
+		// The gate closes in a copy. An acknowledgement would hold the stored calls, so the copy poses as the original.
+		db.exec(v.t, `SET session_replication_role = replica; UPDATE leasehold.database_gate SET database_oid = leasehold.live_database()`)
+	}
+	v.World = newWorld(v.t, db, &v.tree.Programs)
 	witness := filepath.Join(s.dir, "witness")
 	writeFile(v.t, witness+name, readFile(v.t, witness))
 	v.config = v.File(strings.ReplaceAll(readFile(v.t, v.config), witness, witness+name))

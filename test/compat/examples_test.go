@@ -129,12 +129,33 @@ func testReleasedEmbeddingGuideServesATaskAndDrains(t *testing.T, release *tree)
 	}
 }
 
-// The guide's order sleeps for a day after its charge, so the test cancels it.
 func TestReleasedWorkflowGuideChargesAndRefunds(t *testing.T) {
 	t.Parallel()
-	forEachReleaseSince(t, 2, testReleasedWorkflowGuideChargesAndRefunds)
+	forEachReleaseSince(t, 2, func(t *testing.T, release *tree) {
+		if release.guidesExample {
+			testGuidesExampleChargesAndRefunds(t, release)
+		} else {
+			testReleasedWorkflowGuideChargesAndRefunds(t, release)
+		}
+	})
 }
 
+// The example's tools are Go functions. They refuse to ship the order "nowhere".
+func testGuidesExampleChargesAndRefunds(t *testing.T, release *tree) {
+	w := lab.NewWorld(t, pgtest.New(t), newWorkspace(t, release))
+	for _, role := range []string{"worker", "dispatcher", "reconciler"} {
+		w.Start("workflows", w.As(role), lab.LongLeases())
+	}
+	run := w.Submit(store.NewTask{Workflow: "checkout", Input: []byte(`{"id": "nowhere", "cents": 500}`)})
+	w.UntilRun(run, protocol.RunFailed)
+	w.UntilRun(w.ActiveRun(protocol.TaskID("compensate/"+run.String())), protocol.RunSucceeded)
+	got := w.Text(`SELECT string_agg(result::text, ' ' ORDER BY created_at) FROM leasehold.tool_operations WHERE status = 'succeeded'`)
+	if want := `"payment-500" "refund-payment-500"`; got != want {
+		t.Errorf("the calls returned %s, want %s", got, want)
+	}
+}
+
+// The guide's order sleeps for a day after its charge, so the test cancels it.
 func testReleasedWorkflowGuideChargesAndRefunds(t *testing.T, release *tree) {
 	db, tool := pgtest.New(t), lab.NewTool(t)
 	guide, stock := newWorld(t, db, newWorkspace(t, release)), newWorld(t, db, &current.Programs)

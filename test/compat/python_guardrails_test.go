@@ -64,6 +64,9 @@ func screenedChat(task protocol.TaskID, text, answer string) scenario {
 			u.new.signal(task, "proceed", `"go"`)
 			outcome := u.new.awaitOutcomeSince(run, revision)
 			u.t.Logf("%s: paid before the upgrade: %t; %s", task, paid, outcome)
+			if paid && answer == "refused" && u.old.tree.protocol(u.t) >= 6 {
+				u.t.Errorf("%s has paid despite its guardrail", task)
+			}
 			if paid && answer == "refused" && strings.HasPrefix(outcome, "blocked") {
 				if !strings.Contains(outcome, "send") {
 					u.t.Errorf("the cause of %s does not name its payment", task)

@@ -46,16 +46,39 @@ func readerEnviron(t *testing.T, release *tree) []string {
 		"PIP_COMPILE=false", "PYTHONDONTWRITEBYTECODE=")
 }
 
+// installedEnviron is readerEnviron with the Python package of the folder source, which saves an installation.
+func installedEnviron(t *testing.T, release *tree, source string) []string {
+	t.Helper()
+	// The shared folder of test programs can have one named node, so it must not be on PATH.
+	bin := t.TempDir()
+	check(t, os.Symlink(filepath.Join(current.Folder(t, "leasehold"), "leasehold"), filepath.Join(bin, "leasehold")))
+	venv := pythontest.Venv(t, current.Root, pythontest.ClientRequirements)
+	return slices.Concat(readerEnviron(t, release), pythontest.Environ(venv, source, "."),
+		[]string{"PATH=" + bin + ":" + venv + "/bin:" + os.Getenv("PATH")})
+}
+
+// installBlock installs the Python package from a path, unless the release's pages do that themselves.
+func installBlock(release *tree, path string) string {
+	if !release.guidesExample {
+		return ""
+	}
+	return shellBlock(`python3 -m venv venv; . venv/bin/activate; pip install "` + path + `[app]" pytest`)
+}
+
 func shellBlock(commands string) string { return "```sh\n" + commands + "\n```\n" }
 
 func pythonQuickStart(t *testing.T, release *tree) string {
 	build := fmt.Sprintf(`VERSION=compat %q "$(command -v leasehold)" %s_%s dist; WHEEL=$(echo dist/*.whl)`,
 		filepath.Join(current.Root, ".ci/wheel.sh"), runtime.GOOS, runtime.GOARCH)
-	return shellBlock(build) + doctest.Section(t, filepath.Join(release.Root, "README.md"), "Quick start")
+	return shellBlock(build) + installBlock(release, "${WHEEL}") + doctest.Section(t, filepath.Join(release.Root, "README.md"), "Quick start")
 }
 
 func pythonGuide(t *testing.T, release *tree) string {
-	return readFile(t, release.Root, "docs/guides/python.md")
+	page := installBlock(release, "$LEASEHOLD/clients/python") + readFile(t, release.Root, "docs/guides/python.md")
+	if release.guidesExample { // the Python code of the other guides
+		page += shellBlock(`mkdir "$VIRTUAL_ENV/guides"; (cd "$VIRTUAL_ENV/guides"; cp "$LEASEHOLD"/examples/guides/*.{py,yaml} .; pytest -q)`)
+	}
+	return page
 }
 
 // frameworksGuide returns the guide's commands, which copy its code from the example. They install the
@@ -66,7 +89,7 @@ func frameworksGuide(t *testing.T, release *tree) string {
 	fixtures := filepath.Join(release.Root, "test/python/testdata")
 	_, port, err := net.SplitHostPort(pythontest.ReserveAddress(t))
 	check(t, err)
-	return shellBlock(strings.Join([]string{
+	return installBlock(release, "$LEASEHOLD/clients/python") + shellBlock(strings.Join([]string{
 		fmt.Sprintf("export PIP_CONSTRAINT=%q", filepath.Join(fixtures, "frameworks/requirements/all.txt")),
 		blocks[0],
 		"echo 'from frameworks import offline; offline.enforce()' >sitecustomize.py",

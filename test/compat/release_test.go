@@ -23,6 +23,7 @@ var releases = []*tree{
 	{name: "39aac02", journalFormat: 3, goQuickStart: "README.md"},
 	{name: "a9420101", journalFormat: 4, goQuickStart: "README.md"},
 	{name: "52cfb18e", journalFormat: 6, goQuickStart: "docs/quickstart-go.md"},
+	{name: "643d605d", journalFormat: 6, goQuickStart: "docs/quickstart-go.md", guidesExample: true},
 }
 
 // releasesVariable is the environment variable that selects among releases.
@@ -45,6 +46,9 @@ type tree struct {
 	journalFormat int
 	// goQuickStart is the page that has the Go program "shop".
 	goQuickStart string
+	// guidesExample says that the guides show parts of examples/guides, and expect Leasehold to be installed.
+	// Earlier guides have whole programs, and install the Python package themselves.
+	guidesExample bool
 }
 
 const testdata = "test/compat/testdata"
@@ -111,9 +115,19 @@ func forEachRelease(t *testing.T, test func(*testing.T, *tree)) {
 // forEachReleaseSince is forEachRelease for a test of features that came with a journal format.
 func forEachReleaseSince(t *testing.T, format int, test func(*testing.T, *tree)) {
 	t.Helper()
-	matching := releasesSince(format)
+	forEach(t, releasesSince(format), test)
+}
+
+// forEachReleaseSinceProtocol is forEachRelease for a test of features that came without a new journal format.
+func forEachReleaseSinceProtocol(t *testing.T, protocol int, test func(*testing.T, *tree)) {
+	t.Helper()
+	forEach(t, slices.DeleteFunc(slices.Clone(selected), func(r *tree) bool { return r.protocol(t) < protocol }), test)
+}
+
+func forEach(t *testing.T, matching []*tree, test func(*testing.T, *tree)) {
+	t.Helper()
 	if len(matching) == 0 {
-		t.Fatalf("no release writes journal format %d", format)
+		t.Fatal("no selected release has the features of this test")
 	}
 	for _, release := range matching {
 		t.Run(release.name, func(t *testing.T) {

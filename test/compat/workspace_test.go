@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -29,6 +30,15 @@ import ("context"; "errors"; "fmt"; "testing"; "time"
 var _ protocol.StepID // only some releases' guides use the package
 `
 
+// guideSubmitter surrounds the Go statements of the application guide.
+const guideSubmitter = `package applications
+import ("context"; "fmt"; "os"; "github.com/leasehold/leasehold/pkg/client")
+func submit(ctx context.Context) error {
+%s
+	return nil
+}
+`
+
 // newWorkspace copies a release's examples and guide programs into a Go workspace, where they
 // import the working tree. Unlike a replace directive, that reuses the packages already compiled.
 func newWorkspace(t *testing.T, release *tree) *lab.Programs {
@@ -41,12 +51,19 @@ func newWorkspace(t *testing.T, release *tree) *lab.Programs {
 		writeFile(t, filepath.Join(root, folder, "example_test.go"), readFile(t, release.Root, folder, "example_test.go"))
 	}
 	page := func(name string) string { return readFile(t, release.Root, "docs/guides", name+".md") }
-	for folder, markdown := range map[string]string{
+	guides := map[string]string{
 		"shop":         readFile(t, release.Root, release.goQuickStart),
 		"embedding":    page("embedding"),
 		"applications": page("applications"),
 		"workflows":    page("workflows") + page("signals-and-children") + page("testing-workflows"),
-	} {
+	}
+	if release.guidesExample {
+		delete(guides, "workflows")
+		check(t, os.CopyFS(filepath.Join(root, "guides/workflows"), os.DirFS(filepath.Join(release.Root, "examples/guides"))))
+		statements := strings.Join(doctest.Blocks(guides["applications"], "go"), "")
+		writeFile(t, filepath.Join(root, "guides/applications/submit.go"), fmt.Sprintf(guideSubmitter, statements))
+	}
+	for folder, markdown := range guides {
 		for name, content := range guideFiles(markdown) {
 			writeFile(t, filepath.Join(root, "guides", folder, name), content)
 		}
