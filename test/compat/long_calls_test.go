@@ -87,7 +87,11 @@ func testReleasedProcessesWorkBesideLongCallsAndAttempts(t *testing.T, release *
 		s.checkRoutedCall(t, id, r)
 	}
 	s.new.cli("doctor", "--ledger")
-	s.old.checkDoctorExcept("resend-not-allowed", "failure-without-fact")
+	if release.protocol(t) >= 6 {
+		s.old.cli("doctor", "--ledger")
+	} else {
+		s.old.checkDoctorExcept("resend-not-allowed", "failure-without-fact")
+	}
 }
 
 // checkDoctorExcept expects no errors in the ledger but those with the given codes. The doctor of 52cfb18e
@@ -163,4 +167,78 @@ func (s site) checkRoutedCall(t *testing.T, id protocol.OperationID, r route) {
 	if got := (ending{s.new.Op(id).Status, s.tool.Arrivals(id), s.tool.Effects(id)}); got != want {
 		t.Errorf("the %s call by %+v ended as %+v, want %+v", parts.StepID, r, got, want)
 	}
+}
+
+// The service works on three calls throughout the upgrade, and for longer than an ordinary claim. A lookup finds
+// nothing meanwhile, so a reconciler that took that as proof would send them again.
+func TestLongCallsFinishAfterTheUpgrade(t *testing.T) {
+	t.Parallel()
+	forEachReleaseSinceProtocol(t, 6, testLongCallsFinishAfterTheUpgrade)
+}
+
+func testLongCallsFinishAfterTheUpgrade(t *testing.T, release *tree) {
+	s := newSite(t, release, "")
+	old := fleetSide{version: s.old, name: "old", timeout: "30s", capabilities: "attempts: 3"}
+	now := old
+	now.version, now.name = s.new, "new"
+	finish := make(chan struct{})
+	s.tool.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			if a.Step == cutCall {
+				a.Drop()
+			}
+			a.Wait(finish)
+		}
+	})
+
+	// Each call has its own tool and dispatcher.
+	names := []string{"drained", "killed", cutCall}
+	worker := old.startWithTools("worker", s.tool, names...)
+	dispatchers, runs := map[string]*lab.Process{}, map[string]protocol.RunID{}
+	for _, name := range names {
+		dispatchers[name] = old.startWithTools("dispatcher", s.tool, name)
+	}
+	for _, name := range names {
+		runs[name] = old.createPlanFor(name)
+	}
+	old.poll("the calls have arrived", func() bool { return len(s.tool.All()) == len(names) })
+	pastOrdinaryClaims := time.Now().Add(8 * time.Second)
+	cut := lab.OpID(runs[cutCall], cutCall)
+	old.UntilOp(cut, protocol.OperationUnknown)
+	dispatchers["drained"].Terminate()
+	dispatchers["killed"].Kill()
+	stop(t, worker, dispatchers[cutCall])
+
+	now.migrate()
+	for _, role := range []string{"reconciler", "dispatcher", "worker"} {
+		now.startWithTools(role, s.tool, names...)
+	}
+	now.poll("a lookup has found nothing, and ordinary claims are over", func() bool {
+		return s.tool.Queries(cut) > 0 && time.Now().After(pastOrdinaryClaims)
+	})
+	if op := now.Op(lab.OpID(runs["drained"], "drained")); op.Status != string(protocol.OperationDispatching) {
+		t.Errorf("the draining dispatcher has lost its call: %+v", op)
+	}
+	close(finish)
+	s.tool.AddEffect(cut, json.RawMessage(`{"state": "done"}`))
+
+	if code := dispatchers["drained"].Wait(); code != 0 {
+		t.Errorf("the draining dispatcher exited with %d", code)
+	}
+	for _, name := range names {
+		if outcome := now.awaitOutcome(protocol.TaskID(name)); !strings.HasPrefix(outcome, "succeeded") {
+			t.Errorf("task %s: %s", name, outcome)
+		}
+	}
+	s.checkOneEffectPerTask(t)
+	now.cli("doctor", "--ledger")
+	old.cli("doctor", "--ledger")
+}
+
+// createPlanFor creates a plan that calls a tool outside siteConfig. The task, the step and the intent have the tool's name.
+func (v version) createPlanFor(tool string) protocol.RunID {
+	v.t.Helper()
+	task := fmt.Sprintf(`{task_id: %[1]s, workflow: plan, input: {steps: [{id: %[1]s, tool: %[1]s, request: {task: %[1]s}}]}}`, tool)
+	v.Leasehold(v.AsOperator(), "task", "create", "-f", v.File(task)).Must(v.t)
+	return v.ActiveRun(protocol.TaskID(tool))
 }

@@ -86,11 +86,15 @@ func pythonFutures(u *upgrade) continuation {
 func pythonErrors(u *upgrade) continuation {
 	u.old.create("errors", "py_errors", "null")
 	u.old.awaitWaiting("errors", "proceed")
+	u.expect("errors", pythonErrorsOutcome(), "before", "after")
+	return u.proceedAfterUpgrade("errors")
+}
+
+func pythonErrorsOutcome() string {
 	handled := func(stage string) []string {
 		return []string{stage + "-read KeyError", "refuse failed_final sold out", stage + "-child failed", "charge errors/before True"}
 	}
-	u.expect("errors", succeededWith(slices.Concat(handled("before"), handled("after"))...), "before", "after")
-	return u.proceedAfterUpgrade("errors")
+	return succeededWith(slices.Concat(handled("before"), handled("after"))...)
 }
 
 // pythonUndo leaves a call that is undone, and two whose undo is registered.

@@ -82,12 +82,12 @@ func newUpgrade(t *testing.T, release *tree, config string) *upgrade {
 	t.Helper()
 	model := newScriptedModel(t)
 	s := newSite(t, release, config+fastTiming+fmt.Sprintf("models: [{name: main, base_url: %q, model: scripted}]\n", model.url))
-	s.tool.Change(func(f *lab.Tool) {
-		f.Reply = func(a *lab.Arrival) json.RawMessage {
-			return fmt.Appendf(nil, `{"id": %q, "undo": %q}`, intentOf(*a), intentOf(*a)+"-undone")
-		}
-	})
+	s.tool.Change(func(f *lab.Tool) { f.Reply = replyWithIntent })
 	return &upgrade{s, t, model, map[protocol.TaskID]string{}, map[string]int{}}
+}
+
+func replyWithIntent(a *lab.Arrival) json.RawMessage {
+	return fmt.Appendf(nil, `{"id": %q, "undo": %q}`, intentOf(*a), intentOf(*a)+"-undone")
 }
 
 // expect sets a task's outcome, and the intents that must have exactly one effect.
