@@ -10,11 +10,11 @@ func bystanderExperiment() experiment {
 		Name: "bystander", Row: "a plan beside work that waits",
 		Figures: []figure{
 			{
-				Name: "behind_held_calls", Unit: "ms", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "behind_held_calls", Unit: "ms", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "a plan that is submitted after 1,000 others whose calls await approval",
 			},
 			{
-				Name: "beside_model_calls", Unit: "ms", Baseline: previousProtocol, Goal: valueAtMost(500),
+				Name: "beside_model_calls", Unit: "ms", Baseline: previousName, Goal: valueAtMost(500),
 				What: "a plan that is submitted during 100 model calls of 5 s",
 			},
 		},
@@ -41,7 +41,7 @@ func rateLimitExperiment() experiment {
 			return `  - {name: limited, kind: http, rate: {per_second: 1}, config: {url: "` + f.remote.URL + `/tool"}}`, nil
 		},
 		Figures: []figure{{
-			Name: "behind_limited_calls", Unit: "ms", Baseline: previousProtocol, Goal: ratioAtMost(1),
+			Name: "behind_limited_calls", Unit: "ms", Baseline: previousName, Goal: ratioAtMost(1),
 			What: "a plan that is submitted after 1,000 others whose tool allows one call a second",
 		}},
 	}, func(ctx context.Context, f *fleet) (measures, error) {

@@ -10,27 +10,27 @@ func callerExperiment() experiment {
 		Name: "caller", Row: "one call as its caller sees it",
 		Figures: []figure{
 			{
-				Name: "poll_50ms", Unit: "x direct", Baseline: previousProtocol, Goal: valueAtMost(1.7),
+				Name: "poll_50ms", Unit: "x direct", Baseline: previousName, Goal: valueAtMost(1.7),
 				What: "submitting a plan with one call of a 50 ms tool and waiting by long poll, against calling the tool directly",
 			},
 			{
-				Name: "mcp_50ms", Unit: "x direct", Baseline: previousProtocol, Goal: valueAtMost(1.7),
+				Name: "mcp_50ms", Unit: "x direct", Baseline: previousName, Goal: valueAtMost(1.7),
 				What: "the same call at `/mcp`, with `once_within`",
 			},
 			{
-				Name: "poll_50ms_vs_release", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "poll_50ms_vs_release", Unit: "x direct", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "`poll_50ms`, judged against the release",
 			},
 			{
-				Name: "mcp_50ms_vs_release", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "mcp_50ms_vs_release", Unit: "x direct", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "`mcp_50ms`, judged against the release",
 			},
 			{
-				Name: "poll_2s", Unit: "x direct", Baseline: previousProtocol, Goal: valueAtMost(1.03),
+				Name: "poll_2s", Unit: "x direct", Baseline: previousName, Goal: valueAtMost(1.03),
 				What: "the long poll with a 2 s tool",
 			},
 			{
-				Name: "mcp_2s", Unit: "x direct", Baseline: previousProtocol, Goal: valueAtMost(1.03),
+				Name: "mcp_2s", Unit: "x direct", Baseline: previousName, Goal: valueAtMost(1.03),
 				What: "`/mcp` with a 2 s tool",
 			},
 		},
@@ -70,23 +70,23 @@ func clientExperiment() experiment {
 		Name: "clients", Row: "8 and 32 clients, and the cost of a step",
 		Figures: []figure{
 			{
-				Name: "eight_clients", Unit: "runs/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				Name: "eight_clients", Unit: "runs/s", Baseline: previousName, Goal: ratioAtLeast(1),
 				What: "eight clients that each submit the soak's task and wait by long poll, with an instant tool",
 			},
 			{
-				Name: "thirty_two_clients", Unit: "runs/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				Name: "thirty_two_clients", Unit: "runs/s", Baseline: previousName, Goal: ratioAtLeast(1),
 				What: "the same with 32 clients",
 			},
 			{
-				Name: "step_wal", Unit: "bytes", Baseline: previousProtocol,
+				Name: "step_wal", Unit: "bytes", Baseline: previousName,
 				What: "WAL per call when one client runs that task, with its share of the runs and of idle roles",
 			},
 			{
-				Name: "step_buffers", Unit: "buffers", Baseline: previousProtocol,
+				Name: "step_buffers", Unit: "buffers", Baseline: previousName,
 				What: "shared buffers per call",
 			},
 			{
-				Name: "step_statements", Unit: "statements", Baseline: previousProtocol,
+				Name: "step_statements", Unit: "statements", Baseline: previousName,
 				What: "statements per call",
 			},
 		},

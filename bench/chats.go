@@ -16,7 +16,7 @@ func smallChatExperiment() experiment {
 	return withPrograms(experiment{
 		Name: "small_chats", Row: "many Python chats on one worker", Once: true, Configure: configureChat,
 		Figures: []figure{{
-			Name: "chat_executions", Unit: "executions/chat", Baseline: previousProtocol, Goal: valueAtMost(1),
+			Name: "chat_executions", Unit: "executions/chat", Baseline: previousName, Goal: valueAtMost(1),
 			What: "1,000 Python chats that each get three messages, a minute apart, and ask a model with httpx",
 		}},
 	}, measureSmallChats)
@@ -51,10 +51,10 @@ func evictedChatExperiment() experiment {
 		Name: "evicted_chat", Row: "a message to the guide's chat after its eviction", Once: true, Configure: configureChat,
 		Figures: []figure{
 			{
-				Name: "evicted_chat_200", Unit: "ms", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "evicted_chat_200", Unit: "ms", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "a message to each release's `examples/frameworks/support.py` after 200 turns, on a new worker, until the chat waits again",
 			},
-			{Name: "evicted_chat_growth", Unit: "x time", Baseline: previousProtocol, Goal: valueAtMost(2), What: "the same, against 20 turns"},
+			{Name: "evicted_chat_growth", Unit: "x time", Baseline: previousName, Goal: valueAtMost(2), What: "the same, against 20 turns"},
 		},
 	}, measureEvictedChat)
 }
@@ -63,11 +63,7 @@ func measureEvictedChat(ctx context.Context, f *fleet) (measures, error) {
 	if err := f.startApp(ctx, "test/python/testdata/frameworks/requirements/all.txt", "support:app"); err != nil {
 		return nil, err
 	}
-	input := `{"customer":"ann"}`
-	if f.release == previousRelease {
-		input = `"ann"`
-	}
-	if err := f.createAll(ctx, 0, 1, "chat", func(int) string { return input }); err != nil {
+	if err := f.createAll(ctx, 0, 1, "chat", func(int) string { return `{"customer":"ann"}` }); err != nil {
 		return nil, err
 	}
 	early, err := f.timeEvictedChat(ctx, f.opts.size(20, 1))

@@ -17,19 +17,19 @@ func configuredExperiment() experiment {
 		Name: "configured", Row: "180 imported tools and a data policy", Configure: configureLikeUse,
 		Figures: []figure{
 			{
-				Name: "imported_50ms", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "imported_50ms", Unit: "x direct", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "`poll_50ms` for one of 180 tools from `tool import`, with input schemas of 3.5 kB",
 			},
 			{
-				Name: "imported_clients", Unit: "runs/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				Name: "imported_clients", Unit: "runs/s", Baseline: previousName, Goal: ratioAtLeast(1),
 				What: "32 clients whose plans each call the next of those tools, which answers at once",
 			},
 			{
-				Name: "policy_50ms", Unit: "x direct", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "policy_50ms", Unit: "x direct", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "`poll_50ms` in the same fleet, for a tool whose data policy encrypts two fields and hides one",
 			},
 			{
-				Name: "policy_clients", Unit: "runs/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				Name: "policy_clients", Unit: "runs/s", Baseline: previousName, Goal: ratioAtLeast(1),
 				What: "32 clients whose plans call that tool",
 			},
 		},

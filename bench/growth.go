@@ -11,7 +11,7 @@ import (
 // growthExperiments compare the buffers that some work reads at two sizes.
 func growthExperiments() []experiment {
 	subAgents := growthExperiment("sub_agents", 10, 12, subAgentCost, "storing the streamed text of 100 sub-agents, against 10")
-	subAgents.Figures[0].Baseline = previousProtocol
+	subAgents.Figures[0].Baseline = previousName
 	return []experiment{
 		subAgents,
 		growthExperiment("idle_purge", 1000, 2, idlePurgeCost, "a repeated purge pass that keeps 10,000 archived runs, against 1,000"),

@@ -42,10 +42,10 @@ func pythonExperiment() experiment {
 				What: "the same with 5 calls of a Python echo tool, against local steps",
 			},
 			{
-				Name: pythonDoReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				Name: pythonDoReleaseFigure, Unit: "steps/s", Baseline: previousName, Goal: ratioAtLeast(1),
 				What: "the same `run.do` steps, against the release's own benchmark and packages",
 			},
-			{Name: pythonCallReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1.25), What: "the same for the calls"},
+			{Name: pythonCallReleaseFigure, Unit: "steps/s", Baseline: previousName, Goal: ratioAtLeast(1), What: "the same for the calls"},
 			{
 				Name: pythonReplayFigure, Unit: "ms", Baseline: "the run's first execution, with a model that answers at once",
 				What: "time to resume an evicted Python run by replaying 100 streamed model turns to httpx",

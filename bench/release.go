@@ -10,10 +10,10 @@ import (
 )
 
 // previousRelease is the commit that the built programs are compared with.
-const previousRelease = "52cfb18e"
+const previousRelease = "643d605d"
 
-// previousProtocol is the manual's name for that release.
-const previousProtocol = "protocol 5"
+// previousName is the manual's name for that release.
+const previousName = "release 0.6"
 
 const releasesFolder = "bin/bench-releases"
 

@@ -10,11 +10,11 @@ func stallExperiment() experiment {
 		Name: "stall", Row: "the cost of calls after their tool has stalled",
 		Figures: []figure{
 			{
-				Name: "after_short_stall", Unit: "x buffers", Baseline: previousProtocol, Goal: valueAtMost(1.2),
+				Name: "after_short_stall", Unit: "x buffers", Baseline: previousName, Goal: valueAtMost(1.2),
 				What: "500 plans of five calls in sequence, whose 40 ms tool freezes once for 0.6 s, against the same without that",
 			},
 			{
-				Name: "after_long_stall", Unit: "x buffers", Baseline: previousProtocol, Goal: ratioAtMost(1),
+				Name: "after_long_stall", Unit: "x buffers", Baseline: previousName, Goal: ratioAtMost(1),
 				What: "the same with 3 s, in which every run parks",
 			},
 		},

@@ -33,10 +33,10 @@ func stepExperiment() experiment {
 				What: "the same `Call` steps, against workflows of 5 activities",
 			},
 			{
-				Name: doReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1),
+				Name: doReleaseFigure, Unit: "steps/s", Baseline: previousName, Goal: ratioAtLeast(1),
 				What: "the same `Do` steps, against the release's own benchmark",
 			},
-			{Name: callReleaseFigure, Unit: "steps/s", Baseline: previousProtocol, Goal: ratioAtLeast(1), What: "the same for `Call` steps"},
+			{Name: callReleaseFigure, Unit: "steps/s", Baseline: previousName, Goal: ratioAtLeast(1), What: "the same for `Call` steps"},
 			{Name: "do_steps_wal", Unit: "bytes/step", Baseline: dbos, What: "WAL per `Do` step, with its share of the run's creation and end"},
 			{Name: "call_steps_wal", Unit: "bytes/step", What: "the same per `Call` step, with a request and a response of 200 bytes"},
 			{Name: "call_steps_commits", Unit: "commits/step", What: "write transactions per `Call` step, over all roles"},
