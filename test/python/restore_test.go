@@ -56,7 +56,7 @@ func TestCallsThatALookupFindsAfterARestoreNeedNoDecision(t *testing.T) {
 
 func TestLookupCannotRuleOutTheUndoOfACallThatWasRecordedByHand(t *testing.T) {
 	t.Parallel()
-	const queried = "config: {capabilities: {class: operation_query}}"
+	const queried = "config: {capabilities: {class: operation_query, max_request: 30s}}"
 	s := newSite(t, "letters:app", "[withdrawn]", "[{name: post, "+queried+"}, {name: recall, "+queried+"}]")
 	run := s.submitAs("letter", "withdrawn")
 	dump := filepath.Join(t.TempDir(), "dump")

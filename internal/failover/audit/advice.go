@@ -15,7 +15,7 @@ func Remedies(found []*Difference) (lines []string) {
 			"A model or code from before a deploy may have sent it with other arguments. If it took effect in either form: " + resolve},
 		{auditNotListed, rejected},
 		{auditNotFound, rejected},
-		{auditUndo, "look for this undo at its service. If it is there, first record the task's calls that have happened, and audit again. If this row stays, cancel the task"},
+		{auditUndo, "look for this undo at its service. If it is there, first record the task's calls that have happened, and audit again. Cancel the task only if the undo is there and this row stays"},
 		{auditSuccess, "look for the task's later steps at the services before you retry it, or approve its undo"},
 		{auditSignal, "if the task got this signal in the lost period, send it again now; after the release, its next calls would be repeated"},
 	} {

@@ -146,11 +146,15 @@ func (l *lookup) idProvesRequest(ctx context.Context) (bool, error) {
 }
 
 // mayOutlastList reports whether a long call of the lost history may have been running when its tool's list was read.
-// Operators wait for the calls of other tools before they acknowledge a loss.
 func (l *lookup) mayOutlastList() bool {
+	return l.isLong() && l.call.SettleLeft+time.Since(l.began) > 0
+}
+
+// isLong reports whether the tool's calls can outlast a usual claim. Operators wait for the calls of
+// other tools before they acknowledge a loss.
+func (l *lookup) isLong() bool {
 	ttl := l.cfg.Dispatcher.ClaimTTL
-	long := toolcall.ClaimLength(l.tool, ttl, l.cfg.Dispatcher.SendMargin) > ttl
-	return long && l.call.SettleLeft+time.Since(l.began) > 0
+	return toolcall.ClaimLength(l.tool, ttl, l.cfg.Dispatcher.SendMargin) > ttl
 }
 
 // open prepares the request, unless this configuration could expose its protected fields.
@@ -243,11 +247,11 @@ func (l *lookup) query(ctx context.Context) error {
 		l.unsure("the service has rejected a request under its id", false)
 	case outcome.Kind != tools.Absent:
 		l.unsure("its query has failed", true)
-	case !l.call.Fixed:
-		l.unsure("its id is not found, but the workflow or model may have used another id or taken another branch", false)
-	case l.call.SettleLeft > 0:
+	case l.call.SettleLeft > 0 && (l.call.Fixed || l.isLong()):
 		l.finding.again = time.Now().Add(l.call.SettleLeft)
 		l.unsure(auditAgainAt(l.finding.again), true)
+	case !l.call.Fixed:
+		l.unsure("its id is not found, but the workflow or model may have used another id or taken another branch", false)
 	default:
 		l.absent(auditNotFound, "")
 	}

@@ -6,12 +6,14 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 
+	"github.com/leasehold/leasehold/test/lab"
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
@@ -37,6 +39,7 @@ func TestAuditAcceptsNoAbsenceWhileALongCallMayRun(t *testing.T) {
 		h.Plan(tool, tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}, tool)
 		config += fmt.Sprintf("\n  - {name: %s, kind: http, config: {url: %q, %s}}", tool, remote.URL, settings)
 	}
+	unstarted := w.Submit(store.NewTask{Workflow: "unserved"})
 	operator := w.Open("operator", nil)
 	by := store.Actor{Name: "operator", Reason: "restored"}
 	if err := operator.SetGate(t.Context(), "closed", by); err != nil {
@@ -45,13 +48,21 @@ func TestAuditAcceptsNoAbsenceWhileALongCallMayRun(t *testing.T) {
 	if _, err := operator.AcknowledgeFailover(t.Context(), store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: by}); err != nil {
 		t.Fatal(err)
 	}
+	// A call that is planned again may have had another id. Under its own, it may still be running too.
+	if err := operator.SetGate(t.Context(), "no_dispatch", by); err != nil {
+		t.Fatal(err)
+	}
+	replanned := w.AcquireRun(w.Open("worker", nil), unstarted, time.Minute).Plan("queried", lab.Queryable(), "again")[0]
 	audit := w.Leasehold(w.AsOperator(), "failover", "audit", "-o", "json", "--config", w.File(config))
-	var findings []struct{ Tool, Verdict string }
-	if err := json.Unmarshal([]byte(audit.Out), &findings); err != nil {
+	var findings []struct{ Tool, Verdict, Detail string }
+	if err := json.Unmarshal([]byte(audit.Out), &findings); err != nil || !strings.Contains(audit.Out, string(replanned)) {
 		t.Fatalf("%v: %+v", err, audit)
 	}
 	got := map[string]string{}
 	for _, f := range findings {
+		if f.Tool == "queried" && f.Verdict != "unauditable" && !strings.Contains(f.Detail, "audit again then") {
+			t.Errorf("a release would send a call that may still be running: %s", f.Detail)
+		}
 		if f.Tool != "" && f.Verdict != "unauditable" {
 			got[f.Tool] = f.Verdict
 		}
