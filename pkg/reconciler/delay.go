@@ -7,6 +7,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
+// earlyQueryGap bounds the time between the queries of a call that can still take effect. Beyond ten
+// times that age, the bound is a tenth of the age.
+const earlyQueryGap = 30 * time.Second
+
 // delay returns the time until the operation's next round. A known wait, such as the time until no
 // sender can be alive, is used exactly. After an inconclusive response, the backoff grows with the
 // number of rounds, which the ledger stores. took is the duration of this round's query.
@@ -16,7 +20,8 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Dura
 		// The effect may appear at any moment, and finding it needs no wait. These rounds are not counted, so the
 		// backoff grows with the attempt's age. It never postpones the first query that can prove absence.
 		age := min(rd.op.SinceSend, rd.op.UnknownSince)
-		next := min(backoff.Spread(age/2), r.cfg.RetryCap, windowLeft(f)-took)
+		gap := min(age/2, max(earlyQueryGap, age/10))
+		next := min(backoff.Spread(gap), r.cfg.RetryCap, windowLeft(f)-took)
 		return max(next, f.RetryAfter, r.firstBackoff())
 	case f.Asked == "" && f.Cancelled == "" && s.Wait > 0:
 		return s.Wait

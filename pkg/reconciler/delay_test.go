@@ -18,8 +18,9 @@ func TestDelayAfterAQueryWithoutAnOutcome(t *testing.T) {
 		age, least, most time.Duration
 	}{
 		"the call has just failed":    {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 0, second / 2, second},
-		"it failed a while ago":       {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 80 * second, 30 * second, 50 * second},
-		"it failed long ago":          {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, hour, 5 * minute, 5 * minute},
+		"it failed a while ago":       {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 16 * second, 6 * second, 10 * second},
+		"it failed minutes ago":       {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 4 * minute, 22 * second, 38 * second},
+		"it failed long ago":          {tools.Facts{Asked: tools.Absent, ResendAfter: hour}, 2 * hour, 5 * minute, 5 * minute},
 		"the window ends soon":        {tools.Facts{Asked: tools.Absent, SettleLeft: minute}, hour, minute - took, minute - took},
 		"the query failed before it":  {tools.Facts{Asked: tools.Unknown, SettleLeft: minute}, hour, minute - took, minute - took},
 		"it ended during the query":   {tools.Facts{Asked: tools.Absent, SettleLeft: second}, hour, second / 2, second},

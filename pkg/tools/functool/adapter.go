@@ -61,6 +61,9 @@ func (q querier[In, Out]) Query(ctx context.Context, req tools.Request) tools.Ou
 	if out.Kind == tools.NotExecuted { // that describes the query, not the call
 		out.Kind = tools.Unknown
 	}
+	if out.Kind == tools.Absent {
+		out.Detail, out.OwnDetail = "not found", "not found"
+	}
 	return out
 }
 
