@@ -216,7 +216,7 @@ func runChecks() []Check {
 		{
 			Code: "skipped-effect", Group: Ledger, Severity: Warning, Scans: "run_journal, tool_operations",
 			Title:   "a run ended after its replay skipped a recorded effect",
-			Meaning: "The code changed or took another path on replay, so the effect may exist twice or be unused. For runs from before protocol 2, the check lists candidates only.",
+			Meaning: "The code changed or took another path on replay, so the effect may exist twice or be unused. For runs from before release 0.2, the check lists candidates only.",
 			Action:  "Compare the run's operations with the workflow code and undo any unwanted effect at the remote service.",
 			sql:     skippedEffectSQL,
 		},
