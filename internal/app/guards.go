@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
@@ -53,6 +54,8 @@ type adoptingGuard struct {
 	keys    *datapolicy.Keys
 	process *rules.Process
 }
+
+var _ toolcall.AdoptingGuard = (*adoptingGuard)(nil)
 
 // ForCall returns nil if no data rule applies to the call.
 func (g *adoptingGuard) ForCall(req tools.Request) tools.Guard {

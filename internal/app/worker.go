@@ -152,6 +152,8 @@ type timedStore struct {
 	process *rules.Process
 }
 
+var _ rules.ReportingStore = timedStore{}
+
 // Rules gives the worker its reported rules, for which worker.Config has no place.
 func (s timedStore) Rules() *rules.Process { return s.process }
 

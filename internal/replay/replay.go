@@ -11,20 +11,27 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/replay/dryrun"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Run replays wf. backend must be or embed a [ReadOnly].
-func Run(ctx context.Context, wf workflow.Workflow, state workflow.State, backend workflow.EventBackend) workflow.Outcome {
+// Backend stands in for the worker. It must embed a [ReadOnly].
+type Backend interface {
+	workflow.EventBackend
+	engine.Backend[workflow.Record, workflow.Operation]
+}
+
+// Run replays wf.
+func Run(ctx context.Context, wf workflow.Workflow, state workflow.State, backend Backend) workflow.Outcome {
 	state.DryRun = true
 	return workflow.Execute(ctx, wf, state, backend)
 }
 
 // Verify replays wf. The error says how the code left the recorded path.
 func Verify(ctx context.Context, wf workflow.Workflow, state workflow.State) (workflow.Outcome, error) {
-	out := Run(ctx, wf, state, ReadOnly{})
+	out := Run(ctx, wf, state, offline{})
 	err := CodeError(out.Err)
 	if err == nil && len(out.Unreached) > 0 {
 		err = fmt.Errorf("the replay did not reach the recorded steps %q", out.Unreached)

@@ -46,6 +46,16 @@ type annotationStore interface {
 	RecordReadOnlyTools(ctx context.Context, pattern string, tools []string) error
 }
 
+// If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
+var _ interface {
+	Store
+	ToolFinder
+	BottleneckReporter
+	annotationStore
+	sending.TenantPauser
+	dbquery.Database
+} = (*store.Store)(nil)
+
 // adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
 type adaptedStore struct {
 	Store

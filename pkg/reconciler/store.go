@@ -76,6 +76,17 @@ type PurgeStore interface {
 	SampleStorage(ctx context.Context) error
 }
 
+// If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
+var _ interface {
+	Store
+	ToolFinder
+	FleetLimiter
+	ScheduleStore
+	PurgeStore
+	sending.TenantPauser
+	dbquery.Database
+} = (*store.Store)(nil)
+
 // adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
 type adaptedStore struct {
 	Store

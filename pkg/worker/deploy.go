@@ -28,6 +28,9 @@ func (e *execution) LiveWriterShape() ([]string, error) {
 	return dbquery.ReadLiveWriterShape(s.ctx, s.worker.store.load, s.lease.Lease, s.worker.cfg.Name)
 }
 
+// BlocksOnRenamedCall implements engine.Backend.
+func (*execution) BlocksOnRenamedCall() bool { return true }
+
 // BlocksOnBug reports whether a programming error must block the run instead of failing it.
 func (e *execution) BlocksOnBug() bool {
 	// A call that is still in the buffer may have an undo too.

@@ -63,14 +63,25 @@ type (
 	leaseStore interface {
 		AcquireLease(ctx context.Context, run protocol.RunID, owner protocol.Owner, ttl time.Duration, worker string) (store.Acquired, error)
 	}
-	// ruleStore is the store of a worker that reports its own rules.
-	ruleStore interface {
-		Rules() *rules.Process
-	}
 	policyStore interface {
 		TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error)
 	}
 )
+
+// If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
+var _ interface {
+	Store
+	eventStore
+	repeatStore
+	budgetStore
+	reportStore
+	chunkStore
+	annotationStore
+	shapeStore
+	leaseStore
+	policyStore
+	dbquery.Database
+} = (*store.Store)(nil)
 
 // adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
 type adaptedStore struct {
@@ -126,7 +137,7 @@ func adaptStore(st Store) adaptedStore {
 	if s.load == nil {
 		s.missing["Pool"] = "the fleet's encrypt rules and input schemas, admission by bytes, early parking of held calls, and reports of running steps"
 	}
-	switch reporting, ok := st.(ruleStore); {
+	switch reporting, ok := st.(rules.ReportingStore); {
 	case ok:
 		s.rules = reporting.Rules()
 	case s.load != nil:

@@ -37,6 +37,11 @@ type canceller interface {
 	cancel(ctx context.Context) error
 }
 
+var (
+	_ canceller = (*batch)(nil)
+	_ canceller = (*childSource)(nil)
+)
+
 type future struct {
 	run  *Run
 	id   protocol.StepID

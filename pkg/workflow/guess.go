@@ -125,6 +125,8 @@ type rehearsal struct {
 	stepsLeft  int
 }
 
+var _ EventBackend = (*rehearsal)(nil)
+
 func (b *rehearsal) Ready(context.Context) error {
 	b.stepsLeft--
 	if b.stepsLeft < 0 || b.run.ctx.Err() != nil {

@@ -6,6 +6,7 @@ import (
 	"reflect"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -120,9 +121,6 @@ func (r *Run) unclearSteps(wrapped []int, explained, ends bool) (steps []protoco
 // maxJoinDepth bounds the search in a returned error, which might wrap itself.
 const maxJoinDepth = 10_000
 
-// ownCause marks an error of a built-in workflow that does not stand for the failure of a step.
-type ownCause interface{ IsOwnCause() }
-
 // wrappedFailures returns the indexes of the failures that err wraps, in order, and whether it consists
 // of nothing else. A sentinel stands for the last step that failed with it.
 func (r *Run) wrappedFailures(err error) (found []int, explained bool) {
@@ -154,7 +152,7 @@ func (r *Run) wrappedFailures(err error) (found []int, explained bool) {
 			}
 		}
 		causes := causesOf(err)
-		if _, own := err.(ownCause); own || len(causes) == 0 || depth > maxJoinDepth {
+		if _, own := err.(engine.OwnCause); own || len(causes) == 0 || depth > maxJoinDepth {
 			return own
 		}
 		all := true

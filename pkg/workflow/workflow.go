@@ -55,6 +55,11 @@ type Options struct {
 // WithOptions returns wf with the given options in place of its own.
 func WithOptions(wf Workflow, options Options) Workflow { return configured{wf, options} }
 
+// optionsSource is a workflow that has [Options], also if a user's type embeds it.
+type optionsSource interface{ replayOptions() Options }
+
+var _ optionsSource = Definition[int, int]{}
+
 type configured struct {
 	Workflow
 	options Options

@@ -39,6 +39,8 @@ type appWorkflow struct {
 	app App
 }
 
+var _ hosting.Workflow[*workflow.Run] = appWorkflow{}
+
 // RunHosted is what the engine calls instead of Run.
 func (w appWorkflow) RunHosted(ctx context.Context, run *workflow.Run, engine hosting.Engine, worker hosting.Worker) (json.RawMessage, error) {
 	for {

@@ -57,6 +57,11 @@ type Step struct {
 	Validate func(data json.RawMessage) error
 }
 
+// Workflow is a workflow whose code runs in an app. Run stands for *workflow.Run, whose package imports this one.
+type Workflow[Run any] interface {
+	RunHosted(ctx context.Context, run Run, engine Engine, worker Worker) (json.RawMessage, error)
+}
+
 // Engine complements the workflow.Run of one execution, and belongs to the same goroutine.
 type Engine interface {
 	// Recorded lists the steps that the journal had at the start, in the order in which they started.

@@ -8,6 +8,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -78,6 +79,8 @@ type Tool struct {
 type RejectionError struct{ Message, Code string }
 
 func (e *RejectionError) Error() string { return e.Message }
+
+var _ engine.OwnCause = (*RejectionError)(nil)
 
 // IsOwnCause keeps a task retry from asking about failed tool calls, which the model has been told of.
 func (*RejectionError) IsOwnCause() {}

@@ -10,9 +10,6 @@ import (
 // ErrWait is the cause with which a backend stops a replay at a wait.
 var ErrWait = errors.New("a replay reached a wait")
 
-// Observer is a backend that wants the Progress of its replay.
-type Observer interface{ ObserveProgress(p Progress) }
-
 // Progress says how far a replay has come.
 type Progress struct {
 	Strict bool

@@ -40,8 +40,8 @@ func (b *backend) checkRead(err error) error {
 // Ready ends code that loops over steps after its time is up.
 func (b *backend) Ready(context.Context) error { return context.Cause(b.ctx) }
 
-// ObserveProgress implements dryrun.Observer.
-func (b *backend) ObserveProgress(p dryrun.Progress) { b.progress = p }
+// ObserveDryRun implements engine.Backend.
+func (b *backend) ObserveDryRun(p dryrun.Progress) { b.progress = p }
 
 // RecordedRequest lets the engine name the fields that differ.
 func (b *backend) RecordedRequest(id protocol.OperationID) (json.RawMessage, error) {

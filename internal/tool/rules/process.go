@@ -26,6 +26,9 @@ const (
 	withdrawTimeout = 500 * time.Millisecond
 )
 
+// ReportingStore is the store of a worker that reports its own rules.
+type ReportingStore interface{ Rules() *Process }
+
 // Process applies the rules in force. A long-running one also reports its own.
 type Process struct {
 	db     *Database

@@ -51,11 +51,14 @@ func NewRequest(op store.ClaimedOperation) (tools.Request, error) {
 	}, nil
 }
 
-// GuardFor returns the guard of one call, or nil. A guard that adopts the fleet's rules differs between calls.
+// AdoptingGuard is a guard that adopts the fleet's data rules, and so differs between calls.
+type AdoptingGuard interface {
+	ForCall(req tools.Request) tools.Guard
+}
+
+// GuardFor returns the guard of one call, or nil.
 func GuardFor(tool tools.Tool, req tools.Request) tools.Guard {
-	if adopting, ok := tool.Guard.(interface {
-		ForCall(req tools.Request) tools.Guard
-	}); ok {
+	if adopting, ok := tool.Guard.(AdoptingGuard); ok {
 		return adopting.ForCall(req)
 	}
 	return tool.Guard

@@ -22,6 +22,8 @@ func (r adaptedReply) stages() []stage {
 	return r.Stages
 }
 
+var _ stepctx.Extender = adaptedReply{}
+
 // ExtendsFormat keeps an ordered reply from the workers that would start all its calls together.
 func (r adaptedReply) ExtendsFormat() bool { return r.Stages != nil }
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -17,6 +18,8 @@ const maxConversationTokens = 1_000_000
 type rejectedError string
 
 func (e rejectedError) Error() string { return string(e) }
+
+var _ engine.OwnCause = rejectedError("")
 
 // IsOwnCause keeps a task retry from asking about failed tool calls, which the model has been told of.
 func (rejectedError) IsOwnCause() {}

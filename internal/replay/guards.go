@@ -1,0 +1,51 @@
+package replay
+
+import (
+	"encoding/json"
+
+	"github.com/leasehold/leasehold/internal/engine"
+	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/replay/dryrun"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// The methods in this file say how a replay differs from a worker.
+
+// BlocksOnBug is false, because the caller judges the code's error.
+func (ReadOnly) BlocksOnBug() bool { return false }
+
+// BlocksOnRenamedCall is false, because a replay ends at any new call, and reports the skipped ones.
+func (ReadOnly) BlocksOnRenamedCall() bool { return false }
+
+// HasTool is true, because a replay has no configuration.
+func (ReadOnly) HasTool(string) bool { return true }
+
+// StopsRepeats is false, because a replay has no configuration.
+func (ReadOnly) StopsRepeats(string) bool { return false }
+
+// CheckRequest accepts every request, because none is registered.
+func (ReadOnly) CheckRequest(_, signature string, _ json.RawMessage, _ bool) (engine.Fit, error) {
+	return engine.Fit{Signature: signature}, nil
+}
+
+// Worker is nil, because a replay holds no lease.
+func (ReadOnly) Worker() engine.Worker[workflow.Record, workflow.Operation] { return nil }
+
+// offline is the backend of [Verify]. It knows only one run's state, whereas `run check` can read the database.
+type offline struct{ ReadOnly }
+
+// WriterShape is nil, because another run has the writer's type.
+func (offline) WriterShape(protocol.TaskID) ([]string, error) { return nil, nil }
+
+// RecordedRequest is nil, because the state has only digests.
+func (offline) RecordedRequest(protocol.OperationID) (json.RawMessage, error) { return nil, nil }
+
+// ProtectedFields is nil, because no request is compared.
+func (offline) ProtectedFields(string) []string { return nil }
+
+// ObserveDryRun does nothing, because Verify needs only the outcome.
+func (offline) ObserveDryRun(dryrun.Progress) {}
+
+// Host is nil, because Verify runs only Go workflows.
+func (offline) Host() hosting.Worker { return nil }

@@ -1,0 +1,52 @@
+package workflowtest
+
+import (
+	"encoding/json"
+
+	"github.com/leasehold/leasehold/internal/engine"
+	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/replay/dryrun"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// The methods in this file say how the test kit differs from a worker.
+var (
+	_ workflow.EventBackend                               = backend{}
+	_ engine.Backend[workflow.Record, workflow.Operation] = backend{}
+)
+
+// BlocksOnBug is false, so a bug fails the run and starts its undos.
+func (backend) BlocksOnBug() bool { return false }
+
+// BlocksOnRenamedCall is false, because the code does not change during a test.
+func (backend) BlocksOnRenamedCall() bool { return false }
+
+// HasTool is true, because a missing stub is reported when it is called.
+func (backend) HasTool(string) bool { return true }
+
+// StopsRepeats is false. Only a guard of Python workflows asks.
+func (backend) StopsRepeats(string) bool { return false }
+
+// CheckRequest accepts every request, because a stub has no input schema.
+func (backend) CheckRequest(_, signature string, _ json.RawMessage, _ bool) (engine.Fit, error) {
+	return engine.Fit{Signature: signature}, nil
+}
+
+// WriterShape is nil, so a field that a parent and its child name differently is not noticed.
+func (backend) WriterShape(protocol.TaskID) ([]string, error) { return nil, nil }
+
+// RecordedRequest is nil, so a mismatch does not name the fields that differ.
+func (backend) RecordedRequest(protocol.OperationID) (json.RawMessage, error) { return nil, nil }
+
+// ProtectedFields is nil, because a stub has no data rules.
+func (backend) ProtectedFields(string) []string { return nil }
+
+// ObserveDryRun does nothing, because this backend makes no dry run.
+func (backend) ObserveDryRun(dryrun.Progress) {}
+
+// Host is nil, because the kit runs only Go workflows.
+func (backend) Host() hosting.Worker { return nil }
+
+// Worker is nil, because the kit has no leases.
+func (backend) Worker() engine.Worker[workflow.Record, workflow.Operation] { return nil }
