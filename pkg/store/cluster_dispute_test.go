@@ -68,7 +68,7 @@ func TestWindowThatIsDismissedDuringADecisionStopsNoCall(t *testing.T) {
 	b.finishNext("pay", protocol.OperationSucceeded)
 	stray.again(0)
 
-	// The decision reads this table after the window, and before it looks for a dispute.
+	// The decision reads this table after the rules, and before it stops the call.
 	release := b.hold(`LOCK TABLE leasehold.intent_resources`)
 	done := make(chan error, 1)
 	go func() {

@@ -214,7 +214,7 @@ DECLARE
   -- Read the repeat setting from the rules in force, because the caller's may be less strict.
   v_repeat   text := (SELECT r.rules ->> 'repeat' FROM rules_of(p_tool) r WHERE p_receipt <> '');
 BEGIN
-  p_capabilities := (bound_capabilities(p_capabilities, p_tool, p_body, true)).capabilities;
+  p_capabilities := (bound_capabilities(p_capabilities, required_of(p_tool), p_body, true)).capabilities;
   p_tool := coalesce(p_capabilities ->> 'formerly', p_tool);
   v_key.tenant_id := p_tenant;
   v_key.tool_name := p_tool;

@@ -139,7 +139,9 @@ BEGIN
     PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h JOIN tool_operations o USING (operation_id)
     WHERE h.operation_id = ANY (p_batch.ids) AND hold_start(h, o, p_senders) <= v_until;
     PERFORM add_hold(f.id, 'unwanted') FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared' AND is_interrupted(o);
-    PERFORM bind_prepared(o, p_at) FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared';
+    -- p_required was read before the locks. A call that is newer than that would keep a rule that has been dismissed since.
+    PERFORM bind_prepared(o, required_of(o.tool_name), p_at)
+    FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared';
   END IF;
 END $$;
 

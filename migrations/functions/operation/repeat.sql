@@ -121,12 +121,16 @@ CREATE OR REPLACE FUNCTION leasehold.decide_repeat(p leasehold.operation_intents
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_at     timestamptz := clock_timestamp();
+  v_rules  record := apply_repeat_rules(p_op);
   v_holder record;
   v_later  text;
   v_listed jsonb;
 BEGIN
-  p_op := relax_repeat(p_op, v_at);
+  p_op.capabilities := v_rules.capabilities;
   IF NOT p_op.capabilities ? 'once_within_ms' THEN
+    DELETE FROM operation_intents i WHERE i.operation_id = p.operation_id;
+    PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
+    PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
   END IF;
   SELECT * INTO v_holder FROM intent_holder(p, p_op.capabilities, v_at);
@@ -139,7 +143,7 @@ BEGIN
   v_later := later_call(v_holder.operation_id, p.created_at);
   -- If the holder may be this operation's own lost effect, the operation gets a turn, and waits with the hold 'failover'.
   IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
-     OR (v_later IS NOT NULL AND sets_state(p_op.tool_name, p_op.capabilities)) THEN
+     OR (v_later IS NOT NULL AND v_rules.sets_state) THEN
     IF waited_for_denial(p) THEN
       PERFORM hold_for_approval(p.operation_id, 'a call with the same intent was denied while this one waited', v_at);
     END IF;
@@ -151,9 +155,8 @@ BEGIN
     PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
     PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
-  -- A dismissal that has committed since relax_repeat has ended both the window and its dispute. So the window is read
-  -- again, in the same snapshot as the dispute. If it has changed, the next pass decides.
-  ELSIF awaits_recovery(p) OR stop_is_disputed(p, p_op.tool_name, v_at) OR relaxed_capabilities(p_op) <> p_op.capabilities THEN
+  -- The repeat also waits while a process has a window under which it would be sent.
+  ELSIF awaits_recovery(p) OR (v_rules.shortest_window IS NOT NULL AND NOT EXISTS (SELECT FROM intent_holder(p, v_rules.shortest_window, v_at))) THEN
     RETURN NULL;
   END IF;
 

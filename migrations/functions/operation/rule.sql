@@ -1,5 +1,7 @@
 -- The rules in force (cluster/rule_report.sql) bind an operation, whatever its worker had configured. They are
 -- added to its capabilities at the registration, or before its first claim if they are newer.
+--
+-- The rules can change between any two statements. So a decision reads them in one statement, and passes them on.
 
 -- with_rules returns capabilities that are at least as strict as p_required. A new operation gets the keys in
 -- force. One that is registered keeps those that it has, because it may hold an intent under them.
@@ -50,19 +52,24 @@ CREATE OR REPLACE FUNCTION leasehold.lacks_key(p jsonb, p_body jsonb) RETURNS bo
 LANGUAGE sql STABLE AS
 $$ SELECT leasehold.lacks_intent(p, p_body) OR (p ? 'resource_key' AND leasehold.resource_of(p, p_body) IS NULL) $$;
 
+-- required_of returns the capabilities that a tool's rules require, in the snapshot of the calling statement.
+CREATE OR REPLACE FUNCTION leasehold.required_of(p_tool text) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT r.required FROM rules_of(p_tool) r);
+END $$;
+
 -- bound_capabilities is with_rules for a request. If the request lacks a key in force, it gets the other rules,
 -- and waits with the hold 'rule'. A refusal would fail its run in the middle of a rollout.
 CREATE OR REPLACE FUNCTION leasehold.bound_capabilities(
-  p jsonb, p_tool text, p_body jsonb, p_new boolean, OUT capabilities jsonb, OUT waits boolean
+  p jsonb, p_required jsonb, p_body jsonb, p_new boolean, OUT capabilities jsonb, OUT waits boolean
 )
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_required jsonb := (SELECT r.required FROM rules_of(p_tool) r);
 BEGIN
-  capabilities := with_rules(p, v_required, p_new);
+  capabilities := with_rules(p, p_required, p_new);
   waits := lacks_key(capabilities, p_body);
   IF waits THEN
-    capabilities := with_rules(p, v_required - '{once_within_ms,intent_key,formerly,resource_key}'::text[], p_new);
+    capabilities := with_rules(p, p_required - '{once_within_ms,intent_key,formerly,resource_key}'::text[], p_new);
   END IF;
 END $$;
 
@@ -74,7 +81,7 @@ DECLARE
   v_waits boolean;
 BEGIN
   FOREACH v_op IN ARRAY p LOOP
-    SELECT * INTO v_op.capabilities, v_waits FROM bound_capabilities(v_op.capabilities, v_op.tool_name, v_op.request_body, true);
+    SELECT * INTO v_op.capabilities, v_waits FROM bound_capabilities(v_op.capabilities, required_of(v_op.tool_name), v_op.request_body, true);
     operations := operations || v_op;
     IF v_waits AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.operation_id = v_op.operation_id) THEN
       waiting := waiting || v_op.operation_id;
@@ -83,10 +90,10 @@ BEGIN
 END $$;
 
 -- bind_prepared gives a locked, prepared operation the rules that have come into force since its registration.
-CREATE OR REPLACE FUNCTION leasehold.bind_prepared(p leasehold.tool_operations, p_at timestamptz) RETURNS void
+CREATE OR REPLACE FUNCTION leasehold.bind_prepared(p leasehold.tool_operations, p_required jsonb, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_bound    record := bound_capabilities(p.capabilities, p.tool_name, p.request_body, false);
+  v_bound    record := bound_capabilities(p.capabilities, p_required, p.request_body, false);
   v_new      tool_operations;
   v_approver text;
 BEGIN
@@ -117,8 +124,10 @@ END $$;
 -- lock_bound_operation is lock_operation for a caller that may record a prepared operation as sent.
 CREATE OR REPLACE FUNCTION leasehold.lock_bound_operation(p_id text) RETURNS leasehold.tool_operations
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_op tool_operations := lock_operation(p_id, false);
 BEGIN
-  PERFORM bind_prepared(o, clock_timestamp()) FROM lock_operation(p_id, false) o WHERE o.status = 'prepared';
+  PERFORM bind_prepared(v_op, required_of(v_op.tool_name), clock_timestamp()) WHERE v_op.status = 'prepared';
   RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
 END $$;
 
@@ -134,7 +143,7 @@ BEGIN
     WHERE o.operation_id = ANY (ARRAY(SELECT h.operation_id FROM operation_holds h WHERE h.reason = 'rule'))
       AND CASE WHEN o.status = 'prepared' AND EXISTS (SELECT FROM operation_holds h, rules_of(o.tool_name) r
                                                       WHERE h.operation_id = o.operation_id AND h.misfits IS NOT NULL AND r.rules ? 'checks_input') THEN false
-               WHEN o.status = 'prepared' THEN NOT (bound_capabilities(o.capabilities, o.tool_name, o.request_body, true)).waits
+               WHEN o.status = 'prepared' THEN NOT (bound_capabilities(o.capabilities, required_of(o.tool_name), o.request_body, true)).waits
                                                AND NOT is_sealed_otherwise(o.tool_name, o.request_body) ELSE true END
     LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED) f;
 END $$;
@@ -195,34 +204,33 @@ BEGIN
     FROM rules_of(p.tool_name) r WHERE p.hold = 'repeat' AND r.relaxed_at > p.created_at), p.capabilities);
 END $$;
 
--- relax_repeat stores relaxed_capabilities. Without a window, the operation no longer waits as a repeat.
-CREATE OR REPLACE FUNCTION leasehold.relax_repeat(INOUT p leasehold.tool_operations, p_at timestamptz)
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_relaxed jsonb := relaxed_capabilities(p);
-BEGIN
-  IF v_relaxed <> p.capabilities THEN
-    UPDATE tool_operations o SET capabilities = v_relaxed, intent_key = CASE WHEN v_relaxed ? 'intent_key' THEN o.intent_key END
-    WHERE o.operation_id = p.operation_id RETURNING * INTO p;
-  END IF;
-  IF NOT v_relaxed ? 'once_within_ms' THEN
-    DELETE FROM operation_intents i WHERE i.operation_id = p.operation_id;
-    PERFORM lift_holds(p.operation_id, '{repeat}', p_at);
-    PERFORM record_own_effect(p.operation_id);
-  END IF;
-END $$;
-
--- stop_is_disputed reports whether a process has a window under which the repeat p would be sent.
-CREATE OR REPLACE FUNCTION leasehold.stop_is_disputed(p leasehold.operation_intents, p_tool text, p_at timestamptz) RETURNS boolean
+-- shortest_window returns the shortest once_within that a process has, as capabilities, or null if the processes agree.
+CREATE OR REPLACE FUNCTION leasehold.shortest_window(p_tool text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_agreed bigint;
 BEGIN
   IF EXISTS (SELECT FROM rules_of(p_tool) r WHERE 'once_within_ms' = ANY (r.disputed)) THEN
-    v_agreed := (SELECT min(coalesce((r.rules -> 'once_within_ms')::bigint, 0)) FROM tool_reports(p_tool) r WHERE r.can_dispute);
-    RETURN NOT EXISTS (SELECT FROM intent_holder(p, jsonb_build_object('once_within_ms', v_agreed), p_at));
+    RETURN (SELECT jsonb_build_object('once_within_ms', min(coalesce((r.rules -> 'once_within_ms')::bigint, 0)))
+            FROM tool_reports(p_tool) r WHERE r.can_dispute);
   END IF;
-  RETURN false;
+  RETURN NULL;
+END $$;
+
+-- apply_repeat_rules stores the relaxed_capabilities of a locked, waiting repeat, and returns them with the other rules
+-- that decide it. It is one statement, because a dismissal ends a window and its dispute together. The old window
+-- without its dispute would stop a call that must be sent.
+CREATE OR REPLACE FUNCTION leasehold.apply_repeat_rules(
+  p leasehold.tool_operations, OUT capabilities jsonb, OUT shortest_window jsonb, OUT sets_state boolean
+)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  WITH relaxed AS (
+    SELECT relaxed_capabilities(p) AS capabilities
+  ), stored AS (
+    UPDATE tool_operations o SET capabilities = r.capabilities, intent_key = CASE WHEN r.capabilities ? 'intent_key' THEN o.intent_key END
+    FROM relaxed r WHERE o.operation_id = p.operation_id AND r.capabilities <> p.capabilities
+  )
+  SELECT r.capabilities, shortest_window(p.tool_name), sets_state(p.tool_name, r.capabilities)
+  INTO capabilities, shortest_window, sets_state FROM relaxed r;
 END $$;
 
 -- has_flag reports whether an operation or the rules in force have a flag, such as second_person.
@@ -230,9 +238,10 @@ CREATE OR REPLACE FUNCTION leasehold.has_flag(p leasehold.tool_operations, p_fla
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT (p.capabilities -> p_flag = 'true') IS TRUE OR EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.required ? p_flag) $$;
 
--- Only bind_prepared and relax_repeat change these columns.
+-- Only bind_prepared and apply_repeat_rules change these columns. The function is STABLE, so that it sees
+-- the same rules as the UPDATE that it checks.
 CREATE OR REPLACE FUNCTION leasehold.tool_operations_rules() RETURNS trigger
-LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
   IF OLD.status <> 'prepared' OR NEW.capabilities = OLD.capabilities
      OR NEW.capabilities <> relaxed_capabilities(OLD) AND NEW.capabilities <> with_rules(OLD.capabilities, (

@@ -23,7 +23,7 @@ func rollouts() []mutant {
 		},
 		{
 			"rollout: dispute", "one process's window stops the calls of others",
-			change("operation/repeat", "decide_repeat", "stop_is_disputed(p, p_op.tool_name, v_at)", "false"), store("TestDisputedWindowHoldsARepeatUntilProcessesAgree"),
+			change("operation/repeat", "decide_repeat", "v_rules.shortest_window IS NOT NULL", "false"), store("TestDisputedWindowHoldsARepeatUntilProcessesAgree"),
 		},
 		{
 			"rollout: data rule", "a sender stores a field that others protect",
