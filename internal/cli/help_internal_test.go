@@ -73,7 +73,7 @@ func TestRootHelpGroupsItsCommands(t *testing.T) {
 		return out.String()
 	}
 	root := help("--help")
-	if !regexp.MustCompile(`(?s)^Leasehold runs .*Start here:.*Server Commands:\n  dev .*Exit codes:`).MatchString(root) {
+	if !regexp.MustCompile(`(?s)^Leasehold runs .*Start here, with a local database:\n  go run .*Server Commands:\n  dev .*Exit codes:`).MatchString(root) {
 		t.Errorf("a part is missing or out of order:\n%s", root)
 	}
 	if !regexp.MustCompile(`Additional Commands:\n  completion .*\n  help .*\n  version .*\n\n`).MatchString(root) {
