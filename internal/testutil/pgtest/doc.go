@@ -1,7 +1,10 @@
 // Package pgtest gives each test its own PostgreSQL database with Leasehold's schema.
 //
-// [New] clones a migrated template in about 40 ms and drops the clone afterwards. Tests connect
-// with logins that belong to exactly one group role, as deployed processes do.
+// Tests connect with logins that belong to exactly one group role, as deployed processes do.
+//
+// Most of a test's cost would be a new database and its new backends. So [New] empties the database
+// of an earlier test, and a proxy hands out that test's backends. A database whose schema, settings or
+// statistics have changed is dropped instead. [UseFresh] and LEASEHOLD_TEST_FRESH=1 turn that off.
 //
 // The shared server is not durable (fsync is off), and its roles and settings are common to all
 // tests. Use [NewPrivate] to change those or to crash the server.

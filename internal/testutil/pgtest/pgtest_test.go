@@ -45,6 +45,7 @@ func TestEachLoginBelongsOnlyToItsGroup(t *testing.T) {
 
 func TestADatabaseIsDroppedAfterItsTestEvenWhileInUse(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	outside := pgtest.New(t).Conn(t, "")
 	var name string
 	var open *pgx.Conn

@@ -17,6 +17,8 @@ const (
 	EnvBinaries   = "LEASEHOLD_TEST_PG_BIN"
 	EnvVersion    = "LEASEHOLD_TEST_PG_VERSION"
 	EnvSettings   = "LEASEHOLD_TEST_PG_SETTINGS"
+	// EnvFresh, if set, applies [UseFresh] to every test.
+	EnvFresh = "LEASEHOLD_TEST_FRESH"
 	// EnvExecMode is the default of [DB.ExecMode].
 	EnvExecMode = "LEASEHOLD_TEST_EXEC_MODE"
 )
