@@ -4,7 +4,7 @@ version: "2"
 run:
   # CI runs the linter at the lowest priority, beside tests.
   timeout: 30m
-  build-tags: [full, compat, k8s, trained, frameworks, deploys, slowtools]
+  build-tags: [ci, release, suite, compat, k8s, trained, frameworks, deploys, slowtools]
   modules-download-mode: readonly
   # An editor may run the linter at the same time.
   allow-parallel-runners: true

@@ -22,13 +22,11 @@ ARCH =
 IMAGES = $(CURDIR)/dist/images
 DOCS_PYTHON = venv=$$(.ci/venv.sh tools/docs/requirements.txt) && "$$venv/bin/python"
 
+##@ Run and build
+
 .PHONY: help
 help: ## Show this list
-	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
-.PHONY: install
-install: ## Install the leasehold command and a sample service, as go install does
-	go install -ldflags=-w ./cmd/leasehold ./examples/payments
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  make %-16s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: demo
 demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
@@ -37,172 +35,9 @@ demo: ## Demonstrate recovery from a frozen worker and a crashed dispatcher
 	@$(GO_BUILD) -o bin/ $(PROGRAMS) ./examples/demo
 	@bin/demo -bin bin
 
-.PHONY: test
-test: ## Run the quick tests on real PostgreSQL; needs only Go
-	@.ci/test.sh quick
-
-.PHONY: test-more
-test-more: ## Run the other product tests, system suites and examples
-	@.ci/setup.sh test
-	@.ci/test.sh more
-
-.PHONY: test-race
-test-race: ## Run the quick tests of the concurrent packages with the race detector
-	@.ci/setup.sh test
-	@.ci/test.sh race
-
-.PHONY: test-rare
-test-rare: ## Run all tests with the race detector, the browser, and the suites that rarely fail
-	@.ci/setup.sh test
-	@.ci/test.sh rare
-
-.PHONY: test-slow
-test-slow: test-more test-rare test-matrix ## Run test-more, test-rare and test-matrix
-
-.PHONY: test-matrix
-test-matrix: ## Test other PostgreSQL versions, query modes and modules
-	@.ci/setup.sh test
-	@for version in 15 16 18; do go run ./internal/testutil/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
-	@.ci/test.sh matrix
-
-.PHONY: test-all
-test-all: test test-slow ## Run test and test-slow
-
-# The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
-.PHONY: check-release
-check-release: ## Run every check except test-model
-	@$(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
-
-.PHONY: upgraded
-upgraded: ## Build an example with the newest versions of the direct dependencies
-	@.ci/upgraded.sh
-
-.PHONY: test-clients
-test-clients: ## Install the Python and TypeScript clients and test them against real processes
-	@.ci/setup.sh clients
-	go test -tags full -count=1 -parallel 4 -vet=off -timeout 15m ./test/clients
-
-.PHONY: test-python
-test-python: ## Test Python workflows and tools with real processes (ONLY=regexp; DURATION: go on with fresh seeds; SEED: the first seed)
-	@.ci/setup.sh clients
-	SEED='$(SEED)' DURATION='$(DURATION)' go test -tags full -count=1 -parallel 6 -vet=off -timeout 0 -v -run '$(ONLY)' -skip '$(SKIP)' ./test/python
-
-.PHONY: test-frameworks
-test-frameworks: ## Test Python agent frameworks through faults (ONLY=regexp: some of them)
-	@.ci/setup.sh clients
-	go test -tags full,frameworks -count=1 -parallel 2 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/python
-
-.PHONY: test-k8s
-test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
-	@.ci/setup.sh k8s
-	@.ci/k8s.sh go test -C deploy/test/cluster -tags k8s -count=1 -vet=off -timeout 30m -v
-
-.PHONY: test-model
-test-model: ## Run 30 refund tasks on the trained model in the file GGUF; needs llama-server (ONLY=regexp: some APIs)
-	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see test/README.md))')" \
-		go test -tags trained -count=1 -vet=off -timeout 60m -v -run '/$(ONLY)' ./test/e2e/trained
-
-.PHONY: compat
-compat: ## Check API, clients, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one)
-	@.ci/setup.sh clients
-	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 40m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
-
-.PHONY: accept
-accept: ## Run the acceptance experiments and print a report
-	@.ci/setup.sh demo
-	@mkdir -p artifacts
-	@LEASEHOLD_ACCEPTANCE_REPORT=$(CURDIR)/artifacts go test -C test/acceptance -count=1 -vet=off -parallel 4 -timeout 10m
-
-.PHONY: programs
-programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: the first seed)
-	@.ci/setup.sh demo
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms(InMemory)?$$' ./test/property/replay
-
-.PHONY: operators
-operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed; ONLY=advice or changes: one kind of seed)
-	@.ci/setup.sh demo
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedOperators$$' ./test/property/operator
-
-.PHONY: ordinary
-ordinary: ## Count the decisions, failures and delays of a day of routine faults (DURATION: go on with fresh seeds; SEED: the first seed)
-	@.ci/setup.sh clients
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedDays$$' ./test/property/ordinary
-
-.PHONY: deploys
-deploys: ## Deploy generated edits under waiting runs (DURATION: go on with fresh seeds; SEED: the first seed)
-	@.ci/setup.sh clients
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags full,deploys -count=1 -vet=off -timeout 0 -v -run '^TestDeploys$$' ./test/python
-
-.PHONY: slow-tools
-slow-tools: ## Test a Python call of three minutes and an outage of two, with default settings
-	@.ci/setup.sh clients
-	go test -tags full,slowtools -count=1 -parallel 2 -vet=off -timeout 30m -v -run '^TestSlowTools' ./test/python
-
-.PHONY: chaos
-chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED repeats a schedule
-	@.ci/setup.sh demo
-	@go run ./test/chaos -duration '$(or $(DURATION),60s)' -seed '$(or $(SEED),0)' $(CHAOS)
-
-.PHONY: mutants
-mutants: ## Remove each guard in turn and check that its test fails
-	@.ci/setup.sh test
-	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/property/mutants -only '$(ONLY)'
-
-.PHONY: bench
-bench: ## Run the benchmarks (ALL=1: with Temporal; ONLY=regexp; SHORT=1: smoke test; REPORT=1: update the docs)
-	@.ci/setup.sh bench
-	@mkdir -p bin artifacts
-	@cd bench && go build -o ../bin/bench .
-	@bin/bench $(if $(SHORT),-short) $(if $(ALL),-all) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report bench/RESULTS.md) -explain artifacts/bench $(BENCH)
-
-.PHONY: screenshot
-screenshot: ## Update the README's picture of the console
-	@.ci/setup.sh test
-	go test -tags full -count=1 -vet=off -run '^TestReadmeScreenshot$$' ./internal/console
-	cp artifacts/console/readme.png docs/console.png
-
-.PHONY: fuzz
-fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
-	@FUZZTIME='$(or $(FUZZTIME),20s)' .ci/fuzz.sh
-
-.PHONY: lint
-lint: ## Run go vet, golangci-lint and ShellCheck
-	@.ci/setup.sh lint
-	@.ci/lint.sh
-
-.PHONY: lint-clients
-lint-clients: ## Lint and type-check all Python, TypeScript and JavaScript, and check that the clients' types are current
-	@.ci/setup.sh clients
-	@.ci/clients.sh lint
-
-.PHONY: client-types
-client-types: ## Generate the clients' types from the OpenAPI document and the plan parser
-	@.ci/setup.sh clients
-	@.ci/clients.sh types
-	@$(MAKE) python-reference
-
-# The Go test also checks the links that leave the site, for other files of the repository.
-.PHONY: docs
-docs: ## Build the manual's site in dist/docs/site, and check its links and the Python reference
-	@.ci/setup.sh docs
-	go test -count=1 -vet=off -run '^TestDocumentationLinksResolve$$' ./test/docs/repo
-	@$(DOCS_PYTHON) tools/docs/python_reference.py --check
-	@$(DOCS_PYTHON) -m unittest discover --buffer -s tools/docs
-	@$(DOCS_PYTHON) tools/docs/build_site.py
-	@echo 'To read it: python3 -m http.server -b 127.0.0.1 -d dist/docs/site'
-
-.PHONY: python-reference
-python-reference: ## Generate docs/reference/python from the docstrings
-	@.ci/setup.sh docs
-	@$(DOCS_PYTHON) tools/docs/python_reference.py
-
-.PHONY: lint-k8s
-lint-k8s: ## Run kube-linter on the manifests; compiling it takes several minutes
-	go test -C deploy/test -tags k8s -count=1 -vet=off -timeout 30m -run KubeLinter
-
-.PHONY: vuln
-vuln: ## Check for reachable vulnerabilities (SECURITY.md lists accepted ones)
-	@.ci/vuln.sh
+.PHONY: install
+install: ## Install the leasehold command and a sample service, as go install does
+	go install -ldflags=-w ./cmd/leasehold ./examples/payments
 
 .PHONY: build
 build: ## Build the programs into bin/
@@ -215,14 +50,178 @@ wheel: ## Build the Python package with the leasehold command in it, for this ma
 	$(GO_BUILD) -o bin/ ./cmd/leasehold
 	@VERSION='$(VERSION)' .ci/wheel.sh bin/leasehold "$$(go env GOOS)_$$(go env GOARCH)" dist/wheel
 
-.PHONY: release
-release: ## Build archives, wheels, SBOMs and checksums for VERSION in dist/ (ANYWAY=1: trial build)
-	@VERSION='$(VERSION)' ANYWAY='$(ANYWAY)' .ci/release.sh
-
 .PHONY: images
 images: ## Build OCI images for VERSION in dist/images (REGISTRY=prefix: push; PROGRAM=dir: your own main; ARCH=amd64,arm64)
 	@go run -C deploy/images . -root '$(CURDIR)' -out '$(IMAGES)' -version '$(VERSION)' -registry '$(REGISTRY)' \
 		-program '$(if $(filter /%,$(firstword $(PROGRAM))),,$(if $(PROGRAM),$(CURDIR)/))$(PROGRAM)' $(if $(ARCH),-arch '$(ARCH)')
+
+.PHONY: release
+release: ## Build archives, wheels, SBOMs and checksums for VERSION in dist/ (ANYWAY=1: trial build)
+	@VERSION='$(VERSION)' ANYWAY='$(ANYWAY)' .ci/release.sh
+
+.PHONY: clean
+clean: ## Remove bin/ and dist/
+	rm -rf bin dist
+
+##@ Quick tier
+
+.PHONY: test
+test: ## Run `go test ./...` with one shared PostgreSQL; needs only Go
+	@.ci/test.sh quick
+
+##@ CI tier (.ci/run runs these)
+
+.PHONY: test-more
+test-more: ## Run the tests that the build tag ci adds
+	@.ci/setup.sh test
+	@.ci/test.sh more
+
+.PHONY: test-race
+test-race: ## Run the quick tests of the concurrent packages with the race detector
+	@.ci/setup.sh test
+	@.ci/test.sh race
+
+.PHONY: test-clients
+test-clients: ## Install the Python and TypeScript clients and test them against real processes
+	@.ci/setup.sh clients
+	go test -tags suite -count=1 -parallel 4 -vet=off -timeout 15m ./test/clients
+
+.PHONY: test-python
+test-python: ## Test Python workflows and tools with real processes (ONLY=regexp; DURATION: go on with fresh seeds; SEED: the first seed)
+	@.ci/setup.sh clients
+	SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -parallel 6 -vet=off -timeout 0 -v -run '$(ONLY)' -skip '$(SKIP)' ./test/python
+
+.PHONY: test-frameworks
+test-frameworks: ## Test Python agent frameworks through faults (ONLY=regexp: some of them)
+	@.ci/setup.sh clients
+	go test -tags suite,frameworks -count=1 -parallel 2 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/python
+
+.PHONY: compat
+compat: ## Check API, clients, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one; ONLY, SKIP=regexp)
+	@.ci/setup.sh clients
+	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 40m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
+
+.PHONY: accept
+accept: ## Run the acceptance experiments and print a report
+	@.ci/setup.sh demo
+	@mkdir -p artifacts
+	@LEASEHOLD_ACCEPTANCE_REPORT=$(CURDIR)/artifacts go test -C test/acceptance -tags suite -count=1 -vet=off -parallel 4 -timeout 10m
+
+.PHONY: programs
+programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: the first seed)
+	@.ci/setup.sh demo
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms(InMemory)?$$' ./test/property/replay
+
+.PHONY: operators
+operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed; ONLY=advice or changes: one kind of seed)
+	@.ci/setup.sh demo
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedOperators$$' ./test/property/operator
+
+.PHONY: ordinary
+ordinary: ## Count the decisions, failures and delays of a day of routine faults (DURATION: go on with fresh seeds; SEED: the first seed)
+	@.ci/setup.sh clients
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedDays$$' ./test/property/ordinary
+
+.PHONY: deploys
+deploys: ## Deploy generated edits under waiting runs (DURATION: go on with fresh seeds; SEED: the first seed)
+	@.ci/setup.sh clients
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite,deploys -count=1 -vet=off -timeout 0 -v -run '^TestDeploys$$' ./test/python
+
+.PHONY: lint
+lint: ## Run go vet, golangci-lint, ShellCheck and actionlint
+	@.ci/setup.sh lint
+	@.ci/lint.sh
+
+.PHONY: lint-clients
+lint-clients: ## Lint and type-check all Python, TypeScript and JavaScript, and check that the clients' types are current
+	@.ci/setup.sh clients
+	@.ci/clients.sh lint
+
+# The Go test also checks the links that leave the site, for other files of the repository.
+.PHONY: docs
+docs: ## Build the manual's site in dist/docs/site, and check its links and the Python reference
+	@.ci/setup.sh docs
+	go test -count=1 -vet=off -run '^TestDocumentationLinksResolve$$' ./test/docs/repo
+	@$(DOCS_PYTHON) tools/docs/python_reference.py --check
+	@$(DOCS_PYTHON) -m unittest discover --buffer -s tools/docs
+	@$(DOCS_PYTHON) tools/docs/build_site.py
+	@echo 'To read it: python3 -m http.server -b 127.0.0.1 -d dist/docs/site'
+
+##@ Release tier
+
+# The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
+.PHONY: check-release
+check-release: ## Run all three tiers, on fresh databases
+	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
+
+.PHONY: test-rare
+test-rare: ## Run the tests that the build tag release adds, and all product tests with the race detector
+	@.ci/setup.sh test
+	@.ci/test.sh rare
+
+.PHONY: test-matrix
+test-matrix: ## Test other PostgreSQL versions, query modes and modules
+	@.ci/setup.sh test
+	@for version in 15 16 18; do go run ./internal/testutil/pgtest/cmd/testcluster -version $$version -- true || exit 1; done
+	@.ci/test.sh matrix
+
+.PHONY: test-slow
+test-slow: test-more test-rare test-matrix ## Run test-more, test-rare and test-matrix
+
+.PHONY: test-all
+test-all: test test-slow ## Run test and test-slow
+
+.PHONY: chaos
+chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED repeats a schedule
+	@.ci/setup.sh demo
+	@go run ./test/chaos -duration '$(or $(DURATION),60s)' -seed '$(or $(SEED),0)' $(CHAOS)
+
+.PHONY: slow-tools
+slow-tools: ## Test a Python call of three minutes and an outage of two, with default settings
+	@.ci/setup.sh clients
+	go test -tags suite,slowtools -count=1 -parallel 2 -vet=off -timeout 30m -v -run '^TestSlowTools' ./test/python
+
+.PHONY: mutants
+mutants: ## Remove each guard in turn and check that its test fails
+	@.ci/setup.sh test
+	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/property/mutants -only '$(ONLY)'
+
+.PHONY: test-k8s
+test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
+	@.ci/setup.sh k8s
+	@.ci/k8s.sh go test -C deploy/test/cluster -tags k8s -count=1 -vet=off -timeout 30m -v
+
+.PHONY: lint-k8s
+lint-k8s: ## Run kube-linter on the manifests; compiling it takes several minutes
+	go test -C deploy/test -tags k8s -count=1 -vet=off -timeout 30m -run KubeLinter
+
+.PHONY: upgraded
+upgraded: ## Build an example with the newest versions of the direct dependencies
+	@.ci/upgraded.sh
+
+.PHONY: vuln
+vuln: ## Check for reachable vulnerabilities (SECURITY.md lists accepted ones)
+	@.ci/vuln.sh
+
+##@ On demand
+
+.PHONY: bench
+bench: ## Run the benchmarks (ALL=1: with Temporal; ONLY=regexp; SHORT=1: smoke test; REPORT=1: update the docs)
+	@.ci/setup.sh bench
+	@mkdir -p bin artifacts
+	@cd bench && go build -o ../bin/bench .
+	@bin/bench $(if $(SHORT),-short) $(if $(ALL),-all) -only '$(ONLY)' -commit '$(VERSION)' -json artifacts/bench/bench.json $(if $(REPORT),-report bench/RESULTS.md) -explain artifacts/bench $(BENCH)
+
+.PHONY: fuzz
+fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
+	@FUZZTIME='$(or $(FUZZTIME),20s)' .ci/fuzz.sh
+
+.PHONY: test-model
+test-model: ## Run 30 refund tasks on the trained model in the file GGUF; needs llama-server (ONLY=regexp: some APIs)
+	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see test/README.md))')" \
+		go test -tags trained -count=1 -vet=off -timeout 60m -v -run '/$(ONLY)' ./test/e2e/trained
+
+##@ Format and generate
 
 .PHONY: fmt
 fmt: ## Format the code
@@ -232,6 +231,19 @@ fmt: ## Format the code
 tidy: ## Run go mod tidy in every module
 	@for mod in $$(.ci/modules.sh) tools; do (cd "$$mod" && echo "$$mod" && go mod tidy) || exit 1; done
 
-.PHONY: clean
-clean: ## Remove bin/ and dist/
-	rm -rf bin dist
+.PHONY: client-types
+client-types: ## Generate the clients' types from the OpenAPI document and the plan parser
+	@.ci/setup.sh clients
+	@.ci/clients.sh types
+	@$(MAKE) python-reference
+
+.PHONY: python-reference
+python-reference: ## Generate docs/reference/python from the docstrings
+	@.ci/setup.sh docs
+	@$(DOCS_PYTHON) tools/docs/python_reference.py
+
+.PHONY: screenshot
+screenshot: ## Update the README's picture of the console
+	@.ci/setup.sh test
+	go test -tags ci,release -count=1 -vet=off -run '^TestReadmeScreenshot$$' ./internal/console
+	cp artifacts/console/readme.png docs/console.png

@@ -16,6 +16,7 @@
 #                          promtool      to check alerts and dashboards
 #                          pg_dump       to search dumps for secrets
 #                          chromium      to test the console
+#                          plpgsql_check to check the SQL functions
 #
 # It installs only as root with apt-get. Otherwise it lists the missing programs and fails.
 # It does not fail if only PostgreSQL is missing, because the tests and the demo can download it.
@@ -54,6 +55,11 @@ if [[ $goal == test ]]; then
 	have pg_dump || missing+=(postgresql-client)
 	have chromium || missing+=(chromium)
 	have pgbouncer || [[ -x /usr/sbin/pgbouncer ]] || missing+=(pgbouncer)
+	# Debian has a package of the extension for each version of the server.
+	for server in /usr/lib/postgresql/*/bin/postgres; do
+		version=$(cut -d / -f 5 <<<"$server")
+		[[ ! -e $server || -e /usr/share/postgresql/$version/extension/plpgsql_check.control ]] || missing+=("postgresql-$version-plpgsql-check")
+	done
 fi
 ((${#missing[@]})) || exit 0
 
@@ -81,3 +87,5 @@ if [[ " ${missing[*]} " =~ " "(pgbouncer|prometheus|redis-server)" " && ! -e $po
 fi
 apt-get update -qq
 apt-get install -y -qq --no-install-recommends "${missing[@]}" >/dev/null
+# The name of the extension's package is known only now that the server is installed.
+[[ $goal != test || " ${missing[*]} " != *" postgresql "* ]] || "$0" test

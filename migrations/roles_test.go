@@ -1,8 +1,9 @@
+//go:build ci
+
 package migrations_test
 
 import (
 	"fmt"
-	"net/url"
 	"slices"
 	"strings"
 	"testing"
@@ -12,33 +13,12 @@ import (
 	"github.com/leasehold/leasehold/migrations"
 )
 
-const secret = "correct horse battery"
-
 func changed(changes []migrations.RoleChange) string {
 	list := make([]string, 0, len(changes))
 	for _, c := range changes {
 		list = append(list, c.Change+" "+c.What)
 	}
 	return strings.Join(list, "\n")
-}
-
-func as(t *testing.T, dsn, login, password string) string {
-	t.Helper()
-	at, err := url.Parse(dsn)
-	if err != nil {
-		t.Fatal(err)
-	}
-	at.User = url.UserPassword(login, password)
-	return at.String()
-}
-
-func migrated(t *testing.T) string {
-	t.Helper()
-	dsn := database(t)
-	if _, err := migrations.Up(t.Context(), dsn, migrations.Options{}); err != nil {
-		t.Fatal(err)
-	}
-	return dsn
 }
 
 func TestRolesScriptIsIdempotentBeforeAndAfterMigration(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package migrations_test
 
 import (
@@ -28,42 +30,6 @@ func ownServer(t *testing.T) (dsn string, root *pgx.Conn) {
 	root = connect(t, dsn)
 	mustExec(t, root, `SET application_name = 'the test'`)
 	return dsn, root
-}
-
-// envOldWorker makes the test binary act as a worker that predates Leasehold. Its value is a
-// connection string.
-const envOldWorker = "MIGRATIONS_TEST_OLD_WORKER"
-
-// beOldWorker deletes one queue row directly for each line of input. It prints the row count or the
-// SQLSTATE.
-func beOldWorker(dsn string) int {
-	ctx := context.Background()
-	config, err := pgx.ParseConfig(dsn)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	config.RuntimeParams["application_name"] = "old worker 0.9"
-	conn, err := pgx.ConnectConfig(ctx, config)
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
-	}
-	defer conn.Close(ctx)
-	fmt.Println("ready")
-	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
-		tag, err := conn.Exec(ctx, `DELETE FROM leasehold.run_queue WHERE run_id = (SELECT run_id FROM leasehold.run_queue LIMIT 1)`)
-		var refused *pgconn.PgError
-		switch {
-		case err == nil:
-			fmt.Println(tag.RowsAffected())
-		case errors.As(err, &refused):
-			fmt.Println(refused.Code)
-		default:
-			fmt.Println(err)
-		}
-	}
-	return 0
 }
 
 // oldWorker is a child process that runs beOldWorker.

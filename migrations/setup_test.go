@@ -1,10 +1,12 @@
 package migrations_test
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"net/url"
 	"os"
 	"sync/atomic"
 	"testing"
@@ -12,6 +14,7 @@ import (
 	"time"
 
 	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgconn"
 	"go.uber.org/goleak"
 
 	"github.com/leasehold/leasehold/internal/db/localpg"
@@ -154,4 +157,61 @@ func noLockLeft(t *testing.T, conn *pgx.Conn) {
 		return query[int](t, conn, `SELECT count(*) FROM pg_locks WHERE locktype = 'advisory'
 			AND database = (SELECT oid FROM pg_database WHERE datname = current_database())`) == 0
 	})
+}
+
+const secret = "correct horse battery"
+
+func as(t *testing.T, dsn, login, password string) string {
+	t.Helper()
+	at, err := url.Parse(dsn)
+	if err != nil {
+		t.Fatal(err)
+	}
+	at.User = url.UserPassword(login, password)
+	return at.String()
+}
+
+func migrated(t *testing.T) string {
+	t.Helper()
+	dsn := database(t)
+	if _, err := migrations.Up(t.Context(), dsn, migrations.Options{}); err != nil {
+		t.Fatal(err)
+	}
+	return dsn
+}
+
+// envOldWorker makes the test binary act as a worker that predates Leasehold. Its value is a
+// connection string.
+const envOldWorker = "MIGRATIONS_TEST_OLD_WORKER"
+
+// beOldWorker deletes one queue row directly for each line of input. It prints the row count or the
+// SQLSTATE.
+func beOldWorker(dsn string) int {
+	ctx := context.Background()
+	config, err := pgx.ParseConfig(dsn)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	config.RuntimeParams["application_name"] = "old worker 0.9"
+	conn, err := pgx.ConnectConfig(ctx, config)
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer conn.Close(ctx)
+	fmt.Println("ready")
+	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
+		tag, err := conn.Exec(ctx, `DELETE FROM leasehold.run_queue WHERE run_id = (SELECT run_id FROM leasehold.run_queue LIMIT 1)`)
+		var refused *pgconn.PgError
+		switch {
+		case err == nil:
+			fmt.Println(tag.RowsAffected())
+		case errors.As(err, &refused):
+			fmt.Println(refused.Code)
+		default:
+			fmt.Println(err)
+		}
+	}
+	return 0
 }

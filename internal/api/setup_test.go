@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"fmt"
 	"io"
+	"iter"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -23,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/client"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -196,4 +199,63 @@ func (s *scene) say(person, method, path, body string, change func(*http.Request
 	defer resp.Body.Close()
 	b, _ := io.ReadAll(resp.Body)
 	return said{resp.StatusCode, string(b), resp.Header}
+}
+
+// reader follows a task through the Go client, as a submitter.
+type reader struct {
+	t    *testing.T
+	next func() (client.TaskEvent, error, bool)
+	last client.TaskEvent
+}
+
+func (s *scene) follow(task protocol.TaskID, cursor string) *reader {
+	s.t.Helper()
+	return s.followWith((*client.Client).TaskEvents, task, cursor)
+}
+
+type eventSource func(*client.Client, context.Context, protocol.TaskID, string) iter.Seq2[client.TaskEvent, error]
+
+func (s *scene) followWith(events eventSource, task protocol.TaskID, cursor string) *reader {
+	s.t.Helper()
+	c, err := client.New(s.server.URL, client.WithToken("shop"))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	ctx, cancel := context.WithTimeout(s.t.Context(), time.Minute)
+	next, stop := iter.Pull2(events(c, ctx, task, cursor))
+	s.t.Cleanup(func() { cancel(); stop() })
+	return &reader{t: s.t, next: next}
+}
+
+// expect requires the next events, each by the start of its description.
+func (r *reader) expect(events ...string) {
+	r.t.Helper()
+	for _, want := range events {
+		e, err, ok := r.next()
+		got := strings.TrimSpace(e.Type + " " + string(e.StepID))
+		switch {
+		case !ok:
+			got = "nothing"
+		case e.Type == "text":
+			got += fmt.Sprintf(" %d %s", e.Offset, e.Text)
+		case e.Turn != nil:
+			got += fmt.Sprintf(" final=%v %s%s", e.Turn.Final, e.Turn.Text, e.Turn.Note)
+		case e.Message != nil:
+			got += fmt.Sprintf(" images=%d %s", e.Message.Images, e.Message.Text)
+		case e.Value != nil:
+			got += fmt.Sprintf(" %s=%s", e.Value.Name, e.Value.Data)
+		case e.Step != nil:
+			got += fmt.Sprintf(" %s %s", e.Step.Kind, e.Step.Status)
+		case e.Type == "cause":
+			got += fmt.Sprintf(" (%s)", e.Cause)
+		case e.Result != nil:
+			got += " " + string(e.Result.Status)
+		case e.Type == "run":
+			got += fmt.Sprint(" fresh=", e.Fresh)
+		}
+		r.last = e
+		if err != nil || !strings.HasPrefix(got, want) {
+			r.t.Fatalf("got %q, %v; want %q", got, err, want)
+		}
+	}
 }

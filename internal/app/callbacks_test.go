@@ -73,6 +73,7 @@ func call(ctx context.Context, t *testing.T, at string) (status int, body string
 
 func TestReconcilerStoresCallbacksWithASeparateLogin(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	db := pgtest.New(t)
 	p, probe, at := receiving(t, db, db.DSN("callback"))
 	until(t, probe+"/readyz", 200, `"callbacks":"ok"`)

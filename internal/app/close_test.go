@@ -78,6 +78,7 @@ func (o *openConns) count() int {
 // An MCP server's process must end with the drain, and not be left as an orphan.
 func TestStoppedDispatcherLeaksNoProcessOrConnection(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	scene := ledgertest.New(t)
 	conns := &openConns{open: make(map[net.Conn]bool)}
 	remote := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {

@@ -1,4 +1,4 @@
-//go:build full && !race
+//go:build release && !race
 
 package cli_test
 
@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -127,6 +128,7 @@ func wantAtMost(t *testing.T, factor int64, small, large map[string]int64) {
 
 func TestReadsDoNotGrowWithTheirFamily(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	for name, shapes := range map[string][2]familyShape{
 		"calls":           {{calls: 30, children: 1}, {calls: 300, children: 1}},
 		"undone calls":    {{calls: 20, children: 1, fails: true}, {calls: 200, children: 1, fails: true}},
@@ -155,6 +157,7 @@ func TestReadsDoNotGrowWithTheirFamily(t *testing.T) {
 
 func TestReadsDoNotGrowWithTheFleet(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	for name, large := range map[string]struct{ tools, processes int }{"tools": {200, 3}, "processes": {20, 30}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

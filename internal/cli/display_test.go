@@ -1,3 +1,5 @@
+//go:build ci
+
 package cli_test
 
 import (
@@ -8,12 +10,6 @@ import (
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// rewrite changes stored rows past the triggers that forbid it.
-func (s *served) rewrite(sql string) {
-	s.t.Helper()
-	s.Exec(`BEGIN; SET LOCAL session_replication_role = replica; ` + sql + `; COMMIT`)
-}
 
 func TestHiddenFieldsAreMaskedInEveryView(t *testing.T) {
 	t.Parallel()

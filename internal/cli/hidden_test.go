@@ -1,3 +1,5 @@
+//go:build ci
+
 package cli_test
 
 import (
@@ -6,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -15,7 +16,6 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	planflow "github.com/leasehold/leasehold/pkg/workflow/plan"
 )
@@ -149,19 +149,6 @@ func TestAmendKeepsTheValuesBehindMaskedCopies(t *testing.T) {
 	if got := s.Text(`SELECT request_body::text FROM leasehold.tool_operations WHERE effect_version = 2`); got != `{"to": "DE-4711", "memo": "for DE-4711", "amount": 90}` {
 		t.Errorf("amended request: %s", got)
 	}
-}
-
-// encryptingTool returns settings with the tool "pay", which encrypts a field, and the file of their seal keyset.
-func encryptingTool(t *testing.T, field string) (settings, sealFile string) {
-	t.Helper()
-	keys, err := datapolicy.NewKeysets()
-	seal, digest := filepath.Join(t.TempDir(), "seal"), filepath.Join(t.TempDir(), "digest")
-	if err := errors.Join(err, os.WriteFile(seal, keys.Seal, 0o600), os.WriteFile(digest, keys.Digest, 0o600)); err != nil {
-		t.Fatal(err)
-	}
-	return fmt.Sprintf(`
-data: {seal_keyset_file: %s, digest_keyset_file: %s}
-tools: [{name: pay, kind: http, data: {request: {%s: encrypt}}, config: {url: 'http://127.0.0.1'}}]`, seal, digest, field), seal
 }
 
 func TestConsoleKeepsThePolicyAndKeysThatItStartedWith(t *testing.T) {

@@ -1,71 +1,16 @@
+//go:build ci
+
 package cli_test
 
 import (
 	"cmp"
-	"io"
-	"net/http"
 	"net/url"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
-
-var (
-	unsafeTool   = tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
-	queryTool    = tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: 1}
-	approvalTool = tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, Approval: true}
-)
-
-// request sends a request as an operator: JSON to the API, a form to the console. An empty body is a GET.
-func (s *served) request(path, body string) (status int, response string) {
-	s.t.Helper()
-	req, err := http.NewRequestWithContext(s.t.Context(), http.MethodGet, s.url+path, strings.NewReader(body))
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	if body != "" {
-		req.Method = http.MethodPost
-		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-		if strings.HasPrefix(path, "/api/") {
-			req.Header.Set("Content-Type", "application/json")
-		}
-	}
-	req.Header.Set("Authorization", "Bearer "+tokens["otto"])
-	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Minute}
-	resp, err := client.Do(req)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	defer resp.Body.Close()
-	text, err := io.ReadAll(resp.Body)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	return resp.StatusCode, string(text)
-}
-
-// through sends a request through one interface. For the CLI it is the arguments; otherwise
-// a path, and optionally a space and a body. An exit code is returned as its HTTP status.
-func (s *served) through(via, request string) (status int, output string) {
-	s.t.Helper()
-	statuses := map[int]int{cli.ExitOK: 200, cli.ExitUsage: 422, cli.ExitNotFound: 404, cli.ExitConflict: 409}
-	path, body, _ := strings.Cut(request, " ")
-	switch via {
-	case "cli":
-		code, out, messages := s.run(append(strings.Fields(request), "--config", s.config, "--actor", "otto")...)
-		return statuses[code], out + messages
-	case "remote-cli":
-		code, out, messages := s.as("otto", strings.Fields(request)...)
-		return statuses[code], out + messages
-	case "api":
-		return s.request("/api/v1"+path, body)
-	}
-	return s.request(path, body)
-}
 
 // action is one operator action in the syntax of each interface, without its reason.
 type action struct {

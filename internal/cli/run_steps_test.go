@@ -1,3 +1,5 @@
+//go:build ci
+
 package cli_test
 
 import (
@@ -15,21 +17,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
-
-// expect requires a status, and each text in the output. A text that begins with ! must be absent.
-func (s *served) expect(via, request string, status int, texts ...string) string {
-	s.t.Helper()
-	got, output := s.through(via, request)
-	if got != status {
-		s.t.Fatalf("%s %.200s: status %d, want %d\n%.5000s", via, request, got, status, output)
-	}
-	for _, text := range texts {
-		if part, absent := strings.CutPrefix(text, "!"); strings.Contains(output, part) == absent {
-			s.t.Errorf("%s %.200s: want %q\n%.5000s", via, request, text, output)
-		}
-	}
-	return output
-}
 
 // expectSteps requires the id, kind and status of a task's steps. A * marks one from an earlier run.
 func (s *served) expectSteps(task, want string) []store.StepView {
@@ -63,17 +50,6 @@ func (s *served) expectRunViews(run string, texts ...string) {
 func (s *served) activeRun(task string) string {
 	s.t.Helper()
 	return s.Text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE task_id = $1`, task)
-}
-
-// archive moves all finished tasks to the archive.
-func (s *served) archive() {
-	s.t.Helper()
-	s.rewrite(`UPDATE leasehold.agent_runs SET created_at = created_at - interval '9 days', finished_at = finished_at - interval '9 days';
-		UPDATE leasehold.tool_operations SET last_send_until = last_send_until - interval '9 days'`)
-	s.expect("cli", "archive run --after 24h", 200)
-	if left := s.Text(`SELECT count(*)::text FROM leasehold.agent_runs`); left != "0" {
-		s.t.Fatalf("%s runs were not archived", left)
-	}
 }
 
 const checkoutSteps = "quote do succeeded, coupon do failed, charge call succeeded, settle sleep succeeded, invoice do succeeded, "

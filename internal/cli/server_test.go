@@ -1,108 +1,13 @@
+//go:build ci
+
 package cli_test
 
 import (
-	"bytes"
-	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
-	"time"
-
-	"github.com/leasehold/leasehold/internal/cli"
-	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
-	"github.com/leasehold/leasehold/pkg/runner"
 )
-
-// served is a running console and API for commands to call.
-type served struct {
-	*ledgertest.Scene
-
-	t      *testing.T
-	config string
-	url    string
-	dir    string
-}
-
-// tokens maps user names to API tokens.
-var tokens = map[string]string{"vera": "lsh_vera", "otto": "lsh_otto", "shop": "lsh_shop"}
-
-func serve(t *testing.T, settings ...string) *served {
-	t.Helper()
-	s := &served{Scene: ledgertest.New(t), t: t, dir: t.TempDir()}
-	digest := func(token string) string { sum := sha256.Sum256([]byte(token)); return hex.EncodeToString(sum[:]) }
-	s.config = s.file("leasehold.yaml", "edition: 2\nhttp: {listen: '127.0.0.1:0'}\nconsole:\n  listen: '127.0.0.1:0'\n  tokens: |\n    vera viewer "+
-		digest(tokens["vera"])+"\n    otto operator "+digest(tokens["otto"])+"\n    shop submitter "+digest(tokens["shop"])+
-		" cancel=own\ndatabase: {dsn: '"+s.DB.DSN("operator")+"'}\n"+strings.Join(settings, "\n"))
-	for name, token := range tokens {
-		s.file(name, token+"\n")
-	}
-	ctx, stop := context.WithCancel(t.Context())
-	said, says := io.Pipe()
-	ended := make(chan int, 1)
-	go func() {
-		ended <- cli.Main(ctx, []string{"console", "--config", s.config}, cli.Streams{Out: io.Discard, Err: says}, runner.Builtins())
-		_ = says.Close()
-	}()
-	address := make(chan string, 1)
-	go func() {
-		var text strings.Builder
-		buf := make([]byte, 1024)
-		for {
-			n, err := said.Read(buf)
-			text.Write(buf[:n])
-			if m := regexp.MustCompile(`Console +(http://\S+)`).FindStringSubmatch(text.String()); m != nil {
-				select {
-				case address <- m[1]:
-				default:
-				}
-			}
-			if err != nil {
-				close(address)
-				return
-			}
-		}
-	}()
-	t.Cleanup(func() { stop(); <-ended })
-	select {
-	case url, ok := <-address:
-		if !ok {
-			t.Fatal("the console ended")
-		}
-		s.url = url
-	case <-time.After(time.Minute):
-		t.Fatal("the console did not start")
-	}
-	return s
-}
-
-func (s *served) file(name, content string) string {
-	s.t.Helper()
-	path := filepath.Join(s.dir, name)
-	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
-		s.t.Fatal(err)
-	}
-	return path
-}
-
-// run runs a command and returns its code and what it printed.
-func (s *served) run(args ...string) (code int, out, said string) {
-	s.t.Helper()
-	ctx, stop := context.WithTimeout(s.t.Context(), time.Minute)
-	defer stop()
-	var stdout, stderr bytes.Buffer
-	code = cli.Main(ctx, args, cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr}, runner.Builtins())
-	return code, stdout.String(), stderr.String()
-}
-
-func (s *served) as(person string, args ...string) (code int, out, said string) {
-	s.t.Helper()
-	return s.run(append([]string{"--server", s.url, "--token-file", filepath.Join(s.dir, person)}, args...)...)
-}
 
 func TestOutputMatchesBetweenServerAndDatabase(t *testing.T) {
 	t.Parallel()

@@ -1,7 +1,8 @@
+//go:build ci
+
 package control_test
 
 import (
-	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -14,25 +15,6 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
-
-func (s *site) routes() []string {
-	s.t.Helper()
-	var doc struct {
-		Paths map[string]map[string]json.RawMessage
-	}
-	raw, err := s.api.OpenAPI()
-	if err != nil || json.Unmarshal(raw, &doc) != nil || len(doc.Paths) == 0 {
-		s.t.Fatal("cannot read the OpenAPI document:", err)
-	}
-	// These two serve static files and the 404 page.
-	routes := slices.DeleteFunc(slices.Clone(s.console.Routes()), func(r string) bool { return r == "GET /static/" || r == "GET /" })
-	for path, methods := range doc.Paths {
-		for method := range methods {
-			routes = append(routes, strings.ToUpper(method)+" "+path)
-		}
-	}
-	return routes
-}
 
 func (s *site) requireCaseForEachRoute() {
 	s.t.Helper()

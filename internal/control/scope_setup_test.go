@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -192,4 +193,23 @@ func (t tenant) expand(request string) string {
 // anonymize removes the tenant's ids from a response.
 func (t tenant) anonymize(response string) string {
 	return strings.NewReplacer(t.run.String(), "$RUN", t.name, "$TENANT").Replace(response)
+}
+
+func (s *site) routes() []string {
+	s.t.Helper()
+	var doc struct {
+		Paths map[string]map[string]json.RawMessage
+	}
+	raw, err := s.api.OpenAPI()
+	if err != nil || json.Unmarshal(raw, &doc) != nil || len(doc.Paths) == 0 {
+		s.t.Fatal("cannot read the OpenAPI document:", err)
+	}
+	// These two serve static files and the 404 page.
+	routes := slices.DeleteFunc(slices.Clone(s.console.Routes()), func(r string) bool { return r == "GET /static/" || r == "GET /" })
+	for path, methods := range doc.Paths {
+		for method := range methods {
+			routes = append(routes, strings.ToUpper(method)+" "+path)
+		}
+	}
+	return routes
 }

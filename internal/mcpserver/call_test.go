@@ -1,3 +1,5 @@
+//go:build ci
+
 package mcpserver_test
 
 import (
@@ -10,8 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-const refund = `{"amount":900,"charge":"ch_1"}`
 
 func after(receipt, arguments string) string {
 	return fmt.Sprintf(`{"repeat_after":%q,%s`, receipt, arguments[1:])

@@ -308,3 +308,5 @@ func (s *scene) untilEnded() {
 		return s.Text(`SELECT count(*)::text FROM leasehold.agent_runs WHERE finished_at IS NULL`) == "0"
 	})
 }
+
+const refund = `{"amount":900,"charge":"ch_1"}`

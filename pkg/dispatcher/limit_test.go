@@ -1,3 +1,5 @@
+//go:build ci
+
 package dispatcher_test
 
 import (
@@ -10,24 +12,10 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
-	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
-
-// neverPolls is a configuration under which only wake-ups cause claims.
-func neverPolls() dispatcher.Config {
-	cfg := fast()
-	cfg.Poll = time.Hour
-	return cfg
-}
-
-func (b bundle) allSucceed(ids []protocol.OperationID) {
-	for _, id := range ids {
-		b.Until("the success of "+string(id), func() bool { return b.Status(id) == protocol.OperationSucceeded })
-	}
-}
 
 func TestCallsOnOneResourceRunBackToBack(t *testing.T) {
 	t.Parallel()

@@ -1,3 +1,5 @@
+//go:build ci
+
 package dispatcher_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -97,6 +100,7 @@ func TestAdapterPanicMakesOperationUnknown(t *testing.T) {
 // exhausted the pool.
 func TestCallsHoldNoConnectionOrTransaction(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	const calls = 20
 	leave := make(chan struct{})

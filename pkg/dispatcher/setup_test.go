@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
@@ -135,4 +136,17 @@ func (s slowClaims) ClaimOperations(ctx context.Context, r store.ClaimRequest) (
 		<-time.After(s.by)
 	}
 	return claimed, err
+}
+
+// neverPolls is a configuration under which only wake-ups cause claims.
+func neverPolls() dispatcher.Config {
+	cfg := fast()
+	cfg.Poll = time.Hour
+	return cfg
+}
+
+func (b bundle) allSucceed(ids []protocol.OperationID) {
+	for _, id := range ids {
+		b.Until("the success of "+string(id), func() bool { return b.Status(id) == protocol.OperationSucceeded })
+	}
 }

@@ -1,3 +1,5 @@
+//go:build ci
+
 package reconciler_test
 
 import (

@@ -1,3 +1,5 @@
+//go:build ci
+
 package reconciler_test
 
 import (
@@ -17,17 +19,6 @@ type decliner struct{ replayed bool }
 
 func (d decliner) Call(context.Context, tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: tools.Rejected, Replayed: d.replayed, Detail: "declined", Result: json.RawMessage(`"declined"`)}
-}
-
-func respond(status int) ledgertest.Handler {
-	return func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		w.WriteHeader(status)
-		return false
-	}
-}
-
-func (b bundle) finalOrFlagged(id protocol.OperationID) {
-	b.Until("a verdict or manual review", func() bool { return b.Status(id).Final() || b.Column(id, "attention") != "null" })
 }
 
 func TestRejectedResendFailsOperationOnlyIfItCoversEveryAttempt(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package reconciler_test
 
 import (
@@ -13,16 +15,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/test/lab"
 )
-
-// schedule creates a schedule as if it had been created age ago. Its workflow has its name.
-func (b bundle) schedule(t *testing.T, name, cron string, policy store.CatchUp, age time.Duration) {
-	t.Helper()
-	n := store.NewSchedule{Name: name, Cron: cron, CatchUp: policy, Task: store.NewTask{Workflow: name}}
-	if err := b.Operator.CreateSchedule(t.Context(), n, store.Actor{Name: "test"}); err != nil {
-		t.Fatal(err)
-	}
-	b.Exec(`UPDATE leasehold.schedules SET handled_until = created_at - $2::interval, created_at = created_at - $2::interval WHERE name = $1`, name, age)
-}
 
 func (b bundle) untilSchedules(condition string) {
 	b.Until(condition, func() bool {

@@ -3,6 +3,7 @@ package reconciler_test
 import (
 	"encoding/json"
 	"log/slog"
+	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -147,4 +148,25 @@ func atLeast(got, want string) bool {
 
 func logger(t *testing.T) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo}))
+}
+
+func respond(status int) ledgertest.Handler {
+	return func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
+		w.WriteHeader(status)
+		return false
+	}
+}
+
+func (b bundle) finalOrFlagged(id protocol.OperationID) {
+	b.Until("a verdict or manual review", func() bool { return b.Status(id).Final() || b.Column(id, "attention") != "null" })
+}
+
+// schedule creates a schedule as if it had been created age ago. Its workflow has its name.
+func (b bundle) schedule(t *testing.T, name, cron string, policy store.CatchUp, age time.Duration) {
+	t.Helper()
+	n := store.NewSchedule{Name: name, Cron: cron, CatchUp: policy, Task: store.NewTask{Workflow: name}}
+	if err := b.Operator.CreateSchedule(t.Context(), n, store.Actor{Name: "test"}); err != nil {
+		t.Fatal(err)
+	}
+	b.Exec(`UPDATE leasehold.schedules SET handled_until = created_at - $2::interval, created_at = created_at - $2::interval WHERE name = $1`, name, age)
 }

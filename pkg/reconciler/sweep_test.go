@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -29,6 +30,7 @@ func TestExpiredClaimMakesOperationUnknown(t *testing.T) {
 // the meantime.
 func TestSweepSkipsOperationWhoseResultIsBeingWritten(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.Plan("mail", unkeyed(), `{"to":"a"}`)
 	finished := b.claim(t, "mail", 50*time.Millisecond)
@@ -86,6 +88,7 @@ func TestRunWithExpiredLeaseIsRequeued(t *testing.T) {
 
 func TestClientStalledInTransactionIsDisconnected(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
 	conn := b.DB.Conn(t, "dispatcher")

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -7,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -129,6 +132,7 @@ func TestLongFinishedChainMovesInSmallTransactions(t *testing.T) {
 
 func TestFindingASegmentDoesNotReadTheWholeChain(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	const runs = 60
 	h := b.runningAs("t")

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -13,38 +15,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-var purgeAfterAnHour = store.Retention{{After: time.Hour, PurgeAfter: time.Hour}}
-
-// purge makes one pass in small batches.
-func (b *bundle) purge(r store.Retention, change func(*store.Purge)) store.Purged {
-	b.t.Helper()
-	p := store.Purge{Rules: r, Batch: 7, Actor: store.Actor{Name: "reconciler"}}
-	if change != nil {
-		change(&p)
-	}
-	done, err := b.reconciler.Purge(b.ctx, p)
-	b.noError(err)
-	return done
-}
-
-func (b *bundle) erase(task protocol.TaskID) store.Erased {
-	b.t.Helper()
-	done, err := b.operator.EraseTask(b.ctx, task, false, ann)
-	b.noError(err)
-	return done
-}
-
-// tablesWith lists the tables that have a row whose text contains s.
-func (b *bundle) tablesWith(s string) (tables []string) {
-	b.t.Helper()
-	for _, table := range b.column(tablesSQL) {
-		if b.text(`SELECT count(*)::text FROM leasehold.`+table+` x WHERE strpos(x::text, $1) > 0`, s) != "0" {
-			tables = append(tables, table)
-		}
-	}
-	return tables
-}
 
 // secretFamily finishes a family that has the word "secret" in every kind of user data.
 func (b *bundle) secretFamily(task protocol.TaskID) store.NewTask {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -5,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -18,6 +21,7 @@ func withHistory(t *testing.T, n int) *bundle {
 
 func TestRepeatedPurgeDoesNotReadKeptWorkAgain(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 1000, 2, func(n int) int {
 		b := withHistory(t, n)
 		b.purge(store.Retention{{Tenant: "other", PurgeAfter: time.Hour}}, nil)

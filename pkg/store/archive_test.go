@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -5,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
@@ -14,40 +15,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-var afterAnHour = store.Retention{{After: time.Hour}}
-
-// age moves all history back in time by the given interval.
-func (b *bundle) age(by string) {
-	b.t.Helper()
-	var sql strings.Builder
-	sql.WriteString("SET LOCAL session_replication_role = replica;\n")
-	for table, columns := range map[string]string{
-		"agent_runs": "created_at updated_at finished_at", "run_journal": "created_at",
-		"lease_journal": "created_at previous_expires_at", "operation_journal": "created_at",
-		"tool_operations": "created_at updated_at first_send_at last_send_until unknown_since",
-		"audit_log":       "created_at",
-	} {
-		for column := range strings.FieldsSeq(columns) {
-			fmt.Fprintf(&sql, "UPDATE leasehold.%s SET %[2]s = %[2]s - interval '%s';\n", table, column, by)
-		}
-	}
-	b.asSuperuser("BEGIN;" + sql.String() + "COMMIT")
-}
-
-// archive makes one full pass in small batches.
-func (b *bundle) archive(r store.Retention) (moved store.Archived) {
-	b.t.Helper()
-	for from, done := (protocol.RunID{}), false; !done; done = from.IsZero() {
-		step, next, err := b.reconciler.ArchiveTasks(b.ctx, from, 7, r, "test")
-		if err != nil {
-			b.t.Fatalf("archive: %v", err)
-		}
-		moved.Add(step)
-		from = next
-	}
-	return moved
-}
 
 // history returns the history rows as sorted text, from the live tables, the archive or both.
 func (b *bundle) history(live, archived bool) []string {
@@ -60,15 +27,6 @@ func (b *bundle) history(live, archived bool) []string {
 	  UNION ALL SELECT 'event ' || e::text, $1::boolean FROM leasehold.operation_journal e UNION ALL SELECT 'event ' || e::text, $2::boolean FROM leasehold.archived_operation_journal e
 	  UNION ALL SELECT 'desk ' || d::text, $1::boolean FROM leasehold.operation_desk d UNION ALL SELECT 'desk ' || d::text, $2::boolean FROM leasehold.archived_operation_desk d
 	) AS x(line, wanted) WHERE x.wanted ORDER BY 1`, live, archived)
-}
-
-// found returns the codes of doctor's findings.
-func (b *bundle) found() (codes []string) {
-	b.t.Helper()
-	for _, f := range b.findings("operator") {
-		codes = append(codes, f.Code)
-	}
-	return codes
 }
 
 func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
@@ -129,15 +87,6 @@ func TestArchivingNeitherLosesNorDuplicatesRows(t *testing.T) {
 // compensationRun returns the run that compensates run.
 func (b *bundle) compensationRun(run string) string {
 	return b.text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE compensates = $1`, run)
-}
-
-func parse(t *testing.T, id string) protocol.RunID {
-	t.Helper()
-	run, err := protocol.ParseRunID(id)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return run
 }
 
 func TestArchiveKeepsUnfinishedTasksAndGivesTheReason(t *testing.T) {

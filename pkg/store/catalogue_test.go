@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -8,29 +10,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
-
-var roles = []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor", "submitter"}
-
-func (b *bundle) column(sql string, args ...any) []string {
-	b.t.Helper()
-	rows, err := b.probe.Query(b.ctx, sql, args...)
-	if err != nil {
-		b.t.Fatalf("probe %s: %v", sql, err)
-	}
-	list, err := pgx.CollectRows(rows, pgx.RowTo[string])
-	if err != nil {
-		b.t.Fatalf("probe %s: %v", sql, err)
-	}
-	return list
-}
-
-const tablesSQL = `SELECT c.relname FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
-  WHERE n.nspname = 'leasehold' AND c.relkind IN ('r', 'p') ORDER BY 1`
 
 func TestNoRoleCanWriteAnyTable(t *testing.T) {
 	t.Parallel()
@@ -414,14 +397,6 @@ func TestWritingFunctionsEnterTheGateAndCommitDurably(t *testing.T) {
 	}
 }
 
-func keys[V any](m map[string]V) []string {
-	out := make([]string, 0, len(m))
-	for k := range m {
-		out = append(out, k)
-	}
-	return out
-}
-
 func TestSQLTransitionTablesMatchProtocol(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -444,14 +419,6 @@ func TestSQLTransitionTablesMatchProtocol(t *testing.T) {
 	  FROM unnest($1::text[]) AS f`, append(texts(protocol.RunStatuses()), texts(protocol.OperationStatuses())...)); got != "false" {
 		t.Errorf("a state that the protocol does not know can be reached: %s", got)
 	}
-}
-
-func texts[T ~string](in []T) []string {
-	out := make([]string, len(in))
-	for i, v := range in {
-		out[i] = string(v)
-	}
-	return out
 }
 
 // An index in an operating system's collation breaks when that library changes: it misses existing

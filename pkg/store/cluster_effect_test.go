@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -5,35 +7,16 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func effectOf(op store.NewOperation) store.ListedEffect {
-	return store.ListedEffect{
-		OperationID: op.ID, Tool: op.Tool, Capabilities: op.Capabilities, RemoteID: "id-" + string(op.StepID), At: time.Now(), Result: []byte(`{"ok":true}`),
-	}
-}
-
 func effectWithIntent(op store.NewOperation) store.ListedEffect {
 	e := effectOf(op)
 	e.Request, e.Digest = op.Body, op.Digest
 	return e
-}
-
-// applyEffect requires that the dry run predicts what is applied.
-func (b *bundle) applyEffect(e store.ListedEffect) store.EffectVerdict {
-	b.t.Helper()
-	predicted, err := b.operator.AuditEffect(b.ctx, e, nil)
-	b.noError(err)
-	applied, err := b.operator.AuditEffect(b.ctx, e, &ann)
-	if err != nil || applied != predicted {
-		b.t.Fatalf("predicted %+v, applied %+v, %v", predicted, applied, err)
-	}
-	return applied
 }
 
 func TestAuditedEffectIsRecordedWhenItsCallIsMadeAgain(t *testing.T) {

@@ -1,4 +1,4 @@
-//go:build full && !race
+//go:build ci && !race
 
 package store_test
 
@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 func TestRenewalIsCheapInALargeFleet(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	tools := toolRules{}
 	for i := range 200 {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -14,6 +15,7 @@ import (
 // LISTEN.
 func TestWatchdogDoesNotTerminateListeners(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	ctx, stop := context.WithCancel(b.ctx)
 	var work sync.WaitGroup

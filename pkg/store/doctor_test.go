@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -71,6 +74,7 @@ func TestDoctorReadsOneSnapshotUnderConcurrentWrites(t *testing.T) {
 // transaction is long, so it must never wait for the client.
 func TestWatchdogDoesNotTerminateDoctor(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	auditor, watchdog := b.open("auditor", nil), b.db.Pool(t, "reconciler")
 	// The first checks wait here until the transaction is old.
@@ -198,6 +202,7 @@ func TestDoctorOptionsSelectChecksAndSamples(t *testing.T) {
 // A quick check must stay quick on a long history. Detect a scan by the rows read, not by time.
 func TestQuickDoctorDoesNotScanHistory(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.crowd(3000)
 	for range 20 {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -13,6 +15,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -67,6 +70,7 @@ var (
 // index, or compare each result with the whole journal: 26 ms for 80 results instead of 1 ms.
 func TestPlansFromEmptyTablesUsePrimaryKeys(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	analyze := func(b *bundle) { b.asSuperuser("VACUUM ANALYZE") }
 	t.Run("never analyzed", func(t *testing.T) { t.Parallel(); looksUpByKey(t, func(*bundle) {}) })
 	// A table that was analyzed while empty still looks empty after its first page.
@@ -146,24 +150,6 @@ func (e *explained) read(t *testing.T, most int) {
 			}
 		}
 	}
-}
-
-// queue creates n tasks and returns n.
-func (b *bundle) queue(n int) int {
-	b.t.Helper()
-	tasks := make([]store.NewTask, n)
-	for i := range tasks {
-		tasks[i] = store.NewTask{TaskID: protocol.TaskID(fmt.Sprintf("task-%d", b.tasks.Add(1))), Workflow: "wf", Input: []byte(`{}`)}
-	}
-	for len(tasks) > 0 {
-		part := tasks[:min(100, len(tasks))]
-		tasks = tasks[len(part):]
-		out, err := b.operator.CreateTasks(b.ctx, store.Actor{Name: "test"}, part)
-		if err != nil || out[0].Err != nil {
-			b.t.Fatalf("create tasks: %v, %v", out, err)
-		}
-	}
-	return n
 }
 
 // takeRuns acquires n queued runs in one call and reads them.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -96,6 +97,7 @@ func (r *relay) pass(from, to net.Conn) {
 // detect that, but must keep a connection that is merely idle.
 func TestListenDetectsSilentlyDroppedConnection(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	nat, dsn := through(t, b.db.DSN("worker"))
 	st := b.open("worker", func(c *store.Config) { c.DSN, c.AppName = dsn, "forgotten" })
@@ -133,6 +135,7 @@ func TestListenDetectsSilentlyDroppedConnection(t *testing.T) {
 
 func TestListenersShareOneConnection(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	st := b.open("worker", func(c *store.Config) { c.AppName = "shared" })
 	var (

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -20,11 +22,6 @@ func (h *held) version(step, tool string, v protocol.EffectVersion, body string)
 	}
 	op.ID, op.EffectVersion = id, v
 	return op
-}
-
-func (h *held) register(ops ...store.NewOperation) store.WriteResult {
-	h.b.t.Helper()
-	return h.write(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = ops[0].StepID, ops })
 }
 
 func TestLaterEffectVersionReplacesAnUnclaimedOperation(t *testing.T) {
@@ -81,26 +78,6 @@ func TestLaterEffectVersionIsRejectedWhileDispatchingOrUnknown(t *testing.T) {
 			}
 		})
 	}
-}
-
-func amendment(op store.NewOperation, request string) store.Amendment {
-	return store.Amendment{
-		OperationID: op.ID, Digest: op.Digest, Request: json.RawMessage(request),
-		Actor: store.Actor{Name: "ann", Reason: "wrong amount"},
-	}
-}
-
-// amended amends a prepared operation and returns its replacement.
-func (b *bundle) amended() spot {
-	b.t.Helper()
-	h, s := b.prepared()
-	old := b.shown(protocol.OperationID(s.op))
-	id, err := b.operator.AmendOperation(b.ctx, amendment(store.NewOperation{ID: old.OperationID, Digest: old.Digest}, `{"other":true}`))
-	if err != nil {
-		b.t.Fatalf("amend %s of %s: %v", old.OperationID, h.lease.RunID, err)
-	}
-	s.op = string(id)
-	return s
 }
 
 func TestAmendReplacesAnUnsentOperationAndMovesItsWait(t *testing.T) {

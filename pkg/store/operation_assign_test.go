@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -12,18 +14,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-var ann = store.Actor{Name: "ann", Reason: "looked at it"}
-
-// listed counts the operations that match f.
-func (b *bundle) listed(f store.OperationFilter) int {
-	b.t.Helper()
-	list, err := b.operator.ListOperations(b.ctx, f, store.Page{})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return len(list)
-}
 
 // measured reports whether the ledger's statistics mention tool.
 func (b *bundle) measured(tool string) bool {

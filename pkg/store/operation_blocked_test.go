@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -49,6 +50,7 @@ const freeAccountSQL = `UPDATE leasehold.tool_operations SET status = 'succeeded
 
 func TestClaimDoesNotWalkBlockedResourcesAgain(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 100, 2, func(n int) int {
 		b := setup(t)
 		b.blockResources(n)

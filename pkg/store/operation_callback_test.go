@@ -1,33 +1,15 @@
+//go:build ci
+
 package store_test
 
 import (
-	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// callbackFor builds a callback that reports status for an operation.
-func (b *bundle) callbackFor(c store.ClaimedOperation, status protocol.OperationStatus) store.Callback {
-	return store.Callback{
-		OperationID: c.Claim.OperationID, RunID: c.RunID, Tool: c.Tool, Digest: c.Digest, Status: status,
-		RemoteID: "r-9", Result: json.RawMessage(`{"called":"back"}`), Evidence: json.RawMessage(`{"tool":"a test's"}`),
-		Message: fmt.Sprintf("message-%d", b.tasks.Add(1)),
-	}
-}
-
-func (b *bundle) receive(c store.Callback) store.CallbackAnswer {
-	b.t.Helper()
-	a, err := b.callback.ReceiveCallback(b.ctx, c)
-	if err != nil {
-		b.t.Fatalf("receive callback: %v", err)
-	}
-	return a
-}
 
 // row returns an operation's whole row as JSON.
 func (b *bundle) row(op protocol.OperationID) string {

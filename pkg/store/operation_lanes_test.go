@@ -1,46 +1,18 @@
+//go:build ci
+
 package store_test
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// backlog registers n operations of the tool "pay", all on account "a", in a new run.
-func (b *bundle) backlog(tenant string, priority, n int, capabilities string) []protocol.OperationID {
-	b.t.Helper()
-	h := b.acquire(b.task(func(t *store.NewTask) { t.Tenant, t.Priority = tenant, priority }), ttl)
-	ops, ids := make([]store.NewOperation, n), make([]protocol.OperationID, n)
-	for i := range ops {
-		ops[i] = h.operation(fmt.Sprintf("s%03d", i), "pay", capabilities, `{"account":"a"}`)
-		ids[i] = protocol.OperationID(tenant + strings.TrimPrefix(string(ops[i].ID), "default"))
-		ops[i].ID = ids[i]
-	}
-	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "s000", ops })
-	return ids
-}
-
-// turns makes one claim of each size and returns the tenants served, sorted within a claim.
-func (b *bundle) turns(sizes ...int) string {
-	b.t.Helper()
-	var claims []string
-	for _, n := range sizes {
-		var tenants []string
-		for _, c := range b.claim("pay", n, ttl) {
-			tenant, _, _ := strings.Cut(string(c.Claim.OperationID), "/")
-			tenants = append(tenants, tenant)
-		}
-		slices.Sort(tenants)
-		claims = append(claims, strings.Join(tenants, ""))
-	}
-	return strings.Join(claims, " ")
-}
 
 // lockRows locks operations as a park does, until the returned function is called.
 func (b *bundle) lockRows(ids ...protocol.OperationID) (unlock func()) {
@@ -123,6 +95,7 @@ func TestClaimBoundDoesNotPassLockedOperations(t *testing.T) {
 
 func TestClaimSkipsDeadIndexEntriesUnderAnOldSnapshot(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	t.Run("one lane", func(t *testing.T) { t.Parallel(); skipsDeadEntries(t, "b") })
 	t.Run("two lanes", func(t *testing.T) { t.Parallel(); skipsDeadEntries(t, "a", "b") })
 }

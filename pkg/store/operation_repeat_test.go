@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -10,72 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-const oncePerInvoice = `{"class":"none","max_request_ms":0,"intent_key":"/invoice","once_within_ms":86400000}`
-
-// refund is an operation of a tool with once_within, in a task of its own.
-type refund struct {
-	*held
-	store.NewOperation
-}
-
-// refund registers a refund of invoice 1. members are added to its entry in the plan.
-func (b *bundle) refund(members string) refund {
-	b.t.Helper()
-	h := b.running()
-	return h.refund(h.operation("refund", "refund", oncePerInvoice, `{"invoice":1}`), members)
-}
-
-func (h *held) refund(op store.NewOperation, members string) refund {
-	h.b.t.Helper()
-	h.planWith(op, members)
-	return refund{h, op}
-}
-
-func following(r refund) string { return fmt.Sprintf(`"follows": %q`, r.ID) }
-
-func (b *bundle) decideRepeats() {
-	b.t.Helper()
-	_, err := b.worker.DecideRepeats(b.ctx)
-	b.noError(err)
-}
-
-// send requires that r is the only operation that can be claimed, and ends it with status.
-func (r refund) send(status protocol.OperationStatus) refund {
-	b := r.b
-	b.t.Helper()
-	b.decideRepeats()
-	claimed := b.claim(r.Tool, 10, ttl)
-	if len(claimed) != 1 || claimed[0].Claim.OperationID != r.ID {
-		b.t.Fatalf("claimed %+v, want only %s", claimed, r.ID)
-	}
-	b.finish(claimed[0], status)
-	return r
-}
-
-func (b *bundle) refunded(members string) refund {
-	b.t.Helper()
-	return b.refund(members).send(protocol.OperationSucceeded)
-}
-
-func (r refund) wantWaiting(holder refund) {
-	b := r.b
-	b.t.Helper()
-	b.decideRepeats()
-	if o, err := b.operator.GetOperation(b.ctx, r.ID); err != nil || o.Hold != "repeat" || o.Repeats != holder.ID {
-		b.t.Fatalf("%+v, %v; want it to wait for %s", o, err, holder.ID)
-	}
-}
-
-func (r refund) wantStopped(holder refund) {
-	b := r.b
-	b.t.Helper()
-	b.decideRepeats()
-	ops, err := b.worker.ReadOperations(b.ctx, []protocol.Lease{r.lease}, []protocol.OperationID{r.ID})
-	if err != nil || len(ops) != 1 || ops[0].Status != protocol.OperationCancelled || ops[0].Repeats != holder.ID || string(ops[0].Result) != `{"ok": true}` {
-		b.t.Fatalf("%+v, %v; want it stopped by %s", ops, err, holder.ID)
-	}
-}
 
 func TestRepeatWaitsForTheHolderAndGetsItsResult(t *testing.T) {
 	t.Parallel()
@@ -389,27 +325,5 @@ func TestReleasedProcessesCannotBypassTheGuard(t *testing.T) {
 	b.asSuperuser(`SELECT leasehold.lift_holds($1, '{repeat}', now())`, string(second.ID))
 	if _, err := b.probe.Exec(b.ctx, claim); !refused(err) {
 		t.Errorf("claim without a turn: %v", err)
-	}
-}
-
-func repeatViolations() []violation {
-	// The violations share a database, so each has a tool of its own.
-	call := func(b *bundle, tool, members string) refund {
-		h := b.running()
-		return h.refund(h.operation("refund", tool, oncePerInvoice, `{"invoice":1}`), members)
-	}
-	waiting := func(tool string) func(*bundle) spot {
-		return func(b *bundle) spot { call(b, tool, ""); r := call(b, tool, ""); return r.spot(r.ID) }
-	}
-	return []violation{
-		{code: "intent-unguarded", name: "released", make: waiting("released"), subject: "op", sql: []string{setOp(`hold = NULL`)}},
-		{code: "intent-unguarded", name: "unregistered", make: waiting("unregistered"), subject: "op", sql: []string{`DELETE FROM leasehold.operation_intents` + ofOp}},
-		{code: "repeat-sent", subject: "op", sql: []string{`UPDATE leasehold.operation_intents SET follows = NULL` + ofOp}, make: func(b *bundle) spot {
-			r := b.refunded(following(b.refunded("")))
-			return r.spot(r.ID)
-		}},
-		{code: "repeat-overdue", make: waiting("overdue"), subject: "op", sql: []string{
-			`UPDATE leasehold.operation_intents SET created_at = now() - interval '1 hour', intent = 'free'` + ofOp,
-		}},
 	}
 }

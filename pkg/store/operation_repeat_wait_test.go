@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -23,6 +24,7 @@ func (b *bundle) waitingRepeats(n int) {
 
 func TestUnrelatedCallDoesNotReadAllWaitingRepeats(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 100, 2, func(n int) int {
 		b := setup(t)
 		b.waitingRepeats(n)

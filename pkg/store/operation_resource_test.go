@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -10,22 +12,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-const oneByAccount = `{"class":"idempotency_key","query":true,"retention_ms":86400000,"max_request_ms":0,"resource_key":"/account"}`
-
-// onResource registers one operation for each of the accounts.
-func (h *held) onResource(tool string, accounts ...string) []store.NewOperation {
-	h.b.t.Helper()
-	var ops []store.NewOperation
-	for i, account := range accounts {
-		ops = append(ops, h.operation(fmt.Sprintf("s%d", i), tool, oneByAccount, fmt.Sprintf(`{"account":%s,"amount":%d}`, account, i)))
-	}
-	h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = "s0", ops })
-	return ops
-}
 
 func TestResourceHasAtMostOneOperationInFlight(t *testing.T) {
 	t.Parallel()
@@ -202,6 +192,7 @@ func TestTheDatabaseRefusesASecondOperationInFlightOnAResource(t *testing.T) {
 // operation.
 func TestClaimReadsABusyResourcesBacklogOnce(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	const backlog = 400
 	for name, analyze := range map[string]string{"never analyzed": "SELECT", "analyzed while empty": "VACUUM ANALYZE"} {
 		t.Run(name, func(t *testing.T) {

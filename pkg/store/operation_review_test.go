@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -12,47 +14,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-var ada = store.Actor{Name: "ada", Reason: "looked at the provider"}
-
-// sendToReview releases a reconciler's claim and sends the operation to manual review.
-func (b *bundle) sendToReview(d store.Doubt) {
-	b.t.Helper()
-	r := resolutionOf(d, d.Claim, protocol.OperationUnknown, "", "unknown")
-	r.Attention = "nobody can say"
-	if err := b.conclude(r); err != nil {
-		b.t.Fatal(err)
-	}
-}
-
-// forPerson creates an unknown operation in manual review. Its run is cancelled unless live is
-// true.
-func (b *bundle) forPerson(capabilities string, live bool) (store.Doubt, store.ClaimedOperation, spot) {
-	b.t.Helper()
-	h, c, s := b.expiredClaim(capabilities)
-	if !live {
-		b.cancel(h.lease.RunID)
-	}
-	d := b.take(c.Tool)
-	b.sendToReview(d)
-	return d, c, s
-}
-
-// settle marks an unknown operation as compensated outside Leasehold.
-func (b *bundle) settle(id protocol.OperationID) {
-	b.t.Helper()
-	b.noError(b.operator.SettleOperation(b.ctx, store.Settlement{OperationID: id, Revision: b.shown(id).Revision, External: "ticket 7", Actor: ada}))
-}
-
-// settled creates an unknown operation that an operator has marked as compensated.
-func (b *bundle) settled() spot {
-	b.t.Helper()
-	d, _, s := b.forPerson(promiseless, true)
-	b.settle(d.Claim.OperationID)
-	return s
-}
-
-const promiseless = `{"class":"none","max_request_ms":0}`
 
 func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 	t.Parallel()

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -9,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -55,6 +58,7 @@ func (b *bundle) crowd(n int) *held {
 
 func TestResultWriteUsesIndexes(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	h := b.crowd(3000)
 	h.planMany("pay", 50)
@@ -88,6 +92,7 @@ func TestResultWriteUsesIndexes(t *testing.T) {
 
 func TestBatchCommitUsesIndexes(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.crowd(1000)
 	var (
@@ -146,6 +151,7 @@ func (b *bundle) explained(sql string) string {
 
 func TestClaimsReadPartialIndexesWithoutSorting(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.crowd(1000)
 	plan := b.explained(`SELECT operation_id FROM tool_operations WHERE status = 'prepared' AND hold IS NULL
@@ -185,6 +191,7 @@ func TestSearchesDoNotUseClockTimestamp(t *testing.T) {
 
 func TestRenewalsAreHeapOnly(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	leases := make([]protocol.Lease, 0, 50)
 	for range 50 {
@@ -220,6 +227,7 @@ func TestRenewalsAreHeapOnly(t *testing.T) {
 // workers sweep too.
 func TestIdleSweepScansLeasesSequentially(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	for range 20 {
 		b.running()
@@ -242,6 +250,7 @@ func TestIdleSweepScansLeasesSequentially(t *testing.T) {
 
 func TestMassTakeoverReadsLeasesInKeyOrder(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	plan := b.explained(`SELECT run_id FROM worker_leases l WHERE owner IS NOT NULL AND expires_at <= now()
 	    AND NOT EXISTS (SELECT FROM run_queue q WHERE q.run_id = l.run_id OFFSET 0) ORDER BY run_id LIMIT 100 FOR NO KEY UPDATE OF l SKIP LOCKED`)
@@ -271,6 +280,7 @@ func TestMassTakeoverReadsLeasesInKeyOrder(t *testing.T) {
 
 func TestConcurrentBatchesNeverDeadlock(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	before := b.text(`SELECT deadlocks::text FROM pg_stat_database WHERE datname = current_database()`)
 	held := make([]*held, 16)

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -15,29 +17,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func startingChild(task protocol.TaskID) func(*store.Write) {
-	return withPayload(fmt.Sprintf(`{"child": {"task_id": %q, "workflow": "wf", "digest": "d", "input": "the input"}}`, task))
-}
-
 func adopting(task protocol.TaskID) func(*store.Write) {
 	return withPayload(fmt.Sprintf(`{"child": {"task_id": %q, "adopt": true, "resume": true}}`, task))
-}
-
-// child starts a child and acquires it.
-func (b *bundle) child(parent *held, step protocol.StepID) (protocol.TaskID, *held) {
-	b.t.Helper()
-	task := protocol.ChildTaskID(parent.lease.RunID, step)
-	parent.must(store.WriteEvent, func(w *store.Write) {
-		w.StepID = step
-		startingChild(task)(w)
-	})
-	return task, b.acquire(b.activeRun(task), ttl)
-}
-
-func (b *bundle) relay() {
-	if err := b.worker.RelayChildUpdates(b.ctx); err != nil {
-		b.t.Error(err)
-	}
 }
 
 func TestRunCannotTouchTheChildrenOfAnother(t *testing.T) {
@@ -128,20 +109,6 @@ func TestChildKeepsItsRunIDAndItsParentsHoldAfterAFailover(t *testing.T) {
 	if hold := b.text(`SELECT hold FROM leasehold.tool_operations WHERE operation_id = $1`, string(op.ID)); hold != "failover" {
 		t.Errorf("hold is %q", hold)
 	}
-}
-
-// withEndedChild creates a live run whose child has ended. The update is not relayed yet.
-func (b *bundle) withEndedChild() spot {
-	_, child := b.child(b.running(), "c")
-	child.must(store.WriteComplete, nil)
-	return child.spot("")
-}
-
-func (b *bundle) withSignal() spot {
-	h := b.running()
-	b.signal(h.lease.RunID, "go")
-	h.must(store.WritePark, withPayload(`{"events": ["a", "b"], "any": true}`))
-	return h.spot("")
 }
 
 func TestParentReadsAnArchivedChildAndIsArchivedWithItsEvents(t *testing.T) {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -5,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -109,6 +112,7 @@ func TestTaskWithHiddenFieldsStoresNoChunk(t *testing.T) {
 
 func TestStreamReadsOnlyNewEntriesAndChunks(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	h := b.running()
 	for i := range 100 {
@@ -137,6 +141,7 @@ const firstChunksSQL = `SELECT leasehold.write_chunks(array_agg(run_id), array_a
 
 func TestBatchOfChunksReadsEachFamilyOnce(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 10, 12, func(children int) int {
 		b := setup(t)
 		b.running().plan("look", "crm", `{"class":"none","max_request_ms":1,"hidden":{"result":["/card"]}}`)
@@ -152,6 +157,7 @@ func TestBatchOfChunksReadsEachFamilyOnce(t *testing.T) {
 
 func TestFirstChunkReadsNoFamilyWithoutHiddenFields(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 5, 2, func(children int) int {
 		b := setup(t)
 		parent := b.running()

@@ -10,6 +10,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -223,6 +224,7 @@ func (r *errorTracer) TraceQueryEnd(_ context.Context, _ *pgx.Conn, data pgx.Tra
 // queue row and the wait row, and so does the result. Opposite lock orders would deadlock.
 func TestConcurrentTimeoutAndResultDoNotDeadlock(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	var r errorTracer
 	traced := func(c *store.Config) { c.Tracer = &r }

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -8,46 +10,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-func withKey(key string, limit, priority int) func(*store.NewTask) {
-	return func(t *store.NewTask) { t.ConcurrencyKey, t.ConcurrencyLimit, t.Priority = key, limit, priority }
-}
-
-func (b *bundle) poll(workflow string) []store.Acquired {
-	b.t.Helper()
-	got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-		Owners: newOwners(10), Workflows: []string{workflow}, Queues: []string{"default"}, TTL: time.Hour, Worker: "test",
-	})
-	b.noError(err)
-	return got
-}
-
-// starts polls once, and requires exactly the given runs. It returns them in that order.
-func (b *bundle) starts(want ...protocol.RunID) (runs []*held) {
-	b.t.Helper()
-	got := b.poll("wf")
-	for _, run := range want {
-		if i := slices.IndexFunc(got, func(a store.Acquired) bool { return a.Lease.RunID == run }); i >= 0 {
-			runs = append(runs, &held{b: b, lease: got[i].Lease, revision: got[i].Revision})
-		}
-	}
-	if len(got) != len(want) || len(runs) != len(want) {
-		b.t.Fatalf("started %+v, want %v", got, want)
-	}
-	return runs
-}
-
-// behindKey creates a run that waits for a new concurrency key. The key is returned in spot.task.
-func (b *bundle) behindKey() spot {
-	key := fmt.Sprint("key-", b.tasks.Add(1))
-	b.task(withKey(key, 1, 0))
-	waiting := b.task(withKey(key, 1, 0))
-	b.poll("no such workflow")
-	return spot{task: key, run: waiting.String()}
-}
 
 func (b *bundle) requireNoSlots() {
 	b.t.Helper()
@@ -209,6 +175,7 @@ func TestSchedulesAndSubmissionsHaveKeys(t *testing.T) {
 
 func TestAdmissionDoesNotReadABacklog(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	worker := b.db.Conn(t, "worker")
 	// rowsRead polls without taking a run, and counts the live rows that it read.

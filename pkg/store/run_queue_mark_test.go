@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -7,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -46,6 +49,7 @@ func (b *bundle) leaveDeadRows(n int) {
 
 func TestPollSkipsTheDeadRowsThatAnOldSnapshotKeeps(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.taken("default")
 	if mark := b.worker.QueueMark(requestFor(0)); mark != "{}" {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -12,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -44,10 +47,6 @@ func (b *bundle) expectUnreceived(run protocol.RunID, want string) {
 		FROM leasehold.run_events WHERE run_id = $1 AND NOT received`, run.String()); got != want {
 		b.t.Errorf("unreceived signals: %q, want %q", got, want)
 	}
-}
-
-func (h *held) parkForGo() store.WriteResult {
-	return h.write(store.WritePark, withPayload(`{"events": ["go"], "any": true}`))
 }
 
 func TestUncommittedSignalBlocksNothingAndArrivesOnCommit(t *testing.T) {
@@ -86,6 +85,7 @@ func TestUncommittedSignalBlocksNothingAndArrivesOnCommit(t *testing.T) {
 
 func TestSignalWithoutAKeyReadsNoRunForEachPendingOne(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.runningAs("t")
 	tx, err := b.db.Pool(t, "submitter").Begin(b.ctx)

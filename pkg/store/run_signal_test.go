@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -7,44 +9,12 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/google/uuid"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-var sender = store.Actor{Name: "test", Reason: "a test"}
-
-func (b *bundle) signal(run protocol.RunID, name string) {
-	b.t.Helper()
-	if _, err := b.operator.SendSignal(b.ctx, store.Signal{RunID: run, Name: name}, sender); err != nil {
-		b.t.Error(err)
-	}
-}
-
-func withPayload(payload string) func(*store.Write) {
-	return func(w *store.Write) { w.Payload = []byte(payload) }
-}
-
-func (b *bundle) events(h *held, name string) []protocol.Event {
-	b.t.Helper()
-	events, err := b.worker.ReadEvents(b.ctx, h.lease, []string{name})
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	return events
-}
-
 func receiving(e protocol.Event) func(*store.Write) {
 	return withPayload(fmt.Sprintf(`{"received": {"event_id": %d}}`, e.ID))
-}
-
-func (b *bundle) activeRun(task protocol.TaskID) protocol.RunID {
-	return protocol.RunID(uuid.MustParse(b.text(`SELECT active_run_id::text FROM leasehold.agent_tasks WHERE task_id = $1`, string(task))))
-}
-
-func (b *bundle) runningAs(task protocol.TaskID) *held {
-	return b.acquire(b.task(func(n *store.NewTask) { n.TaskID = task }), ttl)
 }
 
 // failAndRetry fails a run and returns the task's next one.

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -9,6 +11,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -99,6 +102,7 @@ func TestSmallRunsTakeTurnsPastLargeOnes(t *testing.T) {
 
 func TestTurnsReadNeitherAllRunsNorAllTenants(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.reportAs("other", rules.Report{Edition: 2})
 	conn, err := b.db.Pool(t, "worker").Acquire(b.ctx)

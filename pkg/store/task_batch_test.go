@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -9,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -60,6 +63,7 @@ func (b *bundle) joinGroup(ctx context.Context, task store.NewTask) (wait func()
 
 func TestConcurrentCreationsShareBoundedCalls(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	for name, c := range map[string]struct {
 		tasks, inputBytes int
 		want              string
@@ -98,6 +102,7 @@ func TestConcurrentCreationsShareBoundedCalls(t *testing.T) {
 
 func TestGroupedCreationsKeepTheirOwnOutcomes(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.operator.SetCreationOverlap(time.Hour)
 	release := b.blockCreations()
@@ -124,6 +129,7 @@ func TestGroupedCreationsKeepTheirOwnOutcomes(t *testing.T) {
 
 func TestRefusedTaskDoesNotFailItsBatch(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.asSuperuser(`ALTER TABLE leasehold.agent_tasks ADD CHECK (task_id <> 'bad')`)
 	b.operator.SetCreationOverlap(time.Hour)
@@ -139,6 +145,7 @@ func TestRefusedTaskDoesNotFailItsBatch(t *testing.T) {
 
 func TestLockedTaskIDDoesNotBlockItsBatch(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.operator.SetCreationOverlap(time.Hour)
 	release, commit := b.blockCreations(), b.holdTaskID("held")
@@ -154,6 +161,7 @@ func TestLockedTaskIDDoesNotBlockItsBatch(t *testing.T) {
 
 func TestSlowCreationDoesNotBlockLaterOnes(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	release := b.blockCreations()
 	b.task(nil)

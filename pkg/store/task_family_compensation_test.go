@@ -1,56 +1,14 @@
+//go:build ci
+
 package store_test
 
 import (
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// JSON members for a call's entry in its plan.
-const (
-	compensated = `"compensate": {"tool": "undo", "request": {"reason": null}}`
-	inherited   = `"compensate": {"tool": "undo", "request": {}, "inherited": true}`
-)
-
-// compensation acquires the run that compensates an ended run.
-func (b *bundle) compensation(ended *held) *held {
-	b.t.Helper()
-	return b.acquire(b.activeRun(protocol.TaskID("compensate/"+ended.lease.RunID.String())), ttl)
-}
-
-func (b *bundle) wantUndoing(ended *held, want ...protocol.OperationID) {
-	b.t.Helper()
-	if got := strings.Fields(b.undoing(ended.lease.RunID)); !slices.Equal(got, texts(want)) {
-		b.t.Errorf("to undo: %q, want %q", got, want)
-	}
-}
-
-func (b *bundle) wantStanding(ended *held, want ...protocol.OperationID) {
-	b.t.Helper()
-	var got []protocol.OperationID
-	for _, e := range b.view(ended.lease.RunID).StandingEffects {
-		if e.TaskID != "" && e.Tool != "" && e.Status != "" {
-			got = append(got, e.OperationID)
-		}
-	}
-	if !slices.Equal(got, want) {
-		b.t.Errorf("standing: %q, want %q", got, want)
-	}
-}
-
-// originals returns the statuses that a compensation run reads.
-func (b *bundle) originals(compensation *held) (statuses []string) {
-	b.t.Helper()
-	ops, err := b.worker.ReadCompensated(b.ctx, compensation.lease)
-	b.noError(err)
-	for _, op := range ops {
-		statuses = append(statuses, string(op.Status))
-	}
-	return statuses
-}
 
 func TestDischargedAndUndoneCallsAreNotCompensated(t *testing.T) {
 	t.Parallel()
@@ -206,15 +164,4 @@ func TestOnlyTheLastRunReportsUncompensatedEffects(t *testing.T) {
 		b.age("48 hours")
 		b.archive(afterAnHour)
 	}
-}
-
-// withStandingEffect is a failed run whose child has succeeded with a compensated call.
-func (b *bundle) withStandingEffect() spot {
-	h := b.running()
-	_, child := b.child(h, "c")
-	child.effect("a", compensated)
-	child.must(store.WriteComplete, nil)
-	h.must(store.WriteFail, nil)
-	b.relay()
-	return h.spot("")
 }

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -5,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -13,6 +16,7 @@ const hidesCard = `{"class":"none","max_request_ms":1,"hidden":{"result":["/card
 
 func TestStateOfOneEffectCostsTheSameInALargeTask(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 20, 2, func(calls int) int {
 		b := setup(t)
 		h := b.running()
@@ -31,6 +35,7 @@ func TestStateOfOneEffectCostsTheSameInALargeTask(t *testing.T) {
 
 func TestMaskingCostsTheSameWithManyChildren(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	wantGrowth(t, 5, 2, func(children int) int {
 		b := setup(t)
 		plain := b.running()
@@ -80,6 +85,7 @@ func TestMaskingReachesAGrandchildWithHiddenValues(t *testing.T) {
 
 func TestDoctorReadsTheEffectsOfACancelledRunOnce(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	h := b.running()
 	for _, step := range []protocol.StepID{"a", "b", "c"} {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -10,12 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-func (b *bundle) retry(r store.RetryTask) error {
-	r.Actor = store.Actor{Name: "ann", Reason: "test"}
-	_, err := b.operator.RetryTask(b.ctx, r)
-	return err
-}
 
 func (b *bundle) wantStatus(task protocol.TaskID, want protocol.RunStatus) {
 	b.t.Helper()

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -8,63 +10,15 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// planWith registers op, whose entry in the plan has the given JSON members.
-func (h *held) planWith(op store.NewOperation, members string) {
-	h.b.t.Helper()
-	h.must(store.WritePlan, func(w *store.Write) {
-		w.StepID, w.Operations = op.StepID, []store.NewOperation{op}
-		w.Payload = fmt.Appendf(nil, `{"calls": [{%s}]}`, strings.TrimSuffix(fmt.Sprintf(`"operation_id": %q, %s`, op.ID, members), ", "))
-	})
-}
-
-// call registers an operation whose entry in the plan has the given members, and brings it to status.
-func (h *held) call(step, members string, status protocol.OperationStatus) store.ClaimedOperation {
-	h.b.t.Helper()
-	op := h.operation(step, h.b.tool(), keyed, `{}`)
-	h.planWith(op, members)
-	if status == protocol.OperationPrepared {
-		return store.ClaimedOperation{Claim: protocol.Claim{OperationID: op.ID}}
-	}
-	claimed := h.b.claim(op.Tool, 1, ttl)[0]
-	if status != protocol.OperationDispatching {
-		h.b.noError(h.b.complete(result(claimed, status)).Err)
-	}
-	return claimed
-}
-
-// effect makes a call that succeeds.
-func (h *held) effect(step, members string) protocol.OperationID {
-	h.b.t.Helper()
-	return h.call(step, members, protocol.OperationSucceeded).Claim.OperationID
-}
-
-func (h *held) record(kind store.WriteKind, step protocol.StepID, payload string) {
-	h.b.t.Helper()
-	h.must(kind, func(w *store.Write) { w.StepID, w.Payload = step, []byte(payload) })
-}
 
 func (h *held) cancelChild(task protocol.TaskID) {
 	h.b.t.Helper()
 	step := string(task[strings.LastIndex(string(task), "/")+1:])
 	h.record(store.WriteEvent, protocol.StepID(step), fmt.Sprintf(`{"cancel": {"steps": [%q], "child": %q}}`, step, task))
-}
-
-// continued continues a run as new, and acquires the next one.
-func (b *bundle) continued(h *held, task protocol.TaskID) *held {
-	b.t.Helper()
-	h.record(store.WriteComplete, store.ContinueAsNew, `{"continued_with": 1}`)
-	return b.acquire(b.activeRun(task), ttl)
-}
-
-func (b *bundle) view(run protocol.RunID) store.RunView {
-	b.t.Helper()
-	v, err := b.operator.GetRun(b.ctx, run)
-	b.noError(err)
-	return v
 }
 
 // lockRun holds a run's lease row, so that the relay skips it.
@@ -284,6 +238,7 @@ func TestInvalidChildOptionsAreNamed(t *testing.T) {
 
 func TestCancelTaskFollowsAContinuationThatCommitsFirst(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	h := b.runningAs("t")
 	tx, err := b.db.Conn(t, "worker").Begin(b.ctx)

@@ -1,63 +1,17 @@
+//go:build ci
+
 package store_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-type notification struct {
-	Text, Event, URL string
-	TaskID           string `json:"task_id"`
-	Count            int
-}
-
-func chatRoute() store.NotificationRoute {
-	return store.NotificationRoute{
-		Tool: "chat", Events: []string{"approval", "question", "review", "blocked", "failed"}, Queue: "default", ConsoleURL: "https://c.example",
-	}
-}
-
-// notify polls with four reconcilers at once, and then alone. It returns the new notifications, and
-// completes their runs.
-func (b *bundle) notify(route store.NotificationRoute) []notification {
-	b.t.Helper()
-	return b.notifyAnd(route, func(h *held) { h.must(store.WriteComplete, nil) })
-}
-
-func (b *bundle) notifyAnd(route store.NotificationRoute, end func(*held)) (list []notification) {
-	b.t.Helper()
-	poll := func() {
-		if _, err := b.reconciler.SendNotifications(b.ctx, route); err != nil {
-			b.t.Error(err)
-		}
-	}
-	var polls sync.WaitGroup
-	for range 4 {
-		polls.Go(poll)
-	}
-	polls.Wait()
-	poll()
-	for _, run := range b.pendingNotifications() {
-		var n notification
-		b.noError(json.Unmarshal([]byte(b.text(`SELECT input #>> '{steps,0,request}' FROM leasehold.agent_runs WHERE run_id = $1`, run)), &n))
-		list = append(list, n)
-		end(b.acquire(parse(b.t, run), ttl))
-	}
-	slices.SortFunc(list, func(x, y notification) int { return strings.Compare(x.Event, y.Event) })
-	return list
-}
-
-func (b *bundle) pendingNotifications() []string {
-	return b.column(`SELECT run_id::text FROM leasehold.agent_runs WHERE tenant_id = 'leasehold.notify' AND status = 'pending'`)
-}
 
 func (b *bundle) failAs(task protocol.TaskID, message string) {
 	b.t.Helper()

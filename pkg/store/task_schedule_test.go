@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -8,21 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-var scheduler = store.Actor{Name: "ann", Reason: "a test"}
-
-// schedule creates the schedule "s" with an hour of unhandled ticks.
-func (b *bundle) schedule(overlap store.Overlap) {
-	b.t.Helper()
-	b.noError(b.operator.CreateSchedule(b.ctx, store.NewSchedule{
-		Name: "s", Cron: "@every 1s", Overlap: overlap, Deadline: 10 * time.Minute, Delay: time.Minute,
-		Task: store.NewTask{
-			Labels:   protocol.Labels{"team": "sales"},
-			Workflow: "wf", Tenant: "acme", Queue: "bulk", Priority: 3, MaxAttempts: 4, Input: []byte(`9007199254740993`),
-		},
-	}, scheduler))
-	b.asSuperuser(`UPDATE leasehold.schedules SET handled_until = now() - interval '1 hour'`)
-}
 
 func (b *bundle) dueSchedule() store.DueSchedule {
 	b.t.Helper()
@@ -167,26 +154,4 @@ func TestScheduleContinuesAfterItsLastTaskIsArchived(t *testing.T) {
 		t.Errorf("doctor: %+v, %v", found, err)
 	}
 	b.fire(b.dueSchedule(), time.Second, store.ScheduleFired)
-}
-
-func scheduleViolations() []violation {
-	plant := func(code, name, set string) violation {
-		return violation{
-			code: code, name: name, subject: name, sql: []string{`UPDATE leasehold.schedules SET ` + set + ` WHERE name = '` + name + `'`},
-			make: func(b *bundle) spot {
-				b.noError(b.operator.CreateSchedule(b.ctx, store.NewSchedule{Name: name, Cron: "@daily", Task: store.NewTask{Workflow: "wf"}}, scheduler))
-				b.noError(b.operator.PauseSchedule(b.ctx, name, scheduler))
-				b.task(func(n *store.NewTask) { n.TaskID = protocol.TaskID("schedule/" + name + "/2999-01-01T00:00:00Z") })
-				return onNothing(b)
-			},
-		}
-	}
-	return []violation{
-		plant("schedule-task", "missing", `fired = 1`),
-		plant("schedule-task", "rewound", `fired = 1, last_task_id = 'schedule/rewound/2999-01-01T00:00:00Z'`),
-		plant("schedule-overdue", "late", `due_at = now() - interval '1 hour'`),
-		plant("schedule-failing", "broken", `error = 'x'`),
-		plant("schedule-dialect", "quartz", `cron = '0 15 10 ? * 6#3'`),
-		plant("schedule-ahead", "early", `handled_until = now() + interval '1 day'`),
-	}
 }

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -9,30 +11,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgconn"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-var isolationLevels = []pgx.TxIsoLevel{pgx.ReadCommitted, pgx.RepeatableRead, pgx.Serializable}
-
-// applicationTx begins a transaction that has a snapshot and a transaction id.
-func (b *bundle) applicationTx(role string, level pgx.TxIsoLevel) pgx.Tx {
-	b.t.Helper()
-	tx, err := b.db.Conn(b.t, role).BeginTx(b.ctx, pgx.TxOptions{IsoLevel: level})
-	b.noError(err)
-	_, err = tx.Exec(b.ctx, `SELECT pg_current_xact_id(); SET synchronous_commit = off; SET idle_in_transaction_session_timeout = '1h'`)
-	b.noError(err)
-	return tx
-}
-
-func (b *bundle) submit(db store.Querier, id protocol.TaskID) error {
-	_, err := store.SubmitTask(b.ctx, db, store.NewTask{TaskID: id, Workflow: "wf"})
-	return err
-}
 
 func hasSQLState(err error, code string) bool {
 	pg, ok := errors.AsType[*pgconn.PgError](err)

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -11,35 +13,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
-
-// asOwner runs one statement and its deferred triggers as the tables' owner, then rolls back. A
-// statement that affects no row proves nothing, so it is an error.
-func (b *bundle) asOwner(sql string, args ...any) error {
-	b.t.Helper()
-	tx, err := b.probe.Begin(b.ctx)
-	if err != nil {
-		b.t.Fatal(err)
-	}
-	defer func() { _ = tx.Rollback(b.ctx) }()
-	if _, err := tx.Exec(b.ctx, `SET LOCAL ROLE leasehold_owner`); err != nil {
-		b.t.Fatal(err)
-	}
-	tag, err := tx.Exec(b.ctx, sql, args...)
-	if err != nil {
-		return err
-	}
-	if tag.RowsAffected() == 0 && (tag.Insert() || tag.Update() || tag.Delete()) {
-		return errors.New("no row was there to change")
-	}
-	_, err = tx.Exec(b.ctx, `SET CONSTRAINTS ALL IMMEDIATE`)
-	return err
-}
-
-// refused reports whether a trigger or constraint rejected the statement.
-func refused(err error) bool {
-	var pg *pgconn.PgError
-	return errors.As(err, &pg) && (pg.Code == "LH004" || pg.Code == "23505" || pg.Code == "23514" || pg.Code == "428C9")
-}
 
 // checkTransition checks that the table accepts a transition if and only if it is legal.
 func (b *bundle) checkTransition(what string, legal bool, sql string, args ...any) {

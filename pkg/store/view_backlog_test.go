@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -8,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -40,6 +43,7 @@ func TestReadyRunsAreCountedByWorkflowAndQueue(t *testing.T) {
 
 func TestCountingReadyRunsUsesIndexes(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	tasks := make([]store.NewTask, 1000)
 	for i := range tasks {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -12,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -267,6 +270,7 @@ func (s *seen) TraceQueryEnd(context.Context, *pgx.Conn, pgx.TraceQueryEndData) 
 // that they display.
 func TestBrowseQueriesAvoidSequentialScans(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.crowd(5000)
 	waiting := b.running().plan("pay", "pay", approved)

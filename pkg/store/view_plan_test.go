@@ -1,15 +1,19 @@
+//go:build ci
+
 package store_test
 
 import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func TestGetRunReadsOneRunUnderAGenericPlan(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	run := b.task(nil)
 	b.queue(1000)
@@ -24,6 +28,7 @@ func TestGetRunReadsOneRunUnderAGenericPlan(t *testing.T) {
 
 func TestReadUnreadReadsOnlyItsConversation(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.queue(300)
 	chat := store.NewTask{TaskID: "chat", Workflow: "agent", Input: []byte(`{"model":"main","conversation":true}`)}

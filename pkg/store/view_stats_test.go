@@ -1,3 +1,5 @@
+//go:build ci
+
 package store_test
 
 import (
@@ -7,6 +9,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -57,6 +60,7 @@ func TestTaskKeepsItsFirstTraceParent(t *testing.T) {
 // scan them.
 func TestLedgerStatsUsesNoSequentialScan(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	b.crowd(3000)
 	b.asSuperuser(`

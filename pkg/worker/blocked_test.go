@@ -1,8 +1,9 @@
+//go:build ci
+
 package worker_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"slices"
 	"testing"
@@ -11,18 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
-
-func (c code) strict() workflow.Workflow {
-	return workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (bool, error) { return true, c(ctx, r) })
-}
-
-func (s *shop) continuePast(reason string) {
-	s.t.Helper()
-	seen := *s.shows("blocked: " + reason).Blocked
-	if err := s.operator.ContinueRun(s.t.Context(), s.id, seen, operator); err != nil {
-		s.t.Fatal(err)
-	}
-}
 
 func (s *shop) reportsSkippedEffect() bool {
 	s.t.Helper()

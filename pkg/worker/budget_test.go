@@ -1,3 +1,5 @@
+//go:build ci
+
 package worker_test
 
 import (
@@ -11,13 +13,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
-
-type limitedWorkflow struct {
-	workflow.Workflow
-	limit int
-}
-
-func (w limitedWorkflow) MaxResponseBytes() int { return w.limit }
 
 func TestResponseLimitFailsOnlyTheRunThatExceedsIt(t *testing.T) {
 	t.Parallel()

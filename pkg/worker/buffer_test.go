@@ -1,3 +1,5 @@
+//go:build ci
+
 package worker_test
 
 import (
@@ -47,14 +49,6 @@ func parentOf(body code) workflow.Workflow {
 	return workflow.Define("parent", func(ctx context.Context, r *workflow.Run, _ struct{}) (struct{}, error) {
 		return struct{}{}, body(ctx, r)
 	})
-}
-
-func (b *bundle) number(t *testing.T, sql string) (n int) {
-	t.Helper()
-	if err := b.admin.QueryRow(t.Context(), sql).Scan(&n); err != nil {
-		t.Errorf("%s: %v", sql, err)
-	}
-	return n
 }
 
 // started counts the calls and children in the database.

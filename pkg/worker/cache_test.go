@@ -1,3 +1,5 @@
+//go:build ci
+
 package worker_test
 
 import (
@@ -57,19 +59,6 @@ func (b *bundle) startParker(t *testing.T, cacheBytes int, body code) *parker {
 		return body(ctx, r)
 	}).workflow())
 	return p
-}
-
-func sequence(n int) code {
-	return func(ctx context.Context, r *workflow.Run) error {
-		for i := range n {
-			if got, err := r.Call(ctx, protocol.StepID(fmt.Sprint("s", i)), "echo", i); err != nil {
-				return err
-			} else if string(got) != fmt.Sprint(i) {
-				return workflow.Fail(fmt.Errorf("step %d returned %s", i, got))
-			}
-		}
-		return nil
-	}
 }
 
 func (b *bundle) awaitParks(t *testing.T, run protocol.RunID, n int) {

@@ -1,3 +1,5 @@
+//go:build ci
+
 package worker_test
 
 import (
@@ -74,17 +76,6 @@ func TestPlanFailsWithRejectedStepAfterParallelStepsFinish(t *testing.T) {
 	if got := b.operations(t, run); got != "bad:failed_final good:succeeded" {
 		t.Errorf("operations are %q", got)
 	}
-}
-
-func (b *bundle) operations(t *testing.T, run protocol.RunID) string {
-	t.Helper()
-	var out string
-	err := b.admin.QueryRow(t.Context(), `SELECT coalesce(string_agg(step_id || ':' || status, ' ' ORDER BY step_id), '')
-		FROM leasehold.tool_operations WHERE run_id = $1`, run.String()).Scan(&out)
-	if err != nil {
-		t.Fatalf("read operations: %v", err)
-	}
-	return out
 }
 
 func TestInvalidPlanFailsBeforeAnyStepRuns(t *testing.T) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/worker"
@@ -303,6 +304,7 @@ func TestRenewalsAreBatched(t *testing.T) {
 
 func TestLeaseSurvivesBrokenRenewalConnection(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	b := setup(t)
 	st := &faulty{Store: b.open(t, "worker", 4)}
 	h := newHeld()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"log/slog"
 	"strings"
 	"sync"
@@ -310,4 +311,55 @@ func (l *logbook) all() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return strings.Join(l.lines, "\n")
+}
+
+func (c code) strict() workflow.Workflow {
+	return workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (bool, error) { return true, c(ctx, r) })
+}
+
+func (s *shop) continuePast(reason string) {
+	s.t.Helper()
+	seen := *s.shows("blocked: " + reason).Blocked
+	if err := s.operator.ContinueRun(s.t.Context(), s.id, seen, operator); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+type limitedWorkflow struct {
+	workflow.Workflow
+	limit int
+}
+
+func (w limitedWorkflow) MaxResponseBytes() int { return w.limit }
+
+func (b *bundle) number(t *testing.T, sql string) (n int) {
+	t.Helper()
+	if err := b.admin.QueryRow(t.Context(), sql).Scan(&n); err != nil {
+		t.Errorf("%s: %v", sql, err)
+	}
+	return n
+}
+
+func sequence(n int) code {
+	return func(ctx context.Context, r *workflow.Run) error {
+		for i := range n {
+			if got, err := r.Call(ctx, protocol.StepID(fmt.Sprint("s", i)), "echo", i); err != nil {
+				return err
+			} else if string(got) != fmt.Sprint(i) {
+				return workflow.Fail(fmt.Errorf("step %d returned %s", i, got))
+			}
+		}
+		return nil
+	}
+}
+
+func (b *bundle) operations(t *testing.T, run protocol.RunID) string {
+	t.Helper()
+	var out string
+	err := b.admin.QueryRow(t.Context(), `SELECT coalesce(string_agg(step_id || ':' || status, ' ' ORDER BY step_id), '')
+		FROM leasehold.tool_operations WHERE run_id = $1`, run.String()).Scan(&out)
+	if err != nil {
+		t.Fatalf("read operations: %v", err)
+	}
+	return out
 }

@@ -1,3 +1,5 @@
+//go:build suite
+
 package acceptance_test
 
 import (

@@ -1,4 +1,4 @@
-//go:build full || compat
+//go:build suite || compat
 
 package clients
 

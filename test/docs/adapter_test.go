@@ -1,3 +1,5 @@
+//go:build ci
+
 package docs_test
 
 import (
@@ -29,7 +31,7 @@ func TestAdapterGuideFilesMatchTheExample(t *testing.T) {
 		return
 	}
 	if !*update {
-		t.Fatal("docs/guides/writing-an-adapter.md shows other files than examples/customadapter has: go test ./test/docs -run Files -update")
+		t.Fatal("docs/guides/writing-an-adapter.md shows other files than examples/customadapter has: go test -tags ci ./test/docs -run Files -update")
 	}
 	if err := os.WriteFile(toolsPage, []byte(want), 0o644); err != nil {
 		t.Fatal(err)

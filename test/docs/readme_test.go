@@ -1,3 +1,5 @@
+//go:build release
+
 package docs_test
 
 import (
@@ -16,7 +18,7 @@ func TestReadmeMakeTargetsRunAsWritten(t *testing.T) {
 	// CI runs `make test` as a stage of its own.
 	const setUp = `cd "$LEASEHOLD"
 unset LEASEHOLD MAKEFLAGS
-make() { if [[ $* == test ]]; then grep 'make test$' .ci/run; else command make "$@"; fi; }
+make() { if [[ $* == test ]]; then grep "make test'" .ci/run; else command make "$@"; fi; }
 `
 	const check = `test "$(command -v leasehold)" = "$GOPATH/bin/leasehold"
 test "$(command -v payments)" = "$GOPATH/bin/payments"

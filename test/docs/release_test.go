@@ -1,3 +1,5 @@
+//go:build release
+
 package docs_test
 
 import (

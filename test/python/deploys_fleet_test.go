@@ -1,4 +1,4 @@
-//go:build full && deploys
+//go:build suite && deploys
 
 package python_test
 

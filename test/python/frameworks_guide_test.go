@@ -1,4 +1,4 @@
-//go:build full && frameworks
+//go:build suite && frameworks
 
 package python_test
 

@@ -1,4 +1,4 @@
-//go:build full && linux
+//go:build suite && linux
 
 package python_test
 

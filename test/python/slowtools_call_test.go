@@ -1,4 +1,4 @@
-//go:build full && slowtools
+//go:build suite && slowtools
 
 package python_test
 

@@ -1,4 +1,4 @@
-//go:build full
+//go:build ci
 
 package querymodes_test
 
@@ -33,7 +33,7 @@ func TestEveryStatementRunsInEachDocumentedMode(t *testing.T) {
 	all := statements(t)
 	tests := listedTests(t)
 	bin := t.TempDir()
-	build := append([]string{"test", "-c", "-tags=full", "-vet=off", "-ldflags=-s -w", "-o", bin}, slices.Sorted(maps.Keys(tests))...)
+	build := append([]string{"test", "-c", "-tags=ci,release", "-vet=off", "-ldflags=-s -w", "-o", bin}, slices.Sorted(maps.Keys(tests))...)
 	run(t, ".", nil, "go", build...)
 
 	for _, mode := range []string{"exec", "simple_protocol", "cache_describe"} {

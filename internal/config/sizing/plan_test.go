@@ -79,6 +79,7 @@ func runPlans(t *testing.T, plans, request, response int) float64 {
 
 func TestDiskEstimateCountsWhatPlansStore(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	for _, call := range []struct{ request, response int }{{200, 4000}, {4000, 200}} {
 		h := sizing.DefaultHistory()
 		h.PayloadBytes = call.request + call.response

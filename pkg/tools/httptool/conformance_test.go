@@ -1,7 +1,8 @@
+//go:build ci
+
 package httptool_test
 
 import (
-	"flag"
 	"regexp"
 	"strings"
 	"testing"
@@ -115,9 +116,6 @@ func TestAcceptedRequestIsPolledToCompletion(t *testing.T) {
 		})
 	}
 }
-
-// updating returns the -update flag, which the docs test defines.
-func updating() bool { return flag.Lookup("update").Value.String() == "true" }
 
 // file returns the path of the convention's golden matrix.
 func (c convention) file(kind string) string {

@@ -3,6 +3,7 @@ package httptool_test
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -164,3 +165,6 @@ func mustBe(t *testing.T, o tools.Outcome, want tools.Kind) {
 		t.Errorf("detail %q is not one line for a person", o.Detail)
 	}
 }
+
+// updating returns the -update flag, which the docs test defines.
+func updating() bool { return flag.Lookup("update").Value.String() == "true" }

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
@@ -126,6 +127,7 @@ func TestQueryDoesNotReportAbsentDuringCommit(t *testing.T) {
 // COMMIT was sent.
 func TestLateCommitHasNoEffect(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	for _, tt := range []struct {
 		name, statement, word string
 		want                  tools.Kind

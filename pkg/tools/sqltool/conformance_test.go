@@ -1,4 +1,4 @@
-//go:build full
+//go:build ci
 
 package sqltool_test
 
@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
@@ -19,6 +20,7 @@ var update = flag.Bool("update", false, "write testdata/conformance")
 
 func TestSQLToolConforms(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	both := newServers(t)
 	m := toolstest.Run(t, toolstest.Suite{Evidence: true, Optional: toolstest.OptionalFaults(), Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {
 		r := both.remote(t)

@@ -10,12 +10,14 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // A statement that ends or reconfigures the transaction would separate the effect from its record.
 func TestTransactionControlIsRejectedAtStartup(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	db := newDatabase(t)
 	db.do(t, `CREATE PROCEDURE move() LANGUAGE plpgsql AS $$ BEGIN COMMIT; END $$`)
 	const kind, several = "is not a SELECT, INSERT", "is not one statement"

@@ -1,4 +1,4 @@
-//go:build full
+//go:build ci
 
 package sqltool_test
 
@@ -15,6 +15,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
@@ -130,6 +131,7 @@ func TestEffectOccursOnceThroughPooler(t *testing.T) {
 // The pooler drops connection settings, so the guarantees must not depend on them.
 func TestCommitIsBoundedAndDurableThroughPooler(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t)
 	db := newDatabase(t)
 	db.do(t, `ALTER ROLE CURRENT_USER IN DATABASE `+databaseOf(t, db.dsn)+` SET synchronous_commit = off`)
 	db.do(t, `CREATE TABLE seen (setting text, value text)`)

@@ -1,7 +1,8 @@
+//go:build ci
+
 package agent_test
 
 import (
-	"encoding/json"
 	"slices"
 	"strings"
 	"testing"
@@ -10,31 +11,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
-
-// signed gives a reply and its calls a provider's signature.
-func signed(o outcome, signature string) outcome {
-	o.resp.Message.Extra = agent.Fields{"signature": json.RawMessage(`"` + signature + `"`)}
-	for i := range o.resp.Message.Calls {
-		o.resp.Message.Calls[i].Extra = o.resp.Message.Extra
-	}
-	return o
-}
-
-// signatures lists those of a request.
-func signatures(req agent.Request) string {
-	var found []string
-	for _, m := range req.Messages {
-		for _, value := range m.Extra {
-			found = append(found, string(value))
-		}
-		for _, c := range m.Calls {
-			for _, value := range c.Extra {
-				found = append(found, string(value))
-			}
-		}
-	}
-	return strings.ReplaceAll(strings.Join(found, " "), `"`, "")
-}
 
 func TestRunOutlastsALongOutage(t *testing.T) {
 	t.Parallel()

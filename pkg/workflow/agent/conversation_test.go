@@ -1,3 +1,5 @@
+//go:build ci
+
 package agent_test
 
 import (
@@ -13,14 +15,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
-
-// say sends the messages an hour apart. The last one ends the conversation.
-func (s *scene) say(messages ...agent.UserMessage) {
-	for i, m := range messages {
-		m.End = i == len(messages)-1
-		workflowtest.Send(s.Env, time.Duration(i+1)*time.Hour, agent.NextMessage, m)
-	}
-}
 
 func TestMessagesSeedTheHistory(t *testing.T) {
 	t.Parallel()
@@ -90,8 +84,6 @@ func TestCompactionKeepsOnlyTheNewestMessageOfTheUser(t *testing.T) {
 		t.Errorf("summarized %.100q, then sent %.100q", summarized, s.said())
 	}
 }
-
-var icon = []agent.Image{{MediaType: "image/gif", Data: "QUJD"}}
 
 // longConversation runs one with a tool call in each exchange. It returns the sizes of its runs' inputs.
 func longConversation(t *testing.T, exchanges int) (s *scene, out agent.Output, inputs []int) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"go.uber.org/goleak"
 
@@ -157,3 +158,38 @@ func (s *scene) expectResults(want ...string) {
 		s.t.Errorf("results:\n%+v\nwant %q", got, want)
 	}
 }
+
+// signed gives a reply and its calls a provider's signature.
+func signed(o outcome, signature string) outcome {
+	o.resp.Message.Extra = agent.Fields{"signature": json.RawMessage(`"` + signature + `"`)}
+	for i := range o.resp.Message.Calls {
+		o.resp.Message.Calls[i].Extra = o.resp.Message.Extra
+	}
+	return o
+}
+
+// signatures lists those of a request.
+func signatures(req agent.Request) string {
+	var found []string
+	for _, m := range req.Messages {
+		for _, value := range m.Extra {
+			found = append(found, string(value))
+		}
+		for _, c := range m.Calls {
+			for _, value := range c.Extra {
+				found = append(found, string(value))
+			}
+		}
+	}
+	return strings.ReplaceAll(strings.Join(found, " "), `"`, "")
+}
+
+// say sends the messages an hour apart. The last one ends the conversation.
+func (s *scene) say(messages ...agent.UserMessage) {
+	for i, m := range messages {
+		m.End = i == len(messages)-1
+		workflowtest.Send(s.Env, time.Duration(i+1)*time.Hour, agent.NextMessage, m)
+	}
+}
+
+var icon = []agent.Image{{MediaType: "image/gif", Data: "QUJD"}}

@@ -1,3 +1,5 @@
+//go:build ci
+
 package remote_test
 
 import (

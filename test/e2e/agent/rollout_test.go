@@ -1,3 +1,5 @@
+//go:build release
+
 package agent_test
 
 import (

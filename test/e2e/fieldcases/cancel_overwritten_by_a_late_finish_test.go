@@ -1,3 +1,5 @@
+//go:build release
+
 package fieldcases_test
 
 import (

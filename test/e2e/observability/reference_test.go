@@ -1,3 +1,5 @@
+//go:build suite
+
 package observability_test
 
 import (
@@ -152,7 +154,7 @@ func TestMetricsReferenceIsUpToDate(t *testing.T) {
 		return
 	}
 	if text != string(raw) {
-		t.Error("docs/reference/metrics.md is out of date: run go test ./test/e2e/observability -run Reference -update")
+		t.Error("docs/reference/metrics.md is out of date: run go test -tags suite ./test/e2e/observability -run Reference -update")
 	}
 }
 

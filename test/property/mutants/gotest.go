@@ -43,7 +43,7 @@ func goTest(ctx context.Context, dir string, tests ...test) (result, error) {
 		}
 	}
 	args := []string{
-		"test", "-json", "-count=1", "-failfast", "-timeout", testLimit.String(), "-vet=off", "-tags=full",
+		"test", "-json", "-count=1", "-failfast", "-timeout", testLimit.String(), "-vet=off", "-tags=ci,release,suite",
 		"-run", "^(" + strings.Join(names, "|") + ")$",
 		"-o", "bin/tests/", // a binary that is kept is linked again only if its Go code has changed
 	}

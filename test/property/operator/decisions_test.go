@@ -1,3 +1,5 @@
+//go:build suite
+
 package operator_test
 
 import (

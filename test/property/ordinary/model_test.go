@@ -1,3 +1,5 @@
+//go:build suite
+
 package ordinary_test
 
 import (

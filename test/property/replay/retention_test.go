@@ -1,3 +1,5 @@
+//go:build suite
+
 package replay_test
 
 import "github.com/leasehold/leasehold/pkg/protocol"

@@ -1,3 +1,5 @@
+//go:build release
+
 package verdict_test
 
 import (
