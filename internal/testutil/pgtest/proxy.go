@@ -99,7 +99,7 @@ func (p *proxy) serve(conn net.Conn) {
 
 func (p *proxy) forwardCancel(request *pgproto3.CancelRequest) {
 	p.backends.noteCancel(request.ProcessID)
-	server, err := net.DialTimeout("tcp", p.server, stepLimit)
+	server, err := (&net.Dialer{Timeout: stepLimit}).DialContext(context.Background(), "tcp", p.server)
 	if err != nil {
 		return
 	}
