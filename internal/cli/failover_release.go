@@ -56,6 +56,6 @@ than the last applied audit. Audit and release again for those.`,
 	})
 	cmd.Flags().StringVar(&tool, "tool", "", "release only this tool's operations")
 	cmd.Flags().BoolVar(&all, "all", false, "release all held operations and stop holding new ones")
-	cmd.Flags().BoolVar(&despite, "despite-audit", false, "also drop audited effects that no operation accounts for, and cover calls that the audit could not look up; these may be repeated")
+	cmd.Flags().BoolVar(&despite, "despite-audit", false, "also drop audited effects that no operation accounts for, and cover calls that the audit could not look up or that may still be running; these may be repeated")
 	return cmd
 }

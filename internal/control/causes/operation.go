@@ -20,7 +20,7 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	switch {
 	case o.Hold == "failover":
 		return cause(store.CauseApproval, "call to "+o.Tool+" may have happened: a failover may have lost the record of a send",
-			"Run leasehold failover status for the next step of the recovery. Approve or deny the call only if the service does not have it.")
+			"Run leasehold failover status for the next step of the recovery. Approve or deny the call only if the service does not have it. The service may still be working on it: first wait for any time that the audit names.")
 	case o.Hold == "unwanted":
 		return cause(store.CauseLimit, "call to "+o.Tool+" is stopped by an interrupt or an earlier failed write", "A worker of this release withdraws it. Check that one runs.")
 	case o.Misfit:

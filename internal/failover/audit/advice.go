@@ -36,7 +36,7 @@ func LagAdvice(l dbquery.Lag) string {
 	case "gate":
 		return "its call waits for the gate"
 	case "unaudited":
-		return "no audit has looked up its held call, or shown its wait"
+		return "no audit has looked up its held call, or shown its wait. A lookup before the time that the audit names does not count"
 	case "approval":
 		return "its call is safe to send again, and waits for its approver"
 	case "unknown":

@@ -47,7 +47,8 @@ BEGIN
      OR (p_required ? 'once_within_ms' AND NOT p.capabilities ?| '{once_within_ms,read_only}') THEN
     RETURN CASE WHEN (none_executed(p.operation_id) OR has_absence_proof(p))
                  AND NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'authorize')
-      THEN 'it was not executed, and its tool has since got approval or once_within: resend it or mark it failed' END;
+      THEN 'it was not executed, and its tool has since got approval or once_within, which a resend would skip: '
+           'resend it only if no other call has its intent, or mark it failed' END;
   END IF;
   RETURN NULL;
 END $$;
