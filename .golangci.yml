@@ -3,7 +3,7 @@ version: "2"
 
 run:
   # CI runs the linter at the lowest priority, beside tests.
-  timeout: 30m
+  timeout: 60m
   build-tags: [ci, release, suite, compat, k8s, trained, frameworks, deploys, slowtools]
   modules-download-mode: readonly
   # An editor may run the linter at the same time.
