@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
-	"github.com/leasehold/leasehold/pkg/internal/redact"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 

@@ -6,7 +6,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
-	"github.com/leasehold/leasehold/pkg/internal/redact"
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // adapter calls a tool without a query.

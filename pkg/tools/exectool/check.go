@@ -7,9 +7,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/internal/tool/httppreview"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // Kind is the value of kind: for a tool of this package.

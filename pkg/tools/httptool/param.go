@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 )
 
 // The styles of OpenAPI: spec.openapis.org/oas/v3.1.1#style-values.

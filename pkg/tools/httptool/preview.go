@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/httpclient"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // Kind is the value of kind: for a tool of this package.

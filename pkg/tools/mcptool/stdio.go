@@ -16,9 +16,9 @@ import (
 	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
-	"github.com/leasehold/leasehold/pkg/internal/redact"
+	"github.com/leasehold/leasehold/internal/text/redact"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools/internal/procgroup"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // The SDK's command transport is not used. Its writes ignore deadlines if the server does not read,

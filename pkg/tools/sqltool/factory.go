@@ -9,8 +9,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
 )
 
 // Kind is the value of kind: for a tool of this package.

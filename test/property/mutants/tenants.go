@@ -3,7 +3,7 @@ package main
 // tenants lists the guards that keep a tenant from another's credential, path and pause.
 func tenants() []mutant {
 	const (
-		files   = "pkg/tools/internal/secret/tenant.go"
+		files   = "internal/tool/secret/tenant.go"
 		adapter = "pkg/tools/httptool/"
 	)
 	unsent := test{"./pkg/tools/httptool", "TestTenantWithoutAUsableSecretSendsNothing"}

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 )
 
 // identity provides the Authorization header for each request. It is safe for concurrent use.

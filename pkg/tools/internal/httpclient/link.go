@@ -12,7 +12,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/url"
 	"strings"
 
-	"github.com/leasehold/leasehold/pkg/tools/internal/secret"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"unicode"
 
-	"github.com/leasehold/leasehold/pkg/internal/redact"
+	"github.com/leasehold/leasehold/internal/text/redact"
 )
 
 const (

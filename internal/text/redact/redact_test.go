@@ -7,7 +7,7 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"github.com/leasehold/leasehold/pkg/internal/redact"
+	"github.com/leasehold/leasehold/internal/text/redact"
 )
 
 // escape encodes what it must and a random choice of the other characters, in either case.
