@@ -43,8 +43,8 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
 }
 
-// checkUnamended refuses the calls of undos and retries. One that was registered before an upgrade has no
-// journaled reason for its hold.
+// checkUnamended refuses the calls of undos, and of retries after an amendment. One that was registered before an upgrade
+// has no journaled reason for its hold.
 func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	// A workflow can also undo a call in its own run.
 	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: run.RunID, Status: protocol.OperationCancelled}, store.Page{Limit: All})
@@ -56,7 +56,9 @@ func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 		return err
 	}
 	amended := slices.ContainsFunc(slices.Concat(cancelled, failed), func(o store.OperationView) bool { return o.Amended > 0 })
-	if amended || run.Compensates != nil || run.ResumedFrom != nil {
+	// The API of an older release does not say whether the family has an amendment.
+	resumesAmended := run.ResumedFrom != nil && (run.FamilyAmended == nil || *run.FamilyAmended)
+	if amended || resumesAmended || run.Compensates != nil {
 		return fmt.Errorf("%w: its request may lack an earlier amendment: decide it by id", protocol.ErrNotAllowed)
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
@@ -22,6 +23,13 @@ func (s *Service) GetRun(ctx context.Context, id protocol.RunID) (store.RunView,
 	masked, err := s.maskRuns(ctx, []store.RunView{run})
 	if err != nil {
 		return store.RunView{}, err
+	}
+	if run.ResumedFrom != nil && !run.Status.Terminal() {
+		amended, err := dbquery.HasAmendedFamily(ctx, s.store, id)
+		if err != nil {
+			return store.RunView{}, err
+		}
+		masked[0].FamilyAmended = &amended
 	}
 	if run.Workflow == agent.Name && !run.Status.Terminal() {
 		err = s.setUnread(ctx, unreadTargets{run.TaskID: {&masked[0].UnreadMessages}})

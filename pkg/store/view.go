@@ -95,6 +95,9 @@ type RunView struct {
 	// descendants of a failed or cancelled run, or to its runs before a continue-as-new. Lists
 	// leave them out.
 	StandingEffects []protocol.Effect `json:"standing_effects,omitempty"`
+	// FamilyAmended is set for a live run that resumes another. It says whether an operator has amended a request in
+	// any run of its family. Lists leave it out, and the store does not set it.
+	FamilyAmended *bool `json:"family_amended,omitempty"`
 	// UnreadMessages is set for a live conversation and its sub-agents. Lists leave it out.
 	UnreadMessages *UnreadMessages `json:"unread_messages,omitempty"`
 }

@@ -21,8 +21,8 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
   FROM gone g
 $$;
 
--- is_turned_away reports whether a Python app has executed no attempt of an unknown operation that its run still wants.
--- An app of another release may never accept the request, so it can be amended like an unsent one. A resend that is
+-- is_turned_away reports whether a function tool has executed no attempt of an unknown operation that its run still wants.
+-- A tool of another release may never accept the request, so it can be amended like an unsent one. A resend that is
 -- in flight has no result yet, and one that is not yet granted finds the operation final.
 CREATE OR REPLACE FUNCTION leasehold.is_turned_away(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -98,6 +98,15 @@ BEGIN
   RETURN EXISTS (SELECT FROM run_ancestry(p_run) a
                  WHERE a.depth > 0 AND EXISTS (SELECT FROM amended_steps s WHERE s.run_id = a.run_id AND s.step_id = p_step OFFSET 0));
 END $$;
+
+-- has_amended_family reports whether an operator has amended a request in any run of p_run's family.
+CREATE OR REPLACE FUNCTION leasehold.has_amended_family(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM amended_steps) AND EXISTS (
+    SELECT FROM family_runs(root_task(p_run)) f WHERE EXISTS (SELECT FROM amended_steps s WHERE s.run_id = f.run_id OFFSET 0));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.has_amended_family TO leasehold_operator, leasehold_auditor;
 
 -- restarts_amended reports whether a fresh retry, of p's task or of an ancestor, has led to a step that was amended before it.
 CREATE OR REPLACE FUNCTION leasehold.restarts_amended(p leasehold.tool_operations) RETURNS boolean
