@@ -3,6 +3,7 @@ package config
 import (
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -27,6 +28,17 @@ func withLinkedTools(list []Tool, factories []tools.Factory, p *problems) []Tool
 		seen[f.Tool] = true
 	}
 	return list
+}
+
+// inputTypes returns the input type of each function tool.
+func inputTypes(factories []tools.Factory) map[string]engine.InputType {
+	inputs := map[string]engine.InputType{}
+	for _, f := range factories {
+		if f.Tool != "" {
+			inputs[f.Tool], _ = f.Config().(engine.InputType) // a user's own factory has none
+		}
+	}
+	return inputs
 }
 
 // factoryKey identifies a factory. tool is empty if it serves every tool of its kind.

@@ -2,6 +2,7 @@ package replay
 
 import (
 	"encoding/json"
+	"reflect"
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/python/hosting"
@@ -17,6 +18,15 @@ func (ReadOnly) BlocksOnBug() bool { return false }
 
 // BlocksOnRenamedCall is false, because a replay ends at any new call, and reports the skipped ones.
 func (ReadOnly) BlocksOnRenamedCall() bool { return false }
+
+// IsLastAttempt is false, because a replay uses no attempt.
+func (ReadOnly) IsLastAttempt() bool { return false }
+
+// InputType is nil, because no request is registered.
+func (ReadOnly) InputType(string) engine.InputType { return nil }
+
+// WarnOfLostFields does nothing, because nothing is stored.
+func (ReadOnly) WarnOfLostFields(reflect.Value) {}
 
 // HasTool is true, because a replay has no configuration.
 func (ReadOnly) HasTool(string) bool { return true }

@@ -36,3 +36,21 @@ func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Ste
 		r.log.InfoContext(ctx, "proof of absence was not recorded", "operation_id", rd.op.Claim.OperationID, "error", err)
 	}
 }
+
+// awaitFix keeps a proven absence from failing a write whose last attempt met a bug in its tool, if that could start an undo.
+// Only an operator resends it, because the function may have done half its work. The queries go on, so the call
+// still fails by itself once its run has ended.
+func (r *Reconciler) awaitFix(ctx context.Context, rd round, f tools.Facts, step tools.Step) tools.Step {
+	if step.Do != tools.ActionConcludeFailed || f.Asked != tools.Absent || f.Basis == tools.Rejected || !f.RunLive || r.store.db == nil {
+		return step
+	}
+	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
+	defer stop()
+	switch bug, err := dbquery.ReadToolBug(ctx, r.store.db, rd.op.Claim.OperationID); {
+	case err != nil:
+		return tools.Step{Do: tools.ActionWait, Reason: "the call's last attempt could not be read"}
+	case bug.Recorded && bug.Waits:
+		return tools.Step{Do: tools.ActionWait, Reason: attentionWriteBug, Attention: attentionWriteBug}
+	}
+	return step
+}

@@ -17,6 +17,8 @@ const (
 	attentionNoResponse = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
 	attentionUnstorable = "the response could not be stored"
 	attentionRefused    = "the ledger refused the conclusion that was drawn"
+	attentionReadBug    = "the tool has a bug; the read is resent until that is fixed"
+	attentionWriteBug   = "the tool has a bug, and a query found no effect; fix the tool, and resend the call"
 	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
 )
 

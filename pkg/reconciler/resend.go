@@ -47,6 +47,9 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 	if !c.Status.Final() && c.Attention == "" {
 		c.Attention = step.Attention
 	}
+	if v.AwaitsFix {
+		c.Attention = attentionReadBug
+	}
 	return c, true
 }
 

@@ -115,7 +115,7 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 		if facts.Delivered, err = r.countDelivered(ctx, rd, reply); err != nil {
 			return rd.notGranted("another attempt", err, r.backoff(rd)), true
 		}
-		step = tools.Converge(rd.capabilities, facts)
+		step = r.awaitFix(ctx, rd, facts, tools.Converge(rd.capabilities, facts))
 	}
 	if step.Do == tools.ActionCancel {
 		return r.cancel(ctx, rd, facts, request)

@@ -39,7 +39,7 @@ type Request struct {
 	// AnnotatedReadOnly reports that the operation was registered as read-only because of its
 	// server's annotation. If that no longer holds, the adapter must reject it unsent.
 	AnnotatedReadOnly bool
-	// Signature is the digest of a Python tool's signature as the operation's caller knew it, or empty.
+	// Signature is the digest of a function tool's signature as the operation's caller knew it, or empty.
 	Signature string
 }
 

@@ -75,12 +75,15 @@ type Outcome struct {
 // Ending says how a call ended without a verdict.
 type Ending string
 
-// The endings. The first two are responses of the tool itself, and count towards [Capabilities.Attempts] of a read.
+// The endings. The first three are responses of the tool itself, and count towards [Capabilities.Attempts] of a read.
 const (
 	// EndedWithError means that the tool reported an error. A gateway's error or a cancellation does not count.
 	EndedWithError Ending = "error"
 	// EndedWithBadResult means that the tool's function returned a value that cannot be stored.
 	EndedWithBadResult Ending = "bad_result"
+	// EndedWithBug is EndedWithError for a programming error in the tool. Under edition 2 the call then waits for
+	// a fix after its last attempt, if its failure could start a compensation.
+	EndedWithBug Ending = "bug"
 	// EndedByTimeout means that the call reached the tool's timeout.
 	EndedByTimeout Ending = "timeout"
 )

@@ -2,9 +2,10 @@ package worker
 
 import (
 	"encoding/json"
-	"slices"
+	"reflect"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -31,17 +32,37 @@ func (e *execution) LiveWriterShape() ([]string, error) {
 // BlocksOnRenamedCall implements engine.Backend.
 func (*execution) BlocksOnRenamedCall() bool { return true }
 
+// InputType implements engine.Backend.
+func (e *execution) InputType(tool string) engine.InputType {
+	return e.session.Load().worker.store.rules.InputType(tool)
+}
+
+// WarnOfLostFields implements engine.Backend.
+func (e *execution) WarnOfLostFields(value reflect.Value) {
+	s := e.session.Load()
+	s.worker.lostFields.Check(s.log, value)
+}
+
+// IsLastAttempt is also true if the answer cannot be read, because a needless block ends by itself.
+func (e *execution) IsLastAttempt() bool {
+	s := e.session.Load()
+	if s.worker.store.load == nil {
+		return false
+	}
+	last, err := dbquery.IsLastAttempt(s.ctx, s.worker.store.load, s.lease.Lease)
+	return last || err != nil
+}
+
 // BlocksOnBug reports whether a programming error must block the run instead of failing it.
 func (e *execution) BlocksOnBug() bool {
 	// A call that is still in the buffer may have an undo too.
 	return e.Flush() == nil && e.session.Load().blocksOnBug()
 }
 
-// blocksOnBug is true under edition 2 if the run's failure could start an undo. A deploy does not change the built-in
-// workflows, so they are exempt. If the answer cannot be read, the run is blocked, and its next execution asks again.
+// blocksOnBug is true under edition 2 if the run's failure could start an undo. If the answer cannot be read,
+// the run is blocked, and its next execution asks again.
 func (s *session) blocksOnBug() bool {
-	builtIn := slices.Contains([]string{"plan", "agent", "compensation"}, s.acquired.Workflow)
-	if s.acquired.Edition < 2 || builtIn || s.worker.store.load == nil {
+	if !engine.BugsMayBlock(s.acquired.Workflow, s.acquired.Edition) || s.worker.store.load == nil {
 		return false
 	}
 	undoes, err := dbquery.FailureMayUndo(s.ctx, s.worker.store.load, s.lease.Lease)

@@ -37,6 +37,7 @@ import (
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/contexts"
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -54,6 +55,7 @@ type Worker struct {
 	tools       map[string]*toolSnapshot
 	annotations annotations
 	log         *slog.Logger
+	lostFields  lostfield.Warner
 	metrics     Metrics
 
 	renewer    *renewer

@@ -68,7 +68,7 @@ type Intent struct {
 	Sealed *protocol.Sealing
 	// Compensate is the operation's compensation, or nil.
 	Compensate *Undo
-	// Signature is the digest of a Python tool's signature as the caller knew it, or empty.
+	// Signature is the digest of a function tool's signature as the caller knew it, or empty.
 	Signature string
 }
 

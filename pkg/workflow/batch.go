@@ -189,10 +189,11 @@ func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 		in := c.sealed
 		_, earlier := b.journal.latest(in.Step)
 		intents[i], replaces = in, replaces || earlier
-		if in.Sealed != nil || in.Compensate != nil || in.Version > 1 || b.undoes != "" || c.follows != "" {
+		byModel := b.hosted[in.Step].ByModel && b.state.Edition >= 2
+		if in.Sealed != nil || in.Compensate != nil || in.Version > 1 || b.undoes != "" || c.follows != "" || byModel {
 			rec.Calls = append(rec.Calls, callRecord{
 				OperationID: in.ID, Sealed: in.Sealed, Compensate: in.Compensate, Once: earlier && !c.repeat, Undoes: b.undoes,
-				Follows: c.follows,
+				Follows: c.follows, ByModel: byModel,
 			})
 		}
 	}

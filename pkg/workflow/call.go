@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -104,6 +105,9 @@ func (r *Run) intent(c Call) (Intent, error) {
 	}
 	id, err := protocol.NewOperationID(r.state.Tenant, r.state.RunID, c.Step, c.Version)
 	if err != nil {
+		if protocol.ValidateStepID(c.Step) != nil {
+			err = bug(invalidStepID, err)
+		}
 		return Intent{}, fmt.Errorf("name operation of step %q: %w", c.Step, err)
 	}
 	if c.Follows != "" {
@@ -120,11 +124,15 @@ func (r *Run) intent(c Call) (Intent, error) {
 	}
 	body, digest, err := protocol.DigestRequest(raw)
 	if err != nil {
-		return Intent{}, fmt.Errorf("request of step %q: %w", c.Step, err)
+		return Intent{}, fmt.Errorf("request of step %q: %w", c.Step, unencodable("a call's request", err))
 	}
 	undo, err := c.Compensate.register()
 	if err != nil {
-		return Intent{}, fmt.Errorf("compensation of step %q: %w", c.Step, err)
+		return Intent{}, fmt.Errorf("compensation of step %q: %w", c.Step, bug("an undo is invalid", err))
+	}
+	r.backend.WarnOfLostFields(reflect.ValueOf(c.Request))
+	if undo != nil {
+		r.backend.WarnOfLostFields(reflect.ValueOf(c.Compensate.Request))
 	}
 	return Intent{
 		ID: id, Step: c.Step, Version: c.Version,

@@ -37,7 +37,7 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 		return err
 	}
 	defer r.leave()
-	payload, err := toStorable(v)
+	payload, err := encodeValue(r, "a checkpoint", v)
 	if err == nil {
 		payload, err = normalize(payload)
 	}

@@ -96,7 +96,7 @@ func (r *Run) Discharge(ctx context.Context, id StepID) error {
 }
 
 func errNoCompensation(id protocol.StepID) error {
-	return Fail(fmt.Errorf("%w: step %q has registered no call with a compensation", protocol.ErrInvalid, id))
+	return Fail(bug("it names a step that has no undo", fmt.Errorf("%w: step %q has registered no call with a compensation", protocol.ErrInvalid, id)))
 }
 
 // undoOf returns the compensation of op, or of the operation that it amends.

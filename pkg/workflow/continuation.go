@@ -3,6 +3,7 @@ package workflow
 import (
 	"encoding/json"
 	"fmt"
+	"reflect"
 )
 
 // ContinueAsNew returns an error for the workflow to return. The run then succeeds, and its task gets
@@ -13,9 +14,13 @@ func ContinueAsNew[In any](input In) error {
 	if err != nil {
 		return Fail(fmt.Errorf("continue as new: %w", err))
 	}
-	return &continuation{body}
+	return &continuation{body, reflect.ValueOf(input)}
 }
 
-type continuation struct{ input json.RawMessage }
+type continuation struct {
+	input json.RawMessage
+	// value is what input was encoded from.
+	value reflect.Value
+}
 
 func (*continuation) Error() string { return "continue as new" }

@@ -12,7 +12,8 @@ import (
 )
 
 // A release that adds or renames a field of a request's type changes the JSON of recorded requests, although
-// the code asks for the same. Replay has only their digests, so it searches for the form that they had.
+// the code asks for the same. Replay gives the new request the recorded one's form, and compares their digests.
+// If it cannot read the recorded request, it searches for that form.
 
 // The search stops after this many candidates, or once it has encoded this many bytes.
 const (
@@ -62,25 +63,85 @@ func sameJSON(a, b json.RawMessage) bool {
 	return errFirst == nil && errSecond == nil && first == second
 }
 
-// matchesEarlierForm reports whether some of body's fieldEdits give a document that matches. It tries small sets first.
-func matchesEarlierForm(body json.RawMessage, history []hosting.FieldHistory, matches func(body json.RawMessage, digest string) bool) bool {
+// recordedRequest returns the stored request of an operation, or the input of the child that id names. It is nil if that cannot be read.
+func (r *Run) recordedRequest(id protocol.OperationID) json.RawMessage {
+	recorded, err := r.backend.RecordedRequest(id)
+	if err != nil {
+		return nil
+	}
+	return recorded
+}
+
+// matchesEarlierForm reports whether some of body's fieldEdits give a document that matches. recorded may be nil.
+func matchesEarlierForm(body, recorded json.RawMessage, history []hosting.FieldHistory, matches func(body json.RawMessage, digest string) bool) bool {
 	edits := fieldEdits(body, history)
-	limit := min(maxEarlierForms, max(maxEarlierBytes/(len(body)+1), 1))
-	sets := [][]int{nil}
+	form := recordedForm{allowed: map[string][]string{}, names: map[string]string{}, unreadable: map[string]bool{}}
+	for _, edit := range edits {
+		form.allowed[edit.path] = append(form.allowed[edit.path], edit.name)
+	}
+	form.read("", body, recorded)
+	edits = slices.DeleteFunc(edits, func(edit fieldEdit) bool { return !form.unreadable[edit.path] })
+	return searchEdits(len(body), edits, func(guessed []fieldEdit) bool {
+		earlier, digest, err := protocol.DigestRequest(editFields(body, "", func(path, name string, _ json.RawMessage) string {
+			if i := slices.IndexFunc(guessed, func(edit fieldEdit) bool { return edit.path == path }); i >= 0 {
+				return guessed[i].name
+			}
+			if earlier, edited := form.names[path]; edited {
+				return earlier
+			}
+			return name
+		}))
+		return err == nil && matches(earlier, digest)
+	})
+}
+
+// recordedForm says which edits a recorded request calls for. The keys are paths in the new request.
+type recordedForm struct {
+	// allowed has the names of each member's fieldEdits. A removal comes first, so that an alias overrides it.
+	allowed map[string][]string
+	// names has the edit of each member that the recorded request lacks.
+	names map[string]string
+	// unreadable has the members whose recorded parent is encrypted or unknown.
+	unreadable map[string]bool
+}
+
+func (f recordedForm) read(path string, body, recorded json.RawMessage) {
+	now, before := partsOf(body), partsOf(recorded)
+	for name, part := range now {
+		at := path + "/" + name
+		if body[0] == '[' {
+			at = path + "/*"
+		}
+		earlier := before[name]
+		for _, alias := range f.allowed[at] {
+			switch {
+			case before == nil:
+				f.unreadable[at] = true
+			case before[name] == nil && (alias == "" || before[alias] != nil && now[alias] == nil):
+				f.names[at], earlier = alias, before[alias]
+			}
+		}
+		if before == nil || earlier != nil {
+			f.read(at, part, earlier)
+		}
+	}
+}
+
+// searchEdits reports whether some subset of edits matches. It tries small sets first. size is that of the document.
+func searchEdits(size int, edits []fieldEdit, matches func([]fieldEdit) bool) bool {
+	if matches(nil) {
+		return true
+	}
+	limit := min(maxEarlierForms, max(maxEarlierBytes/(size+1), 1))
+	sets := [][]fieldEdit{nil}
 	for next := 0; next < len(sets); next++ {
 		first := 0
 		if set := sets[next]; len(set) > 0 {
-			first = set[len(set)-1] + 1
+			first = slices.Index(edits, set[len(set)-1]) + 1
 		}
 		for i := first; i < len(edits) && len(sets) <= limit; i++ {
-			set := append(slices.Clone(sets[next]), i)
-			earlier, digest, err := protocol.DigestRequest(editFields(body, "", func(path, name string, _ json.RawMessage) string {
-				if at := slices.IndexFunc(set, func(i int) bool { return edits[i].path == path }); at >= 0 {
-					return edits[set[at]].name
-				}
-				return name
-			}))
-			if err == nil && matches(earlier, digest) {
+			set := append(slices.Clone(sets[next]), edits[i])
+			if matches(set) {
 				return true
 			}
 			sets = append(sets, set)
@@ -135,7 +196,7 @@ func (r *Run) sealAsRecorded(in Intent, op operation, history []hosting.FieldHis
 	if err != nil {
 		return Intent{}, err
 	}
-	if sealed.Digest != op.Digest && matchesEarlierForm(in.Body, history, func(body json.RawMessage, digest string) bool {
+	if sealed.Digest != op.Digest && matchesEarlierForm(in.Body, r.recordedRequest(op.ID), history, func(body json.RawMessage, digest string) bool {
 		smaller, err := r.seal(Intent{ID: in.ID, Step: in.Step, Tool: in.Tool, Body: body, Digest: digest}, op.ID)
 		return err == nil && smaller.Digest == op.Digest
 	}) {
@@ -143,7 +204,7 @@ func (r *Run) sealAsRecorded(in Intent, op operation, history []hosting.FieldHis
 	}
 	undo := r.journal.compensations[op.ID]
 	if undo != nil && in.Compensate != nil && !undo.same(sealed.Compensate) &&
-		matchesEarlierForm(in.Compensate.Request, history, func(body json.RawMessage, _ string) bool {
+		matchesEarlierForm(in.Compensate.Request, undo.Request, history, func(body json.RawMessage, _ string) bool {
 			smaller := in
 			smaller.Compensate = (&Undo{Tool: in.Compensate.Tool, Request: body})
 			if smaller.Compensate.digest() != nil {

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -71,9 +72,12 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	case err != nil && ctx.Err() != nil:
 		return Outcome{Kind: Over, Err: &Stopped{Cause: context.Cause(ctx)}}
 	case misuse != nil:
-		return Outcome{Kind: Retry, Err: misuse}
+		return run.judgeMisuse(wf.Name(), misuse)
 	case run.busy.Load():
-		return Outcome{Kind: Retry, Err: ErrConcurrentUse} // a goroutine of the code is still in a step
+		return run.judgeMisuse(wf.Name(), ErrConcurrentUse) // a goroutine of the code is still in a step
+	}
+	if _, continues := errors.AsType[*continuation](err); err == nil || continues {
+		err = cmp.Or(run.unseenStartErrors(), err)
 	}
 	if out, blocked := run.blockBug(ctx, wf.Name(), err); blocked {
 		return out
@@ -86,9 +90,7 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 	out := Outcome{Kind: Succeeded, Result: result}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		out.Result, out.Continued, err = next.input, true, nil
-	}
-	if err == nil {
-		err = r.unseenStartErrors()
+		r.backend.WarnOfLostFields(next.value)
 	}
 	if err != nil {
 		if _, invalid := errors.AsType[*json.SyntaxError](err); invalid && r.oversized != nil {
@@ -162,10 +164,7 @@ func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error)
 			return
 		}
 		// Encoding is user code too (MarshalJSON).
-		result, err := toStorable(value)
-		if err != nil && !final(err) { // a result that is too large is no bug
-			err = unencodable("the workflow's result", err)
-		}
+		result, err := encodeValue(run, "the workflow's result", value)
 		if err != nil {
 			err = fmt.Errorf("result of the run: %w", err)
 		}

@@ -28,7 +28,7 @@ func (r *Run) addFailure(f stepFailure) {
 
 // fail returns err as the outcome of a step, and queues it for the journal.
 func (r *Run) fail(id protocol.StepID, err error) error {
-	if r.endedError() != nil {
+	if r.endedError() != nil || r.abortIfCancelledByMisuse(err) != nil {
 		return err // it ended the execution, and says nothing about the step
 	}
 	if cause := context.Cause(r.ctx); cause != nil {

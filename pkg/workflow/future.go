@@ -53,6 +53,8 @@ type future struct {
 	// refusedAt is Run.actions when the step failed to start, if later calls or children would block
 	// another attempt. Otherwise it is nil.
 	refusedAt *int
+	// resolvedAt is Run.actions when the outcome became available to the code.
+	resolvedAt int
 
 	// done is set once the outcome is known, and seen once the code has got it.
 	done, seen bool
@@ -106,7 +108,7 @@ func (f *future) resolve(ctx context.Context) {
 		return
 	}
 	r, before := f.run, len(f.run.failures)
-	f.done = true
+	f.done, f.resolvedAt = true, r.actions
 	r.reach(r.journal.positions[f.id])
 	switch {
 	case f.startFailure != nil:

@@ -76,6 +76,8 @@ type journal struct {
 	// These have the last note of each kind.
 	// Invariant: a retry removes none. A rejection is withdrawn if retried[id] is greater.
 	rejections, reused, retried map[protocol.StepID]int
+	// overtaken has the steps of the notes with Overtaken, by their [SafeID].
+	overtaken map[protocol.StepID]protocol.StepID
 	// firstRetried is the oldest error that was retried, or math.MaxInt.
 	firstRetried int
 	// resumed has, for each step that a task retry repeats, where the code first saw its failure.
@@ -351,6 +353,9 @@ func (j *journal) addRetry(n *note, position int, resumed bool) {
 		maps.DeleteFunc(j.unvisited, func(_ protocol.StepID, m milestone) bool { return m.waiting && m.position > seen })
 		delete(j.errors, id)
 		put(&j.retried, id, position)
+		if n.Overtaken {
+			put(&j.overtaken, SafeID(string(id)), id)
+		}
 	}
 	j.outdateValues(firstSeen)
 	for _, id := range n.Restart {

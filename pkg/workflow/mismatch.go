@@ -187,8 +187,19 @@ const (
 	reasonReacted     = "a failure that was followed by other calls is retried"
 )
 
+// isOvertaken reports whether a new step takes the place of a start that a bug had prevented. The calls and
+// children that overtook it are still ahead, and so do not count as skipped.
+func (j *journal) isOvertaken(id protocol.StepID) bool {
+	original, ok := j.overtaken[id]
+	_, failedAgain := j.errors[original] // later code may have handled that error
+	return ok && !failedAgain && j.startOf(id) == 0
+}
+
 // checkNewCall blocks a new operation that may repeat a skipped one.
 func (r *Run) checkNewCall(c *pendingCall) error {
+	if r.journal.isOvertaken(c.intent.Step) {
+		return nil
+	}
 	same := func(m milestone) bool { return m.Tool == c.intent.Tool && r.sameRequest(c.intent, m.Step) }
 	if err := r.checkRenamedAhead(c.span, c.sealed.describe, same); err != nil {
 		return err
@@ -212,8 +223,11 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 // checkNewChild blocks a new or resumed child while anything recorded is skipped, with or without
 // strict replay.
 func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
+	if r.journal.isOvertaken(id) {
+		return nil
+	}
 	s, requested := r.journal.spanOf(id), func() string { return c.describe(id) }
-	if err := r.checkRenamedAhead(s, requested, func(m milestone) bool { return m.child != nil && c.requests(*m.child, r.hosted[id].History) }); err != nil {
+	if err := r.checkRenamedAhead(s, requested, func(m milestone) bool { return m.child != nil && r.isSameChild(id, c, *m.child) }); err != nil {
 		return err
 	}
 	return r.checkSkipped(r.skippedBefore(s), requested, true, func(milestone) string { return reasonSkipped })

@@ -40,6 +40,8 @@ type note struct {
 
 	// Retry names the steps whose error the workflow returned, and those of Restart.
 	Retry []protocol.StepID `json:"retry,omitempty"`
+	// Overtaken says that a bug kept those steps from starting, while later ones started.
+	Overtaken bool `json:"overtaken,omitempty"`
 	// Restart names the futures that the code cancelled after that error.
 	Restart []protocol.StepID `json:"restart,omitempty"`
 	// Unclear names the steps that an operator should choose from before a task retry.

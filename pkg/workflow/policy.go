@@ -30,7 +30,7 @@ type Policy struct {
 
 // Step is [Do] with a policy. Attempt N, from the second on, is journaled as step "id/N".
 func Step[T any](ctx context.Context, run *Run, id StepID, policy Policy, fn func(context.Context) (T, error)) (T, error) {
-	step := &localStep{id: id, fn: storing(fn), result: reflect.TypeFor[T]()}
+	step := &localStep{id: id, fn: storing(run, fn), result: reflect.TypeFor[T]()}
 	if err := cmp.Or(run.runLocal(ctx, id, policy, []*localStep{step}), step.err); err != nil {
 		var zero T
 		return zero, err
@@ -49,7 +49,7 @@ func Map[In, Out any](
 	for i, item := range items {
 		steps[i] = &localStep{
 			id: protocol.StepID(fmt.Sprintf("%s.%d", id, i)),
-			fn: storing(func(ctx context.Context) (Out, error) { return fn(ctx, item) }),
+			fn: storing(run, func(ctx context.Context) (Out, error) { return fn(ctx, item) }),
 
 			result: reflect.TypeFor[Out](),
 		}
@@ -74,13 +74,13 @@ func Map[In, Out any](
 	return values, errors.Join(errs...)
 }
 
-func storing[T any](fn func(context.Context) (T, error)) func(context.Context) (json.RawMessage, error) {
+func storing[T any](r *Run, fn func(context.Context) (T, error)) func(context.Context) (json.RawMessage, error) {
 	return func(ctx context.Context) (json.RawMessage, error) {
 		value, err := fn(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return toStorable(value)
+		return encodeValue(r, "a step's result", value)
 	}
 }
 
@@ -108,7 +108,7 @@ func backoffBefore(id protocol.StepID, attempt int) protocol.StepID {
 // runLocal runs the steps in rounds, and sleeps between them. An error concerns all steps.
 func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps []*localStep) error {
 	if min(p.Attempts, p.Concurrency) < 0 || min(p.Backoff, p.MaxBackoff, p.Timeout) < 0 {
-		return Fail(fmt.Errorf("%w: policy of step %q has a negative value: %+v", protocol.ErrInvalid, id, p))
+		return Fail(bug("a policy is invalid", fmt.Errorf("%w: policy of step %q has a negative value: %+v", protocol.ErrInvalid, id, p)))
 	}
 	lasting, failures := stepFailure{journaled: true}, len(r.failures)
 	pause := cmp.Or(p.Backoff, time.Second)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"reflect"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -25,6 +26,7 @@ func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value
 		if err != nil {
 			return nil, Fail(fmt.Errorf("step %q: publish %q: %w", id, name, err))
 		}
+		run.backend.WarnOfLostFields(reflect.ValueOf(value))
 		return data, nil
 	})
 	return err
@@ -55,11 +57,11 @@ func (r *Run) publishesAgain(id protocol.StepID) bool {
 
 func encodePublished[T any](name string, value T) (json.RawMessage, error) {
 	if err := protocol.ValidateSignalName(name); err != nil {
-		return nil, fmt.Errorf("the name must be valid as a signal name: %w", err)
+		return nil, fmt.Errorf("the name must be valid as a signal name: %w", bug("a published name is invalid", err))
 	}
 	data, err := json.Marshal(value)
 	if err != nil {
-		return nil, fmt.Errorf("%w: value: %w", protocol.ErrInvalid, err)
+		return nil, fmt.Errorf("%w: value: %w", protocol.ErrInvalid, unencodable("a published value", err))
 	}
 	if len(data) > maxPublished {
 		return nil, fmt.Errorf("%w: value: %d bytes exceed the limit of %d KiB", protocol.ErrInvalid, len(data), maxPublished>>10)

@@ -109,4 +109,6 @@ type callRecord struct {
 	Undoes protocol.StepID `json:"undoes,omitempty"`
 	// Follows is [Call.Follows].
 	Follows protocol.OperationID `json:"follows,omitempty"`
+	// ByModel marks the call of a Python app's model. The SQL function read_tool_bug reads it.
+	ByModel bool `json:"by_model,omitempty"`
 }

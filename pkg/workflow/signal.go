@@ -65,7 +65,8 @@ func (s Signal[T]) TryReceive(ctx context.Context, run *Run, id StepID) (data T,
 func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signalSource, error) {
 	src := &signalSource{Run: run, id: id, name: string(s), recorded: run.journal.receipts[id], data: reflect.TypeFor[T]()}
 	example, err := json.Marshal(new(T))
-	if err := cmp.Or(err, protocol.ValidateSignalName(src.name), protocol.CheckSize(len(question), protocol.MaxSignalBytes)); err != nil {
+	err = bug("a signal's name or type is invalid", cmp.Or(err, protocol.ValidateSignalName(src.name)))
+	if err := cmp.Or(err, protocol.CheckSize(len(question), protocol.MaxSignalBytes)); err != nil {
 		return nil, Fail(fmt.Errorf("signal of step %q: %w", id, err))
 	}
 	run.compareResultType(id, src.data)

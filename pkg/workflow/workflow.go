@@ -6,10 +6,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// StepID names a step. It is unique within a run. The id of a call or child has at most 128
-// characters from A-Z, a-z, 0-9 and ._:-
-type StepID = protocol.StepID
-
 // TaskID names a task.
 type TaskID = protocol.TaskID
 

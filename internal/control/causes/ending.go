@@ -10,6 +10,7 @@ import (
 const (
 	endedByTimeout     = "timeout"
 	endedWithBadResult = "bad_result"
+	endedWithBug       = "bug"
 	endedWithError     = "error"
 )
 
@@ -20,6 +21,8 @@ func endingOf(o dbquery.OperationFacts) string {
 		return " (it reached the tool's timeout)"
 	case endedWithBadResult:
 		return " (its function returned a value that cannot be stored)"
+	case endedWithBug:
+		return " (the tool has a bug)"
 	case endedWithError:
 		if o.ReadOnly || o.MaxAttempts > 0 {
 			return " (the tool reported an error)"
@@ -35,6 +38,8 @@ func endingAdvice(o dbquery.OperationFacts) string {
 		return " If its calls need longer, raise the tool's timeout setting."
 	case o.Ended == endedWithBadResult:
 		return " Change the function to return a value that JSON can hold. The last response names what does not fit."
+	case o.Ended == endedWithBug:
+		return " Fix the tool, or roll it back."
 	case o.Ended == endedWithError && o.MaxAttempts > 0:
 		return fmt.Sprintf(" The tool's capabilities.attempts is %d.", o.MaxAttempts)
 	case o.Ended == endedWithError && o.ReadOnly:

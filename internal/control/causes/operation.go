@@ -77,10 +77,14 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 
 func reviewAdvice(o dbquery.OperationFacts) string {
 	const resolve = "Find out at the remote service whether the call took effect, and resolve the operation."
-	if o.Ended == endedWithBadResult {
+	switch {
+	case o.Ended == endedWithBadResult:
 		return "The function has done its work. Mark the operation succeeded, and supply its result."
-	}
-	if isRefusedAlone(o) && !o.DueAt.IsZero() {
+	case o.Ended == endedWithBug && o.ReadOnly:
+		return "The read is still resent, and needs no decision."
+	case o.Ended == endedWithBug:
+		return "Find out at the remote service what the function did before its error. If the call took effect, resolve the operation. Otherwise resend it after the fix."
+	case isRefusedAlone(o) && !o.DueAt.IsZero():
 		return resolve + " It is still resent. " + resendAdvice(o)
 	}
 	return resolve

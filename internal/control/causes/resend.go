@@ -27,7 +27,7 @@ func isRefusedAlone(o dbquery.OperationFacts) bool {
 	return o.ResponseStatus == statusForbidden || o.ResponseStatus == statusConflict || o.ResponseStatus == statusLocked
 }
 
-// isOfOtherRelease reports whether a Python app has refused a call that was written for another signature.
+// isOfOtherRelease reports whether a function tool has refused a call that was written for another signature.
 func isOfOtherRelease(o dbquery.OperationFacts) bool {
 	return o.HasSignature && o.Basis == "not_executed" && isRefusedAlone(o) && (o.ResponseHidden || o.ResponseStatus == statusConflict)
 }

@@ -36,6 +36,22 @@ func ReadAttempts(ctx context.Context, db Database, id protocol.OperationID) (At
 	return rows[0], nil
 }
 
+// -- name: ReadToolBug
+const readToolBugSQL = `SELECT recorded, waits FROM leasehold.read_tool_bug($1)`
+
+// ToolBug decides whether a call that has used up its attempts waits for a fix of its tool.
+type ToolBug struct {
+	// Recorded is set if the newest journaled attempt that ran the tool ended in a programming error.
+	Recorded bool
+	// Waits is set if such an error must not fail the call.
+	Waits bool
+}
+
+// ReadToolBug reads that for an open operation.
+func ReadToolBug(ctx context.Context, db Database, id protocol.OperationID) (ToolBug, error) {
+	return first(dbcall.Query(ctx, db.Pool(), dbcall.Retried("look for a tool's bug", readToolBugSQL, string(id)), pgx.RowToStructByPos[ToolBug]))
+}
+
 // -- name: RecordAbsence
 const recordAbsenceSQL = `SELECT leasehold.record_absence($1, $2, $3, $4, $5::text::jsonb)`
 

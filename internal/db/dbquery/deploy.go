@@ -48,3 +48,12 @@ func FailureMayUndo(ctx context.Context, db Database, lease protocol.Lease) (boo
 	call := dbcall.Retried("look for undos", failureMayUndoSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch))
 	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool]))
 }
+
+// -- name: IsLastAttempt
+const isLastAttemptSQL = `SELECT leasehold.is_last_attempt($1, $2, $3)`
+
+// IsLastAttempt reports whether the run fails if the attempt under this lease does.
+func IsLastAttempt(ctx context.Context, db Database, lease protocol.Lease) (bool, error) {
+	call := dbcall.Retried("read the run's attempts", isLastAttemptSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch))
+	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool]))
+}

@@ -134,7 +134,7 @@ type OperationFacts struct {
 		Reason     string    `json:"reason"`
 		ByOperator bool      `json:"by_operator"`
 	} `json:"pause"`
-	// HasSignature is set if its sender tells a Python app which signature the caller knew.
+	// HasSignature is set if its sender tells a function tool which signature the caller knew.
 	HasSignature bool `json:"has_signature"`
 	// Misfit is set if it is held because its request fits no input schema.
 	Misfit bool `json:"misfit"`

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -71,13 +72,18 @@ func auditTool(ctx context.Context, st *control.Service, name string, l tools.Li
 		out, batch = append(out, list...), batch[:0]
 		return err
 	}
-	err = l.List(ctx, name, since, func(e tools.Effect) error {
+	tracked, secrets := secret.Track(ctx)
+	err = l.List(tracked, name, since, func(e tools.Effect) error {
+		e.Result = string(secrets.JSON([]byte(e.Result)))
 		batch = append(batch, e)
 		if len(batch) < auditBatch {
 			return nil
 		}
 		return flush()
 	})
+	if err != nil && secrets.Text(err.Error()) != err.Error() {
+		err = errors.New(secrets.Text(err.Error()))
+	}
 	err = errors.Join(err, flush())
 	return out, err
 }

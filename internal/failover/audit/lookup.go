@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
+	"github.com/leasehold/leasehold/internal/tool/usercall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -273,7 +274,7 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 	}
 	ctx, stop := context.WithTimeout(ctx, l.cfg.Reconciler.ClaimTTL)
 	defer stop()
-	outcome := l.protect(querier.Query(ctx, l.request))
+	outcome := l.protect(usercall.Redacted(ctx, l.request, querier.Query))
 	if outcome.Kind != tools.Unknown {
 		l.unanswered[name] = 0
 		return outcome

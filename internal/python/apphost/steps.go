@@ -142,7 +142,7 @@ func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	if r.Approval {
 		tool.Hold = workflow.HoldApproval
 	}
-	declared := hosting.Step{Result: r.Result, History: r.History, Signature: r.Signature, DerivedID: r.derived}
+	declared := hosting.Step{Result: r.Result, History: r.History, Signature: r.Signature, DerivedID: r.derived, ByModel: r.ForModel}
 	if u := r.Undo; u != nil {
 		declared.UndoSignature = u.Signature
 		tool.Compensate = &workflow.Compensation{Tool: u.Tool, Request: u.Request, Inherited: u.Inherited}

@@ -47,6 +47,8 @@ type Step struct {
 	Input Type
 	// History is set for a call or child.
 	History []FieldHistory
+	// ByModel is set for a call whose outcome a model gets as text.
+	ByModel bool
 	// DerivedID is set for a call without an id of its own.
 	DerivedID bool
 	// TimedOut is set for a call without an id of its own. It has the steps that the code has stopped waiting for,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/tool/schemas"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -157,3 +158,6 @@ func (p *Process) CheckRequest(ctx context.Context, tool string, request json.Ra
 	}
 	return schemas.Signature([]byte(schema)), err
 }
+
+// InputType returns that of a function tool which is linked into the process, or nil.
+func (p *Process) InputType(tool string) engine.InputType { return p.report.Inputs[tool] }

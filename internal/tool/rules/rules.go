@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -121,6 +122,8 @@ type Report struct {
 	// Senders is nil unless the process calls tools, and Retention unless it is a reconciler.
 	Senders   map[string]Sender
 	Retention *Retention
+	// Inputs has the input types of the linked function tools. It is not reported.
+	Inputs map[string]engine.InputType
 }
 
 // InForce is the combination of all reports.

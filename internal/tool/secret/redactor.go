@@ -101,7 +101,13 @@ func (r *Redactor) Bytes(b []byte) []byte {
 }
 
 // Text is Bytes for a string.
-func (r *Redactor) Text(s string) string { return string(r.Bytes([]byte(s))) }
+func (r *Redactor) Text(s string) string {
+	plain, _ := r.secrets()
+	if len(plain) == 0 || s == "" {
+		return s
+	}
+	return redact.Values(s, redacted, plain)
+}
 
 // Head is Bytes for a text whose end was truncated. It also removes a partial secret at the end.
 func (r *Redactor) Head(b []byte) []byte {

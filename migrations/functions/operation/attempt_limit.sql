@@ -33,11 +33,27 @@ RETURNS TABLE (delivered integer, errors integer, read_only boolean, in_outage b
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT delivered_attempts(p_id),
          (SELECT count(DISTINCT j.claim_revision)::integer FROM operation_journal j
-          WHERE j.operation_id = p_id AND j.trusted AND j.message IS NULL AND j.evidence ->> 'ended' IN ('error','bad_result')),
+          WHERE j.operation_id = p_id AND j.trusted AND j.message IS NULL AND j.evidence ->> 'ended' IN ('error','bad_result','bug')),
          reliable_capabilities(o) @> '{"read_only":true}', in_outage(o)
   FROM tool_operations o WHERE o.operation_id = p_id
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_attempts TO leasehold_dispatcher, leasehold_reconciler;
+
+-- read_tool_bug returns a dbquery.ToolBug. Under edition 2 a tool's bug must not start an undo. A model's call
+-- fails all the same, because the model reads the error and its run goes on.
+CREATE OR REPLACE FUNCTION leasehold.read_tool_bug(p_id text) RETURNS TABLE (recorded boolean, waits boolean)
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT (SELECT j.evidence ->> 'ended' = 'bug' FROM operation_journal j
+            WHERE j.operation_id = p_id AND j.trusted AND j.message IS NULL AND j.basis IN ('unknown','rejected')
+              AND j.evidence ? 'detail' AND NOT j.evidence ? 'reason'
+            ORDER BY j.revision DESC, j.entry DESC LIMIT 1) IS TRUE,
+           edition_of(r.journal_format) >= 2 AND run_wants(r, o) AND r.workflow <> 'agent'
+             AND (planned_call(o) ? 'by_model') IS NOT TRUE AND has_undos_at_stake(r.run_id, p_id)
+    FROM tool_operations o JOIN agent_runs r ON r.run_id = o.run_id WHERE o.operation_id = p_id;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_tool_bug TO leasehold_dispatcher, leasehold_reconciler;
 
 -- record_absence journals a proof of absence for the reconciler that has reserved the operation, and returns whether
 -- there is one. The query began after p_asked. One that began while an attempt could still act proves nothing, however

@@ -28,23 +28,19 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_live_writer_shape TO leasehold_worker;
 
--- failure_may_undo reports whether the run's failure could start an undo. It can fail each ancestor, and a run that fails
--- cancels its live descendants. So every open undo of the family counts, except one that ended with its run's success.
--- A call that is still unsent counts too, because it may be sent before the failure is stored.
+-- failure_may_undo is has_undos_at_stake for a worker.
 CREATE OR REPLACE FUNCTION leasehold.failure_may_undo(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-DECLARE
-  v_root text := run_task(p_run);
 BEGIN
-  v_root := coalesce((SELECT e.parent FROM parent_edges(v_root) WITH ORDINALITY AS e(child, parent, n) ORDER BY e.n DESC LIMIT 1), v_root);
-  RETURN QUERY
-    SELECT EXISTS (
-      SELECT FROM (
-        SELECT e.line, e.call FROM effect_states(v_root, NULL, 'all', false) e WHERE e.taken_by IS NULL AND e.state NOT IN ('undone','given_up')
-        UNION ALL
-        SELECT d.line, d.call FROM declared_undos(v_root, NULL, 'all', NULL) d, find_operation(d.operation_id) o WHERE o.status = 'prepared') u
-      WHERE u.call @> '{"inherited":true}'
-         OR (u.call IS NOT NULL AND u.line IN (SELECT f.line FROM family_runs(v_root) f WHERE f.status IN ('pending','running'))))
-    WHERE p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+  RETURN QUERY SELECT has_undos_at_stake(p_run, '') WHERE p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.failure_may_undo TO leasehold_worker;
+
+-- is_last_attempt reports whether the run fails if its current attempt does.
+CREATE OR REPLACE FUNCTION leasehold.is_last_attempt(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT r.attempts >= r.max_attempts FROM agent_runs r
+               WHERE r.run_id = p_run AND p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.is_last_attempt TO leasehold_worker;

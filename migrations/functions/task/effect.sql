@@ -241,3 +241,23 @@ BEGIN
     FROM (SELECT * FROM effect x ORDER BY x.state IN ('standing','undone'), x.created_at DESC LIMIT 1000) e HAVING v_task IS NOT NULL;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.task_effects TO leasehold_operator, leasehold_auditor;
+
+-- has_undos_at_stake reports whether a run's failure could start the undo of an operation other than p_except. It can fail each
+-- ancestor, and a run that fails cancels its live descendants. So every open undo of the family counts, except one that ended
+-- with its run's success. A call that is still unsent counts too, because it may be sent before the failure is stored.
+CREATE OR REPLACE FUNCTION leasehold.has_undos_at_stake(p_run uuid, p_except text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_root text := run_task(p_run);
+BEGIN
+  v_root := coalesce((SELECT e.parent FROM parent_edges(v_root) WITH ORDINALITY AS e(child, parent, n) ORDER BY e.n DESC LIMIT 1), v_root);
+  RETURN EXISTS (
+    SELECT FROM (
+      SELECT e.operation_id, e.line, e.call FROM effect_states(v_root, NULL, 'all', false) e
+      WHERE e.taken_by IS NULL AND e.state NOT IN ('undone','given_up')
+      UNION ALL
+      SELECT d.operation_id, d.line, d.call FROM declared_undos(v_root, NULL, 'all', NULL) d, find_operation(d.operation_id) o WHERE o.status = 'prepared') u
+    WHERE u.operation_id <> p_except
+      AND (u.call @> '{"inherited":true}'
+           OR (u.call IS NOT NULL AND u.line IN (SELECT f.line FROM family_runs(v_root) f WHERE f.status IN ('pending','running')))));
+END $$;

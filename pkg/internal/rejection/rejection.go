@@ -4,6 +4,7 @@
 package rejection
 
 import (
+	"encoding/json"
 	"errors"
 	"time"
 )
@@ -34,4 +35,23 @@ func As[E error](err error) (found E, ok bool) {
 		found, ok = err.(E) //nolint:errorlint // errors.As would look into joined errors
 	}
 	return found, ok
+}
+
+// misfit is the result of a call whose request did not fit a function tool's input type. The member $misfit
+// tells it from the function's own rejections. It is a string, because workflows decode the result as a map of strings.
+type misfit struct {
+	Error string `json:"error"`
+	Part  string `json:"$misfit"`
+}
+
+// Misfit returns the result for a request that cannot be decoded.
+func Misfit(reason string) json.RawMessage {
+	result, _ := json.Marshal(misfit{reason, "request"}) // strings always encode
+	return result
+}
+
+// IsMisfit reports whether a result comes from [Misfit].
+func IsMisfit(result json.RawMessage) bool {
+	var m misfit
+	return json.Unmarshal(result, &m) == nil && m.Part == "request"
 }

@@ -5,12 +5,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"runtime"
 	"runtime/debug"
 	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/text/redact"
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
+	"github.com/leasehold/leasehold/internal/tool/usercall"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -23,7 +26,7 @@ func Call(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Requ
 	tool.Guard = toolcall.GuardFor(tool, req)
 	// A guard may mask part of the result, and keep the only copy of it in the evidence.
 	req.BriefEvidence = req.Attempt == 1 && tool.Guard == nil
-	return invoke(ctx, log, tool, req, d, forCall, tool.Adapter.Call)
+	return invoke(ctx, log, tool, req, d, forCall, usercall.Traced(tool, log))
 }
 
 // Query looks up the outcome of req, until the deadline at most. The tool's adapter
@@ -78,7 +81,11 @@ func invoke(
 		ctx = redact.WithPolicy(ctx)
 	}
 	began := time.Now()
-	outcome := callAdapter(ctx, log, tool, req, protect, do)
+	var panicked bool
+	outcome := usercall.Redacted(ctx, req, func(ctx context.Context, req tools.Request) (o tools.Outcome) {
+		o, panicked = callAdapter(ctx, log, tool, req, protect, do)
+		return o
+	})
 	took := time.Since(began)
 	var facts attemptFacts
 	if kind == forCall {
@@ -98,6 +105,7 @@ func invoke(
 		verdict.ClientError = statusOf(outcome)/100 == 4
 		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && strands(tool.Capabilities, req.Attempt)
 		verdict.lastError = lastError(tool, req, facts.Ended, protected)
+		verdict.bug, verdict.panicked = isBug(facts.Ended), panicked
 	}
 	verdict.Took = took
 	// An inconclusive outcome after our own cancellation says nothing about the tool's health.
@@ -111,7 +119,7 @@ func invoke(
 func callAdapter(
 	ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, protect func(tools.Outcome) tools.Outcome,
 	do func(context.Context, tools.Request) tools.Outcome,
-) (outcome tools.Outcome) {
+) (outcome tools.Outcome, panicked bool) {
 	defer func() {
 		p := recover()
 		if p == nil {
@@ -121,11 +129,14 @@ func callAdapter(
 		// and the value may hold a secret that must not reach the ledger. A data policy withholds it.
 		log.ErrorContext(ctx, "adapter panicked",
 			"tool", tool.Name, "operation_id", req.OperationID, "run_id", req.RunID,
-			"panic", protect(tools.Outcome{Detail: fmt.Sprint(p)}).Detail, "stack", string(debug.Stack()))
+			"panic", protect(tools.Outcome{Detail: secret.Tracked(ctx).Text(fmt.Sprint(p))}).Detail, "stack", string(debug.Stack()))
 		const detail = "the adapter panicked; its process log has the stack"
-		outcome = tools.Outcome{Kind: tools.Unknown, Detail: detail, OwnDetail: detail}
+		outcome, panicked = tools.Outcome{Kind: tools.Unknown, Detail: detail, OwnDetail: detail}, true
+		if _, isBug := p.(runtime.Error); isBug {
+			outcome.Ended = tools.EndedWithBug
+		}
 	}()
-	return do(ctx, req)
+	return do(ctx, req), false
 }
 
 // cause returns the cause of ctx, or err if there is none. A deadlineContext can report an error

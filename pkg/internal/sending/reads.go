@@ -26,17 +26,30 @@ func RejectExhaustedRead(ctx context.Context, db dbquery.Database, timeout time.
 	if err != nil || !past.ReadOnly || past.InOutage || past.Errors+1 < tool.Capabilities.Attempts {
 		return v
 	}
+	if v.bug {
+		if bug, err := dbquery.ReadToolBug(ctx, db, id); err != nil || bug.Waits {
+			v.AwaitsFix = bug.Waits
+			return v
+		}
+	}
+	if v.panicked {
+		return v
+	}
 	v.Kind = tools.Rejected
 	v.Status = protocol.OperationFailedFinal
 	v.Result = v.lastError
 	return v
 }
 
+func isBug(ended tools.Ending) bool {
+	return ended == tools.EndedWithBug || ended == tools.EndedWithBadResult
+}
+
 // lastError returns the tool's error as the result of a rejection, if this may be the last attempt of a read.
 // The data policy has been applied to o.
 func lastError(tool tools.Tool, req tools.Request, ended tools.Ending, o tools.Outcome) json.RawMessage {
 	c := tool.Capabilities
-	answered := ended == tools.EndedWithError || ended == tools.EndedWithBadResult
+	answered := ended == tools.EndedWithError || isBug(ended)
 	if !answered || !c.ReadOnly || c.Attempts == 0 || req.Attempt < c.Attempts {
 		return nil
 	}

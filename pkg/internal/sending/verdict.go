@@ -52,6 +52,8 @@ type Verdict struct {
 	// Stranded is set for any other unknown outcome that costs its call more than time. Unless the call
 	// took effect, it fails, needs an operator, or has used one of its attempts.
 	Stranded bool
+	// AwaitsFix is set for a read that has used up its attempts, but is resent because its tool has a bug.
+	AwaitsFix bool
 	// Tenant is that of the call, and PauseByTenant that of its tool or its outcome.
 	Tenant        string
 	PauseByTenant bool
@@ -60,6 +62,8 @@ type Verdict struct {
 
 	// lastError is the result with which [RejectExhaustedRead] would reject the call, or nil.
 	lastError json.RawMessage
+	// bug is set if the attempt ended in a programming error, and panicked if that was a panic, which never rejects a read.
+	bug, panicked bool
 }
 
 // requestKind determines which outcomes are valid. Only a query can report Absent. Only a call can

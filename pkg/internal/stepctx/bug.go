@@ -1,13 +1,14 @@
 package stepctx
 
 import (
+	"cmp"
 	"errors"
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// BugError marks a programming error in a Go workflow. Kind says what it is, and quotes no value.
+// BugError marks a programming error that the engine has found. Kind says what it is, and quotes no value.
 type BugError struct {
 	Kind string
 	Err  error
@@ -35,13 +36,15 @@ const maxBugText = 4 << 10
 // The mismatch has no recorded step, so an operator cannot let the run continue past it.
 func DescribeBug(workflow string, err error) (m protocol.Mismatch, d protocol.MismatchDetail, ok bool) {
 	var kind string
+	if bug, ok := errors.AsType[*BugError](err); ok {
+		kind = bug.Kind
+	}
 	if app, ok := errors.AsType[appError](err); ok {
-		kind = app.AppBug()
+		kind = cmp.Or(app.AppBug(), kind)
 		traceback := app.AppTraceback()
 		d.Error = err.Error()
 		d.Traceback = traceback[max(len(traceback)-maxBugText, 0):]
-	} else if bug, ok := errors.AsType[*BugError](err); ok {
-		kind = bug.Kind
+	} else if kind != "" {
 		// The stack of a panic follows the first line.
 		d.Error, d.Traceback, _ = strings.Cut(err.Error(), "\n")
 	}

@@ -1,14 +1,17 @@
 package functool
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log/slog"
+	"net/http"
+	"reflect"
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -21,20 +24,34 @@ const maxErrorText = 4 << 10
 
 // caller is the adapter of a tool without a query. The roles recover an adapter's panics.
 type caller[In, Out any] struct {
-	call    Func[In, Out]
-	timeout time.Duration
+	*input[In]
+
+	call       Func[In, Out]
+	timeout    time.Duration
+	log        *slog.Logger
+	lostFields *lostfield.Warner
+	resources  *resourceUser
 }
 
 func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
 
+func (c caller[In, Out]) Close() error {
+	c.resources.releaseAll()
+	return nil
+}
+
 func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	in, err := decode[In](req.Body)
 	switch {
+	case err != nil && req.Signature != "" && req.Signature != c.signature:
+		return otherSignature(err)
 	case err != nil && req.Attempt > 1:
 		// A build with another input type may have executed an earlier attempt.
 		return failure(tools.Unknown, err)
 	case err != nil:
-		return failure(tools.Rejected, err)
+		o := failure(tools.Rejected, err)
+		o.Result = rejection.Misfit(errorText(err))
+		return o
 	case ctx.Err() != nil:
 		return failure(tools.NotSent, ctx.Err())
 	}
@@ -45,6 +62,17 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 		out.Kind = tools.Unknown
 	}
 	return out
+}
+
+// otherSignature answers a request that fitted another release of the tool, which may yet take it. As with a Python app,
+// the status 409 makes the call back off alone, and gives it its cause.
+func otherSignature(err error) tools.Outcome {
+	const detail = "the request was written for another input type than this process has"
+	body, _ := json.Marshal(struct { // it always encodes
+		Status int    `json:"status"`
+		Error  string `json:"error"`
+	}{http.StatusConflict, errorText(err)})
+	return tools.Outcome{Kind: tools.NotExecuted, Detail: detail, OwnDetail: detail, Answer: body}
 }
 
 type querier[In, Out any] struct {
@@ -68,6 +96,7 @@ func (q querier[In, Out]) Query(ctx context.Context, req tools.Request) tools.Ou
 }
 
 func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools.Request, in In) tools.Outcome {
+	ctx = context.WithValue(ctx, resourceUserKey{}, c.resources)
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, req), c.timeout)
 	defer cancel()
 	out, err := fn(ctx, in)
@@ -84,6 +113,7 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 		err = fmt.Errorf("the function succeeded, but its output cannot be encoded: %w", err)
 		return returned(failure(tools.Unknown, err), tools.EndedWithBadResult)
 	}
+	c.lostFields.Check(c.log, reflect.ValueOf(out))
 	body := verdict.Complete(result)
 	if len(result) > protocol.MaxValueBytes {
 		body = verdict.Oversized(protocol.MaxValueBytes)
@@ -95,20 +125,6 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 func returned(o tools.Outcome, how tools.Ending) tools.Outcome {
 	o.Ended = how
 	return o
-}
-
-// decode refuses unknown fields, so that a misspelled amount does not arrive as zero.
-func decode[In any](body []byte) (in In, err error) {
-	d := json.NewDecoder(bytes.NewReader(body))
-	d.DisallowUnknownFields()
-	d.UseNumber()
-	if err = d.Decode(&in); err == nil {
-		return in, nil
-	}
-	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		err = &protocol.FieldError{Field: wrong.Field, Err: errors.New("wrong type or out of range")}
-	}
-	return in, fmt.Errorf("invalid request: %w", err)
 }
 
 //nolint:errorlint // errors.Is would also find an absence that is joined with a timeout
@@ -127,15 +143,19 @@ func classify(err error) tools.Kind {
 // failure keeps the error's text out of Detail, which is logged. In the evidence and the result, a
 // data policy can address it as /error.
 func failure(kind tools.Kind, err error) tools.Outcome {
-	text := err.Error()
-	if len(text) > maxErrorText {
-		text = fmt.Sprintf("an error text of %d bytes exceeds the limit of %d", len(text), maxErrorText)
-	}
-	body, _ := json.Marshal(map[string]string{"error": text}) // strings always encode
+	body, _ := json.Marshal(map[string]string{"error": errorText(err)}) // strings always encode
 	out := tools.Outcome{Kind: kind, Detail: "the function gave no result; the evidence has the error", Answer: body}
 	if kind == tools.Rejected {
 		out.Detail, out.Result = "the request was rejected", body
 	}
 	out.OwnDetail = out.Detail
 	return out
+}
+
+func errorText(err error) string {
+	text := err.Error()
+	if len(text) > maxErrorText {
+		text = fmt.Sprintf("an error text of %d bytes exceeds the limit of %d", len(text), maxErrorText)
+	}
+	return text
 }

@@ -1,7 +1,7 @@
 // Package functool turns a Go function into a tool.
 //
-// Add the result of [New] to runner.Program.Tools. The tool needs no configuration file. Only
-// dispatchers and reconcilers call the function; workers use just its name and capabilities.
+// Declare it with [Define], and add its factory to runner.Program.Tools. The tool needs no configuration file. Only
+// dispatchers and reconcilers call the function; workers use just its name, input type and capabilities.
 //
 // A nil error confirms the effect, and [Reject] and [NotExecuted] state that there was none. Any other error or a
 // panic makes the operation unknown, and the declared capabilities decide what follows.
@@ -15,10 +15,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -64,8 +66,8 @@ type Options struct {
 	Attempts int
 }
 
-// New returns the tool that workflows call by name. Invalid options fail at start-up. An empty
-// name panics.
+// New returns a tool that plans and agents call by name. For a Go workflow, [Define] also gives a typed call.
+// Invalid options fail at start-up. An empty name panics.
 func New[In, Out any](name string, options Options, call Func[In, Out]) tools.Factory {
 	return NewWithQuery(name, options, call, nil)
 }
@@ -82,18 +84,18 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 	if name == "" {
 		panic("functool: empty tool name")
 	}
-	base := caller[In, Out]{call, options.Timeout}
-	var adapter tools.Adapter = base
-	if query != nil {
-		adapter = querier[In, Out]{base, query}
-	}
+	in := newInput[In]()
 	return tools.Factory{
 		Kind:     Kind,
 		Tool:     name,
-		Config:   func() any { return new(struct{}) },
+		Config:   func() any { return new(*in) },
 		Describe: func(any) (tools.Capabilities, error) { return capabilities, err },
-		New: func(string, any, tools.Deps) (tools.Adapter, tools.Capabilities, error) {
-			return adapter, capabilities, err
+		New: func(_ string, _ any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
+			base := caller[In, Out]{in, call, options.Timeout, cmp.Or(deps.Logger, slog.Default()), new(lostfield.Warner), new(resourceUser)}
+			if query != nil {
+				return querier[In, Out]{base, query}, capabilities, err
+			}
+			return base, capabilities, err
 		},
 	}
 }

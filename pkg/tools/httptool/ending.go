@@ -9,6 +9,9 @@ import (
 // endedHeader says how the function of a Python app ended without a result.
 const endedHeader = "Leasehold-Ended"
 
+// bugHeader marks an exception as a programming error.
+const bugHeader = "Leasehold-Bug"
+
 // addEnding adds to an unknown outcome how its call ended.
 func (s *spec) addEnding(o *tools.Outcome, x response) {
 	switch {
@@ -17,17 +20,20 @@ func (s *spec) addEnding(o *tools.Outcome, x response) {
 			o.Ended = tools.EndedByTimeout
 		}
 	case s.python:
-		s.addPythonEnding(o, x.Header.Get(endedHeader))
+		s.addPythonEnding(o, x.Header)
 	case isServiceError(x.Status) && !x.Proxied:
 		o.Ended = tools.EndedWithError
 	}
 }
 
 // addPythonEnding relies only on the header. Behind a proxy's 500, the function may still be running.
-func (s *spec) addPythonEnding(o *tools.Outcome, ended string) {
-	switch ended {
+func (s *spec) addPythonEnding(o *tools.Outcome, header http.Header) {
+	switch header.Get(endedHeader) {
 	case "raised":
 		o.Ended = tools.EndedWithError
+		if header.Get(bugHeader) != "" {
+			o.Ended = tools.EndedWithBug
+		}
 		setDetail(o, "the function raised an error")
 	case "returned":
 		o.Ended = tools.EndedWithBadResult

@@ -3,7 +3,7 @@
 //
 // [Client.Do] uses one connection and never redirects or replays. In contrast,
 // [http.Client] replays requests that have an Idempotency-Key or that an HTTP/2
-// peer refused.
+// peer refused. [Client.HTTPClient] gives an SDK the same guarantee.
 //
 // Exchange.Sent is false only if no byte of the request reached the operating
 // system. Proxy tunnel setup does not count. The context is checked below TLS

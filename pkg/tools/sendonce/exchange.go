@@ -77,7 +77,7 @@ func (c *Client) Do(ctx context.Context, req Request) Exchange {
 	x := Exchange{Began: time.Now()}
 	limited, cancel := req.limit(ctx)
 	defer cancel()
-	if r := c.send(limited, req, func() error { return mayWrite(ctx, limited) }, &x); r != nil {
+	if r := c.send(limited, req, "", func() error { return mayWrite(ctx, limited) }, &x); r != nil {
 		c.read(r, &x)
 	}
 	x.Took = time.Since(x.Began)
@@ -113,7 +113,8 @@ type unread struct {
 }
 
 // send sends req and waits for the response headers. It returns nil if it sets x.Err.
-func (c *Client) send(ctx context.Context, req Request, may func() error, x *Exchange) *unread {
+// host, unless empty, replaces the URL's in the Host header.
+func (c *Client) send(ctx context.Context, req Request, host string, may func() error, x *Exchange) *unread {
 	if err := may(); err != nil {
 		x.Err = err
 		return nil
@@ -125,6 +126,7 @@ func (c *Client) send(ctx context.Context, req Request, may func() error, x *Exc
 	}
 	wrote := make(chan bool, 1)
 	hreq := c.build(ctx, req, wrote)
+	hreq.Host = cmp.Or(host, hreq.Host)
 	x.Proxied = proxy != nil && req.URL.Scheme == "http"
 	if x.Proxied {
 		if x.Err = throughProxy(hreq, proxy); x.Err != nil {
@@ -176,11 +178,17 @@ func (c *Client) read(r *unread, x *Exchange) {
 	if x.Oversized {
 		x.Body = x.Body[:c.opts.MaxAnswer]
 	}
+	x.Written = c.release(r, !x.Oversized)
+}
+
+// release keeps or closes the connection of a response, and returns the bytes that its request took.
+func (c *Client) release(r *unread, readToEnd bool) (written int64) {
+	cn, resp := r.conn, r.resp
 	// The response can arrive before the write has been reported and counted.
 	whole := isWhole(r.wrote)
 	cn.gate.waitForWrites(writeReportWait)
-	_, _, x.Written = cn.gate.sent()
-	keep := c.opts.Idle > 0 && !x.Oversized && !resp.Close && whole
+	_, _, written = cn.gate.sent()
+	keep := c.opts.Idle > 0 && readToEnd && !resp.Close && whole
 	_ = resp.Body.Close()
 	switch {
 	case keep && cn.Err() == nil && cn.Available() > 0:
@@ -193,6 +201,7 @@ func (c *Client) read(r *unread, x *Exchange) {
 		_, _ = cn.gate.seal()
 		cn.abort()
 	}
+	return written
 }
 
 // writeReportWait limits the wait for a write to be reported after its response has arrived.

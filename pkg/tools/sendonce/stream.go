@@ -14,7 +14,7 @@ import (
 func (c *Client) Stream(ctx context.Context, req Request) (Exchange, io.ReadCloser) {
 	x := Exchange{Began: time.Now()}
 	limited, cancel := req.limit(ctx)
-	r := c.send(limited, req, func() error { return mayWrite(ctx, limited) }, &x)
+	r := c.send(limited, req, "", func() error { return mayWrite(ctx, limited) }, &x)
 	x.Took = time.Since(x.Began)
 	if r == nil {
 		cancel()
@@ -23,15 +23,20 @@ func (c *Client) Stream(ctx context.Context, req Request) (Exchange, io.ReadClos
 	_, _, x.Written = r.conn.gate.sent()
 	return x, stream{r.resp.Body, sync.OnceFunc(func() {
 		defer cancel()
-		// Close the connection first, so that closing the body does not wait for the stream to end.
-		if isWhole(r.wrote) {
-			r.conn.hangUp()
-		} else {
-			_, _ = r.conn.gate.seal()
-			r.conn.abort()
-		}
-		_ = r.resp.Body.Close()
+		r.abandon()
 	})}
+}
+
+// abandon closes a response that may not have been read to its end, and its connection.
+func (r *unread) abandon() {
+	// Close the connection first, so that closing the body does not wait for the stream to end.
+	if isWhole(r.wrote) {
+		r.conn.hangUp()
+	} else {
+		_, _ = r.conn.gate.seal()
+		r.conn.abort()
+	}
+	_ = r.resp.Body.Close()
 }
 
 type stream struct {

@@ -1,9 +1,11 @@
 package toolstest
 
 import (
+	"log/slog"
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/usercall"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -34,11 +36,14 @@ func (tr *trial) call(late bool) tools.Outcome {
 	req.Attempt, req.FirstSentAt = tr.attempts, tr.first
 
 	before := tr.remote.Arrivals(tr.id)
-	o := tr.enter(late, req, tr.tool.Adapter.Call)
+	o := tr.enter(late, req, usercall.Traced(tr.tool, slog.New(slog.DiscardHandler)))
 	arrived := tr.remote.Arrivals(tr.id) - before
 	switch {
 	case late && arrived > 0:
 		tr.violate("the request left although the right to send was over")
+	case arrived > 1 && tr.order.Fault == ThrottledResend && identified(tr.tool.Capabilities) && o.Kind == tools.Unknown:
+		// The remote recognises the resend, and the dispatcher's guard has kept the outcome open.
+		tr.arrivedBefore += arrived - 1
 	case arrived > 1:
 		tr.violate("one call sent %d requests", arrived)
 	case arrived > 0 && o.Kind == tools.NotSent:

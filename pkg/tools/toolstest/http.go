@@ -186,7 +186,7 @@ func (h *HTTP) call(w http.ResponseWriter, e Effect) {
 	case d.Recognises == ByKey && r.known && d.Compares && !bytes.Equal(r.Body, e.Body):
 		d.Mismatch(w, e.Name)
 	case d.Recognises == ByKey && r.known && r.failed:
-		Answer(w, http.StatusInternalServerError, map[string]string{"error": "stored"})
+		h.dialect.fail(w, http.StatusInternalServerError, "stored")
 	case d.Recognises == ByKey && r.known && r.exists:
 		d.Created(w, r.Effect)
 	default:

@@ -29,6 +29,13 @@ func Stripe() Dialect {
 		Retention: 24 * time.Hour, Compares: true, ReplayHeader: "Idempotent-Replayed",
 		Mismatch: refuse(http.StatusBadRequest, "idempotency_error", ""),
 		Busy:     refuse(http.StatusConflict, "invalid_request_error", "idempotency_key_in_use"),
+		fail: func(w http.ResponseWriter, status int, message string) {
+			kind := "invalid_request_error"
+			if status >= http.StatusInternalServerError {
+				kind = "api_error"
+			}
+			Answer(w, status, map[string]map[string]string{"error": {"type": kind, "message": message}})
+		},
 	}
 }
 

@@ -76,9 +76,17 @@ type Dialect struct {
 	// Taken reports an existing name (default 409), Mismatch a key conflict (422), and
 	// Busy a call in progress (409 for ByKey, else 202).
 	Taken, Mismatch, Busy func(w http.ResponseWriter, name string)
+
+	// fail writes any other error, in a form that the service's SDK can read.
+	fail func(w http.ResponseWriter, status int, message string)
 }
 
 func (d Dialect) withDefaults() Dialect {
+	if d.fail == nil {
+		d.fail = func(w http.ResponseWriter, status int, message string) {
+			Answer(w, status, map[string]string{"error": message})
+		}
+	}
 	if d.Asks == nil {
 		d.Asks = func(r *http.Request) bool { return r.Method == http.MethodGet || r.Method == http.MethodHead }
 	}
@@ -101,30 +109,30 @@ func (d Dialect) withDefaults() Dialect {
 	}
 	if d.List == nil {
 		d.List = func(w http.ResponseWriter, _ []Effect) {
-			Answer(w, http.StatusBadRequest, map[string]string{"error": "ask for what?"})
+			d.fail(w, http.StatusBadRequest, "ask for what?")
 		}
 	}
 	if d.Absent == nil {
 		d.Absent = func(w http.ResponseWriter) {
-			Answer(w, http.StatusNotFound, map[string]string{"error": "no such effect"})
+			d.fail(w, http.StatusNotFound, "no such effect")
 		}
 	}
 	if d.Working == nil {
 		d.Working = func(w http.ResponseWriter, _ string) { d.Absent(w) }
 	}
 	if d.Expired == nil {
-		d.Expired = saying(http.StatusUnauthorized, "the token has expired")
+		d.Expired = d.saying(http.StatusUnauthorized, "the token has expired")
 	}
 	if d.Taken == nil {
-		d.Taken = saying(http.StatusConflict, "the name is taken")
+		d.Taken = d.saying(http.StatusConflict, "the name is taken")
 	}
 	if d.Mismatch == nil {
-		d.Mismatch = saying(http.StatusUnprocessableEntity, "the key was used for another request")
+		d.Mismatch = d.saying(http.StatusUnprocessableEntity, "the key was used for another request")
 	}
 	if d.Busy == nil {
-		d.Busy = saying(http.StatusAccepted, "accepted")
+		d.Busy = d.saying(http.StatusAccepted, "accepted")
 		if d.Recognises == ByKey {
-			d.Busy = saying(http.StatusConflict, "a request of this key is at work")
+			d.Busy = d.saying(http.StatusConflict, "a request of this key is at work")
 		}
 	}
 	return d
@@ -134,8 +142,8 @@ func found(w http.ResponseWriter, e Effect) {
 	Answer(w, http.StatusOK, map[string]string{"id": e.ID, "state": "done"})
 }
 
-func saying(status int, text string) func(http.ResponseWriter, string) {
-	return func(w http.ResponseWriter, _ string) { Answer(w, status, map[string]string{"error": text}) }
+func (d Dialect) saying(status int, text string) func(http.ResponseWriter, string) {
+	return func(w http.ResponseWriter, _ string) { d.fail(w, status, text) }
 }
 
 // Answer writes body as JSON; for use in a Dialect.

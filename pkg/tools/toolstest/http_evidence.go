@@ -31,6 +31,10 @@ func (h *HTTP) persist(f Fault) {
 // rejectCall responds if a lasting fault rejects calls; mu is held.
 func (h *HTTP) rejectCall(w http.ResponseWriter) bool {
 	switch {
+	case h.lasting == ThrottledResend:
+		h.lasting = ""
+		h.dialect.fail(w, http.StatusTooManyRequests, "slow down")
+		return true
 	case h.lasting == ReplayedRejection:
 		if name := h.dialect.ReplayHeader; name != "" {
 			w.Header().Set(name, "true")
@@ -39,7 +43,7 @@ func (h *HTTP) rejectCall(w http.ResponseWriter) bool {
 	default:
 		return false
 	}
-	Answer(w, http.StatusBadRequest, map[string]string{"error": "invalid request"})
+	h.dialect.fail(w, http.StatusBadRequest, "invalid request")
 	return true
 }
 
@@ -53,7 +57,7 @@ func (h *HTTP) failQuery(w http.ResponseWriter) bool {
 }
 
 func writeLargeResult(w http.ResponseWriter) {
-	writeJSON(w, `{"state":"done","data":"`+strings.Repeat("x", LargeResultSize)+`"}`)
+	writeJSON(w, `{"id":"remote-1","state":"done","data":"`+strings.Repeat("x", LargeResultSize)+`"}`)
 }
 
 func writeJSON(w http.ResponseWriter, body string) {

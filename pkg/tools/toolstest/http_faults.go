@@ -24,7 +24,7 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		h.mu.Lock()
 		rec.failed = !h.dialect.ForgetsErrors
 		h.mu.Unlock()
-		Answer(w, http.StatusInternalServerError, map[string]string{"error": "broken after the effect"})
+		h.dialect.fail(w, http.StatusInternalServerError, "broken after the effect")
 	case InProgress:
 		h.begin(e, o.For)
 		h.dialect.Busy(w, e.Name)
@@ -44,13 +44,13 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		w.WriteHeader(http.StatusTemporaryRedirect)
 	case ThrottleSeconds:
 		w.Header().Set("Retry-After", strconv.Itoa(int(o.For/time.Second)))
-		Answer(w, http.StatusTooManyRequests, map[string]string{"error": "slow down"})
+		h.dialect.fail(w, http.StatusTooManyRequests, "slow down")
 	case ThrottleDate:
 		// HTTP dates have whole seconds, so truncate the clock.
 		now := time.Now().UTC().Truncate(time.Second)
 		w.Header().Set("Date", now.Format(http.TimeFormat))
 		w.Header().Set("Retry-After", now.Add(o.For).Format(http.TimeFormat))
-		Answer(w, http.StatusTooManyRequests, map[string]string{"error": "slow down"})
+		h.dialect.fail(w, http.StatusTooManyRequests, "slow down")
 	case TruncatedAnswer:
 		h.effect(e, 0)
 		w.Header().Set("Content-Type", "application/json")
@@ -59,7 +59,7 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		_, _ = w.Write([]byte(`{"id":"remote`))
 		_ = http.NewResponseController(w).Flush()
 		panic(http.ErrAbortHandler)
-	case RejectedResend, FailedQuery, PartialList:
+	case RejectedResend, ThrottledResend, FailedQuery, PartialList:
 		h.effect(e, 0)
 		fallthrough
 	case ReplayedRejection:
@@ -70,7 +70,7 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		return false
 	case ErrorAfterEffect:
 		h.effect(e, 0)
-		Answer(w, http.StatusGatewayTimeout, map[string]string{"error": "upstream timed out"})
+		h.dialect.fail(w, http.StatusGatewayTimeout, "upstream timed out")
 	case UnreadableRejection:
 		writeJSON(w, h.dialect.UnreadableRejection)
 	case ExpiredSession:

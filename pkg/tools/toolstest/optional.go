@@ -16,6 +16,9 @@ const (
 	// UnknownState: cause no effect, and respond with a success status and a state
 	// that the protocol does not define.
 	UnknownState Fault = "unknown_state"
+	// ThrottledResend: as DropAfterCommit, then throttle the next call. Another operation precedes it, so that
+	// the connection is a reused one, on which net/http resends by itself.
+	ThrottledResend Fault = "throttled_resend"
 )
 
 // OptionalFaults returns the valid values of Suite.Optional. Later releases may add more.
@@ -40,6 +43,7 @@ func optionalScenarios() []scenario {
 		{fault: PendingState, title: "success status with an unfinished state, and no effect", allowed: unconfirmed},
 		{fault: FailedState, title: "effect, then a success status with a failed state", allowed: errorStored},
 		{fault: UnknownState, title: "success status with an unrecognised state, and no effect", allowed: unconfirmed},
+		{fault: ThrottledResend, title: "response lost on a reused connection, and the resend is throttled", allowed: answerLost},
 	}
 	for i := range list {
 		list[i].name = string(list[i].fault)

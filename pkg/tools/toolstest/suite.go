@@ -106,6 +106,9 @@ func (s Suite) try(t testing.TB, sc scenario) Row {
 		return row
 	}
 	tr := newTrial(s, remote, tool)
+	if sc.fault == ThrottledResend {
+		newTrial(s, remote, tool).dispatch(false)
+	}
 	if sc.fault != "" {
 		order := Order{Fault: sc.fault, Struck: func() {}}
 		if sc.lasts != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -112,7 +113,9 @@ func (tr *trial) compare(final Final, sc scenario) {
 	if arrivals > tr.attempts {
 		tr.violate("%d requests arrived for %d recorded attempts", arrivals, tr.attempts)
 	}
-	if sc.fault == LargeResult && len(tr.last.Result) < LargeResultSize {
+	// A function returns a type of its own, which keeps only the fields that it needs.
+	_, isFunction := tr.tool.Adapter.(engine.InputType)
+	if sc.fault == LargeResult && !isFunction && len(tr.last.Result) < LargeResultSize {
 		tr.violate("only %d bytes of a large result were kept", len(tr.last.Result))
 	}
 	if sc.late && arrivals > 1 {

@@ -82,6 +82,7 @@ func (b backend) apply(written workflow.Record) error {
 			TaskID        protocol.TaskID `json:"task_id"`
 			Workflow      string
 			Input         json.RawMessage
+			InputShape    string `json:"input_shape"`
 			Adopt, Resume bool
 		}
 		Cancel struct {
@@ -109,7 +110,11 @@ func (b backend) apply(written workflow.Record) error {
 	case rec.Child.Adopt:
 		b.child(rec.Child.TaskID).adopt(rec.Child.Resume)
 	case rec.Child.TaskID != "":
-		l.children = append(l.children, b.env.addTask(rec.Child.TaskID, rec.Child.Workflow, rec.Child.Input, l))
+		child := b.env.addTask(rec.Child.TaskID, rec.Child.Workflow, rec.Child.Input, l)
+		if rec.Child.InputShape != "" {
+			child.inputShape = l.shape(rec.Child.InputShape)
+		}
+		l.children = append(l.children, child)
 	case rec.Cancel.Undo:
 		b.child(rec.Cancel.Child).line().planCompensation()
 		b.env.at(b.env.now, b.env.compensate)

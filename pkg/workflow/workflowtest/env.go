@@ -1,8 +1,10 @@
-// Package workflowtest runs workflows in memory, with stubbed tools and a virtual clock.
+// Package workflowtest runs workflows in memory, with stubs or real function tools, and a virtual clock.
 //
 // The clock jumps ahead whenever all runs wait. It does not affect time.Now or code inside a local
 // step. After every step the workflow is also replayed from its journal, and a replay that takes
-// another path fails the test. Leases, queues, concurrency keys and data policies are not simulated.
+// another path fails the test. So does a run that a worker would block.
+//
+// Leases, queues, concurrency keys and data policies are not simulated.
 package workflowtest
 
 import (
@@ -16,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -32,6 +35,8 @@ type Env struct {
 	Context context.Context
 	// Edition is the setting of that name. Zero means 1.
 	Edition int
+	// Tenant is that of the task. Empty means "default".
+	Tenant string
 
 	t          testing.TB
 	start, now time.Time
@@ -42,8 +47,9 @@ type Env struct {
 	// agenda is ordered by time.
 	agenda []action
 	// tasks has the task under test first.
-	tasks   []*task
-	eventID int64
+	tasks      []*task
+	eventID    int64
+	lostFields *lostfield.Warner
 	// compensations are the unfinished ones.
 	compensations []*compensation
 	// turns has the holders of each once_within intent, oldest first. repeats are waiting for theirs.
@@ -73,7 +79,7 @@ func New(t testing.TB, children ...workflow.Workflow) *Env {
 	t.Helper()
 	e := &Env{
 		Context: t.Context(), t: t, start: time.Unix(0, 0), now: time.Unix(0, 0), workflows: map[string]workflow.Workflow{},
-		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, turns: map[string][]*operation{},
+		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, turns: map[string][]*operation{}, lostFields: new(lostfield.Warner),
 	}
 	for _, wf := range children {
 		e.workflows[wf.Name()] = wf

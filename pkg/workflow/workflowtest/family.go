@@ -113,3 +113,12 @@ func (t *task) tellParent() {
 		t.parent.task.deliver(protocol.Event{Name: string(t.id), Status: t.status, Data: t.result})
 	}
 }
+
+// hasUndosAtStake mirrors the SQL function of that name.
+func (e *Env) hasUndosAtStake() bool {
+	return slices.ContainsFunc(e.tasks[0].familyOperations(), func(op *operation) bool {
+		l := op.line
+		open := slices.Contains(l.compensable(false), op) || op.undo != nil && op.Status == protocol.OperationPrepared
+		return open && (op.undo.Inherited && !l.task.discharged || l == l.task.line() && !l.task.status.Terminal())
+	})
+}

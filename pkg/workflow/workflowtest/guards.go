@@ -2,6 +2,7 @@ package workflowtest
 
 import (
 	"encoding/json"
+	"reflect"
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/python/hosting"
@@ -16,8 +17,21 @@ var (
 	_ engine.Backend[workflow.Record, workflow.Operation] = backend{}
 )
 
-// BlocksOnBug is false, so a bug fails the run and starts its undos.
-func (backend) BlocksOnBug() bool { return false }
+// BlocksOnBug answers as a worker does. A blocked run fails the test.
+func (b backend) BlocksOnBug() bool {
+	return engine.BugsMayBlock(b.workflow, b.env.Edition) && b.env.hasUndosAtStake()
+}
+
+// IsLastAttempt is false, because any concurrent use fails the test.
+func (backend) IsLastAttempt() bool { return false }
+
+// InputType is nil unless the test has passed the tool to UseTools.
+func (b backend) InputType(tool string) engine.InputType { return b.env.tool(tool).input }
+
+// WarnOfLostFields writes to the test's log.
+func (b backend) WarnOfLostFields(value reflect.Value) {
+	b.env.lostFields.Check(b.line().state.Logger, value)
+}
 
 // BlocksOnRenamedCall is false, because the code does not change during a test.
 func (backend) BlocksOnRenamedCall() bool { return false }
@@ -32,9 +46,6 @@ func (backend) StopsRepeats(string) bool { return false }
 func (backend) CheckRequest(_, signature string, _ json.RawMessage, _ bool) (engine.Fit, error) {
 	return engine.Fit{Signature: signature}, nil
 }
-
-// WriterShape is nil, so a field that a parent and its child name differently is not noticed.
-func (backend) WriterShape(protocol.TaskID) ([]string, error) { return nil, nil }
 
 // RecordedRequest is nil, so a mismatch does not name the fields that differ.
 func (backend) RecordedRequest(protocol.OperationID) (json.RawMessage, error) { return nil, nil }

@@ -3,13 +3,16 @@ package workflowtest
 import (
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -43,6 +46,9 @@ func (op *operation) stands() bool {
 // tool is a stubbed tool with its dispatcher.
 type tool struct {
 	stub, reconcile func(json.RawMessage) (json.RawMessage, error)
+	// linked and input are set by UseTools.
+	linked tools.Tool
+	input  engine.InputType
 
 	backlog, delay, reconcileAfter time.Duration
 	// slots is 0 for no limit.
@@ -69,7 +75,7 @@ func (l *line) register(in workflow.Intent, call callRecord) {
 		ID: in.ID, RunID: l.state.RunID, Step: in.Step, Version: in.Version, Tool: in.Tool, Digest: in.Digest,
 		Status: protocol.OperationPrepared, CreatedAt: e.now,
 	}}
-	op.held = in.Hold != "" && !e.approved[in.Step]
+	op.held = (in.Hold != "" || e.tool(in.Tool).linked.Capabilities.Approval) && !e.approved[in.Step]
 	l.operations = append(l.operations, op)
 	op.intent, _ = e.intentOf(in)
 	if op.intent == "" { // Commit has checked it
@@ -116,7 +122,7 @@ func (e *Env) dispatch(t *tool) {
 }
 
 func (e *Env) respond(t *tool, op *operation) {
-	result, err := e.call(op.Tool, op.body)
+	result, err := e.call(newRequest(op.ID, op.Tool, op.body), op.refusals)
 	if err == nil || !e.FuncTools || rejection.Is(err) {
 		e.finish(op, result, err)
 		return
@@ -160,7 +166,9 @@ func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 	op.Status, op.Result, op.UpdatedAt = protocol.OperationSucceeded, result, e.tick()
 	if err != nil {
 		op.Status, op.Reason = protocol.OperationFailedFinal, err.Error()
-		if e.FuncTools {
+		if _, misfit := errors.AsType[misfitError](err); misfit {
+			op.Result = rejection.Misfit(err.Error())
+		} else if e.FuncTools {
 			op.Result = encode(e.t, map[string]string{"error": err.Error()})
 		}
 	}
@@ -168,20 +176,31 @@ func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 	e.compensate()
 }
 
-// call invokes a tool's stub.
-func (e *Env) call(name string, request json.RawMessage) (_ json.RawMessage, err error) {
-	stub := e.tool(name).stub
+// call invokes a tool's stub, or else its real function.
+func (e *Env) call(req tools.Request, refusals int) (_ json.RawMessage, err error) {
+	t := e.tool(req.Tool)
+	stub := t.stub
+	if t.input != nil {
+		if _, err := t.input.Signature(req.Body); err != nil {
+			return nil, misfitError{rejection.Error(err.Error())}
+		}
+		if stub == nil {
+			req.Attempt += refusals
+			stub = func(json.RawMessage) (json.RawMessage, error) { return e.callLinked(t.linked, req) }
+		}
+	}
 	if stub == nil {
-		e.t.Fatalf("tool %q has no stub; add one with workflowtest.Stub", name)
+		e.t.Fatalf("tool %q has no stub; add one with workflowtest.Stub, or call Env.UseTools", req.Tool)
 	}
 	if e.FuncTools {
 		defer func() {
 			if p := recover(); p != nil {
 				err = fmt.Errorf("panic: %v", p)
+				e.t.Logf("tool %q: %v", req.Tool, err)
 			}
 		}()
 	}
-	return e.record(name, request, stub)
+	return e.record(req.Tool, req.Body, stub)
 }
 
 // record invokes fn, and counts the request as an effect unless fn fails.
@@ -269,7 +288,8 @@ func (e *Env) compensate() {
 			}
 			request, err := workflow.FillCompensation(op.undo.Request, op.Result)
 			if err == nil {
-				_, err = e.call(op.undo.Tool, request)
+				id, _ := protocol.NewOperationID(op.line.state.Tenant, op.RunID, workflow.SafeID("undo of "+string(op.Step)), op.Version) // its parts are valid
+				_, err = e.call(newRequest(id, op.undo.Tool, request), op.refusals)
 			}
 			c.delayed = e.resendLater(op, err, func() {
 				c.delayed = false

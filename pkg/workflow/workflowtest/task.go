@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -28,6 +29,8 @@ type task struct {
 	workflow string
 	// parent is nil for the task under test.
 	parent *line
+	// inputShape has the fields of the type with which the parent wrote the input.
+	inputShape []string
 	// inherited marks a child that its parent started before it continued as new.
 	inherited bool
 	// cancelling is set once the parent has asked to cancel it.
@@ -71,10 +74,12 @@ func (e *Env) addTask(id protocol.TaskID, name string, input json.RawMessage, pa
 
 func (t *task) addLine(input json.RawMessage) {
 	t.lines = append(t.lines, &line{task: t, state: workflow.State{
-		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: "default", Input: input, Attempt: 1, Edition: t.env.Edition,
-		Logger: slog.New(slog.NewTextHandler(testLog{t.env}, nil)),
+		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: cmp.Or(t.env.Tenant, "default"), Input: input, Attempt: 1, Edition: t.env.Edition,
+		Logger: t.env.logger(),
 	}})
 }
+
+func (e *Env) logger() *slog.Logger { return slog.New(slog.NewTextHandler(testLog{e}, nil)) }
 
 type testLog struct{ *Env }
 
@@ -119,6 +124,9 @@ func (t *task) execute() {
 	out := workflow.Execute(e.Context, wf, t.state(), backend{t, time.Now()})
 	if out.Kind == workflow.Succeeded {
 		t.checkReplay(out.Result)
+	}
+	if blocked, ok := errors.AsType[*workflow.MismatchError](out.Err); ok && out.Detail.Error != "" {
+		e.t.Fatalf("workflow %q would be blocked: %s: %s\n%s", t.workflow, blocked.Reason, out.Detail.Error, out.Detail.Traceback)
 	}
 	if err := cmp.Or(t.diverged, replay.CodeError(out.Err)); err != nil {
 		e.t.Fatalf("workflow %q: %v", t.workflow, err)

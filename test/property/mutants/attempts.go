@@ -44,7 +44,7 @@ func attempts() []mutant {
 			code(readsGo, " || past.Errors+1 < tool.Capabilities.Attempts", ""),
 			test{"./pkg/reconciler", "TestAttemptsEndACallWithoutAnOperator"},
 		},
-		{"attempts: timeout", "a timeout fails a read", code(readsGo, "ended == tools.EndedWithBadResult", `ended != ""`), text},
+		{"attempts: timeout", "a timeout fails a read", code(readsGo, "|| isBug(ended)", `|| ended != ""`), text},
 		{"attempts: data policy", "protected evidence is copied to a result", code(readsGo, "tool.Guard == nil", "true"), text},
 		{"long call: timeout", "a function that timed out counts as ended", code(endingGo, "took >= timeout", "false"), window},
 		{"long call: cancellation", "a cancelled function counts as ended", code(endingGo, "ctx.Err() != nil, ", ""), window},

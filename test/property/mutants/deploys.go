@@ -42,7 +42,7 @@ func deploys() []mutant {
 		},
 		{
 			"deploy: bug", "a bug in a child undoes its ancestors",
-			[]edit{{file: sql + "deploy.sql", old: "  v_root := coalesce(", through: "\n"}},
+			[]edit{{file: "migrations/functions/task/effect.sql", old: "  v_root := coalesce(", through: "\n"}},
 			worker("TestBugInAChildBlocksIfAnAncestorWouldBeUndone"),
 		},
 	}

@@ -40,6 +40,7 @@ __all__ = [
     "Undo",
     "idempotency_key",
     "progress",
+    "safe_id",
     "tenant",
 ]
 
@@ -69,7 +70,7 @@ if _typing.TYPE_CHECKING:
         StepTimeoutError,
     )
     from ._app.reporting import progress
-    from ._app.run import Run
+    from ._app.run import Run, safe_id
     from ._app.steps import Future, Step
     from ._app.tool import Tool
 else:

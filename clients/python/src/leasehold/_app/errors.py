@@ -21,9 +21,20 @@ class PermanentError(LeaseholdError):
             raise leasehold.PermanentError("the order is empty")
     """
 
+    _bug = ""
+
 
 class ArgumentsError(PermanentError):
     """The arguments of a call, or the input of another run, do not fit their types."""
+
+    _bug = "arguments do not fit their types"
+
+
+def permanent_bug(kind: str, text: str) -> PermanentError:
+    """Return a programming error that the library has found. No data rule applies to `kind`, so it quotes no value."""
+    error = PermanentError(text)
+    error._bug = kind
+    return error
 
 
 class RejectedError(LeaseholdError):
@@ -214,20 +225,18 @@ def describe(error: BaseException) -> wire.Raised:
         "message": message[:_MAX_MESSAGE],
         "traceback": format_error(error)[-_MAX_TRACEBACK:],
         "permanent": any(isinstance(part, PermanentError) for part in parts),
-        "bug": _bug_in(error),
+        "bug": bug_in(error),
         "causes": refs,
         "unexplained": len(refs) < len(leaves),
     }
 
 
-def _bug_in(error: BaseException) -> str:
+def bug_in(error: BaseException) -> str:
     """Name the programming error that an exception is, or return "". Any other may have been raised on purpose."""
     if isinstance(error, BaseExceptionGroup):
-        return next(filter(None, map(_bug_in, error.exceptions)), "")
-    if isinstance(error, StepError):
+        return next(filter(None, map(bug_in, error.exceptions)), "")
+    if isinstance(error, StepError | PermanentError):
         return error._bug
-    if isinstance(error, ArgumentsError):
-        return "arguments do not fit their types"
     # Python's own subclasses count, such as ModuleNotFoundError. Those of a library or of the app do not.
     is_bug = isinstance(error, TypeError | AttributeError | NameError | ImportError)
     return type(error).__name__ if is_bug and type(error).__module__ == "builtins" else ""

@@ -2,6 +2,7 @@
 
 Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
 `returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
+Leasehold-Bug marks what it raised as a programming error.
 Leasehold-Per-Tenant says that the function has read its tenant, so a refusal may concern only that tenant.
 """
 
@@ -102,7 +103,10 @@ class Outcomes:
         if self.lookup and isinstance(error, errors.AbsentError):
             return fail(404, "absent", "the lookup found no effect")
         kind = type(error).__name__
-        return self._unknown("raised", f"raised {kind}", _describe(error), _stack(error))
+        response = self._unknown("raised", f"raised {kind}", _describe(error), _stack(error))
+        if errors.bug_in(error):
+            response.headers["Leasehold-Bug"] = "1"
+        return response
 
     def still_running(self) -> Response:
         return self._over_limit("cannot be stopped, and is still running after")

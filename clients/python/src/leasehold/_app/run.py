@@ -14,7 +14,7 @@ from .app import App, Workflow, find_workflow
 from .configured import Catalogue, ConfiguredTool
 from .conversation import Conversation
 from .definition import Undo, call_message
-from .errors import PermanentError, StepError
+from .errors import StepError, permanent_bug
 from .execution import Execution, timeout_id
 from .relay import Relay
 from .request import Origin, Request
@@ -36,7 +36,7 @@ class _Continued(BaseException):
 class Run:
     """A workflow's handle. Each step has an id that is unique in the run. A replay gets its recorded outcome.
 
-    An id has 1 to 128 of the characters `A-Z a-z 0-9 . _ : -`.
+    An id has 1 to 128 of the characters `A-Z a-z 0-9 . _ : -`. Use `safe_id` for one that contains data.
 
     Attributes:
         task_id: The task's id. It is the same in all runs of a task.
@@ -231,7 +231,7 @@ class Run:
             raise TypeError(f"{origin.what}: model must be a name, and local a list of names")
         for field, limit in [("max_turns", max_turns), ("max_tokens", 1 if max_tokens is None else max_tokens)]:
             if type(limit) is not int or not 0 < limit < 2**53:
-                raise PermanentError(f"{origin.what}: {field} must be a positive integer")
+                raise permanent_bug("an option is invalid", f"{origin.what}: {field} must be a positive integer")
         if name in self._conversations:
             self._execution.refuse(
                 origin,
@@ -522,11 +522,23 @@ def _as_id(name: str) -> str:
     return f"{'_'.join(_ID.findall(name))[:80]}-{digest[:16]}"
 
 
+def safe_id(text: str) -> str:
+    """Return the text if it is a valid step id, and otherwise its hash. The result is the same in every release.
+
+    Example:
+        await run.call(leasehold.safe_id(f"remind-{customer}"), remind, customer)
+    """
+    return text if _ID.fullmatch(text) else hashlib.sha256(text.encode(errors="surrogatepass")).hexdigest()[:32]
+
+
 def _check_id(id: object) -> str:
     if not isinstance(id, str):
         raise TypeError(f"the first argument must be a step id, not {type(id).__name__}")
     if not _ID.fullmatch(id):
-        raise PermanentError(f"step id {id[:200]!r} must have 1 to 128 of the characters A-Z a-z 0-9 . _ : -")
+        raise permanent_bug(
+            "a step id is invalid; build it with leasehold.safe_id",
+            f"step id {id[:200]!r} must have 1 to 128 of the characters A-Z a-z 0-9 . _ : -",
+        )
     return id
 
 

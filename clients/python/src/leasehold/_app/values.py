@@ -19,7 +19,7 @@ from pydantic_core import core_schema, to_jsonable_python
 
 from . import exact, wire
 from .annotations import return_annotation
-from .errors import ArgumentsError, PermanentError
+from .errors import ArgumentsError, PermanentError, permanent_bug
 from .notices import warn_once
 
 _MAX_FIELDS = 500
@@ -113,7 +113,7 @@ class Codec:
         try:
             return self.encode_checked(value)
         except MisfitError as error:
-            raise PermanentError(f"{what}: {error}") from None
+            raise permanent_bug("a value does not fit its type or JSON", f"{what}: {error}") from None
 
     def encode_request(self, value: object, what: str) -> Any:
         """Like encode_valid, for the arguments of a call, or the input of another run."""

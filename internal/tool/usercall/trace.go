@@ -1,0 +1,70 @@
+package usercall
+
+import (
+	"net/http/httptrace"
+	"slices"
+	"strings"
+	"sync"
+)
+
+// requestLog follows the HTTP requests of one call.
+//
+// A trace does not say which request an event belongs to, so each event is taken for the newest open request's. That is
+// exact for requests in sequence. Parallel requests that are all answered leave none open, whatever their order.
+type requestLog struct {
+	mu sync.Mutex
+	// open has the requests without a response, oldest first. mu guards it.
+	open []request
+}
+
+type request struct {
+	hasBody, hasKey bool
+	// followed is set if a connection was asked for while the request was open.
+	followed bool
+}
+
+func (l *requestLog) trace() *httptrace.ClientTrace {
+	return &httptrace.ClientTrace{GetConn: l.noteConnect, WroteHeaderField: l.noteHeader, GotFirstResponseByte: l.noteResponse}
+}
+
+func (l *requestLog) noteConnect(string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for i := range l.open {
+		l.open[i].followed = true
+	}
+}
+
+// noteHeader opens a request at its first header. The hooks that follow the write can come after the response.
+func (l *requestLog) noteHeader(name string, values []string) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	name = strings.ToLower(name)
+	if name == "host" || name == ":authority" {
+		l.open = append(l.open, request{})
+	}
+	if len(l.open) == 0 || len(values) == 0 {
+		return
+	}
+	switch r := &l.open[len(l.open)-1]; name {
+	case ":method": // in HTTP/2, no header announces a body of unknown length
+		r.hasBody = slices.Contains([]string{"POST", "PUT", "PATCH"}, values[0])
+	case "content-length", "transfer-encoding":
+		r.hasBody = values[0] != "0"
+	case "idempotency-key", "x-idempotency-key":
+		r.hasKey = true
+	}
+}
+
+func (l *requestLog) noteResponse() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.open = l.open[:max(len(l.open)-1, 0)]
+}
+
+// resentUnanswered reports whether a write was never answered, and another request followed it.
+func (l *requestLog) resentUnanswered() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.open, func(r request) bool { return r.followed && (r.hasBody || r.hasKey) })
+}

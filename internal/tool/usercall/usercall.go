@@ -1,0 +1,62 @@
+// Package usercall guards the calls of function tools and of users' adapters. Their code uses libraries
+// that resend requests by themselves, and that quote credentials in errors.
+package usercall
+
+import (
+	"context"
+	"log/slog"
+	"net/http/httptrace"
+	"slices"
+
+	"github.com/leasehold/leasehold/internal/tool/secret"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// Func is an adapter's call, query or cancellation.
+type Func = func(context.Context, tools.Request) tools.Outcome
+
+// Redacted calls do, and removes from its outcome each [tools.Secret] that it has read.
+func Redacted(ctx context.Context, req tools.Request, do Func) tools.Outcome {
+	ctx, secrets := secret.Track(ctx)
+	o := do(ctx, req)
+	for _, text := range []*string{&o.RemoteID, &o.Detail, &o.OwnDetail, &o.ErrorText} {
+		*text = secrets.Text(*text)
+	}
+	o.Result, o.Answer = secrets.JSON(o.Result), secrets.JSON(o.Answer)
+	return o
+}
+
+const resentDetail = "an HTTP request got no response, and may have taken effect; the tool saw only the outcome of a later request"
+
+// Traced returns the tool's call, with a guard against hidden resends.
+//
+// When a reused connection breaks, net/http sends a request with an idempotency key again, and so do many SDKs.
+// The tool sees only the last error. A 429 then looks like proof that nothing happened, although the first
+// request may have charged the card. Such an outcome becomes unknown.
+//
+// The guard misses a retry after a response, a write with neither a body nor a key, and requests without the call's context.
+func Traced(tool tools.Tool, log *slog.Logger) Func {
+	// The built-in adapters never resend, and need not pay for a trace.
+	if tool.Capabilities.ReadOnly || slices.Contains([]string{"http", "mcp", "exec", "sql"}, tool.Kind) {
+		return tool.Adapter.Call
+	}
+	return func(ctx context.Context, req tools.Request) tools.Outcome {
+		var requests requestLog
+		o := tool.Adapter.Call(httptrace.WithClientTrace(ctx, requests.trace()), req)
+		if !requests.resentUnanswered() {
+			return o
+		}
+		class := tool.Capabilities.Class
+		switch {
+		case o.Kind == tools.NotSent, o.Kind == tools.NotExecuted, o.Kind == tools.Rejected:
+			return tools.Outcome{
+				Kind: tools.Unknown, Detail: resentDetail + ": " + o.Detail, OwnDetail: resentDetail,
+				Answer: o.Answer, RetryAfter: o.RetryAfter, PauseByTenant: o.PauseByTenant,
+			}
+		case o.Kind == tools.Succeeded && class != tools.ClassIdempotencyKey && class != tools.ClassDeterministicID:
+			log.WarnContext(ctx, "a tool without a key went on after an unanswered HTTP request, so its effect may exist twice",
+				"tool", tool.Name, "operation_id", req.OperationID, "advice", "turn off the client's retries, and use sendonce.Client.HTTPClient")
+		}
+		return o
+	}
+}

@@ -1,0 +1,107 @@
+package functool
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"reflect"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/engine"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// input is a tool's input type. It also serves as the tool's settings, which have no keys, because those are all that a worker builds.
+type input[In any] struct{ signature string }
+
+var _ engine.InputType = (*input[int])(nil)
+
+func newInput[In any]() *input[In] {
+	digest := sha256.New()
+	writeShape(digest, reflect.TypeFor[In](), map[reflect.Type]int{})
+	return &input[In]{hex.EncodeToString(digest.Sum(nil)[:8])}
+}
+
+// Signature implements engine.InputType.
+func (i *input[In]) Signature(request json.RawMessage) (string, error) {
+	if _, err := decode[In](withoutSealed(request)); err != nil {
+		return "", err
+	}
+	return i.signature, nil
+}
+
+// writeShape writes what decides which JSON fits t. seen numbers the types that were written, which may contain themselves.
+func writeShape(w io.Writer, t reflect.Type, seen map[reflect.Type]int) {
+	if n, ok := seen[t]; ok {
+		fmt.Fprint(w, n, ";")
+		return
+	}
+	seen[t] = len(seen)
+	if p := reflect.PointerTo(t); p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
+		fmt.Fprint(w, t, " decodes ")
+	}
+	fmt.Fprint(w, t.Kind(), "{")
+	switch t.Kind() {
+	case reflect.Map:
+		writeShape(w, t.Key(), seen)
+		writeShape(w, t.Elem(), seen)
+	case reflect.Pointer, reflect.Slice, reflect.Array:
+		writeShape(w, t.Elem(), seen)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if tag := f.Tag.Get("json"); tag != "-" && (f.IsExported() || f.Anonymous) {
+				name, options, _ := strings.Cut(tag, ",")
+				fmt.Fprintf(w, "%q %q %t ", cmp.Or(name, f.Name), options, f.Anonymous)
+				writeShape(w, f.Type, seen)
+			}
+		}
+	}
+	fmt.Fprint(w, "}")
+}
+
+// withoutSealed replaces each encrypted value with null, which fits any type. The request of a plan or an agent is
+// already encrypted when a worker sees it.
+func withoutSealed(value json.RawMessage) json.RawMessage {
+	if !bytes.Contains(value, []byte(`"$sealed"`)) {
+		return value
+	}
+	var (
+		members map[string]json.RawMessage
+		items   []json.RawMessage
+	)
+	switch _, sealed := protocol.ParseSealed(value); {
+	case sealed:
+		return json.RawMessage("null")
+	case json.Unmarshal(value, &members) == nil:
+		for name, member := range members {
+			members[name] = withoutSealed(member)
+		}
+		value, _ = json.Marshal(members) // they were decoded from JSON
+	case json.Unmarshal(value, &items) == nil:
+		for i, item := range items {
+			items[i] = withoutSealed(item)
+		}
+		value, _ = json.Marshal(items)
+	}
+	return value
+}
+
+// decode refuses unknown fields, so that a misspelled amount does not arrive as zero.
+func decode[In any](body []byte) (in In, err error) {
+	d := json.NewDecoder(bytes.NewReader(body))
+	d.DisallowUnknownFields()
+	d.UseNumber()
+	if err = d.Decode(&in); err == nil {
+		return in, nil
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		err = &protocol.FieldError{Field: wrong.Field, Err: errors.New("wrong type or out of range")}
+	}
+	return in, fmt.Errorf("invalid request: %w", err)
+}

@@ -1,0 +1,35 @@
+package tools
+
+import (
+	"context"
+
+	"github.com/leasehold/leasehold/internal/tool/secret"
+)
+
+// Secret says where a credential is: in an environment variable or in a file. It does not hold the value,
+// so it is safe to print. An adapter's settings can have a field of this type.
+type Secret struct {
+	Env  string `yaml:"value_env"`
+	File string `yaml:"value_file"`
+}
+
+// Validate checks that exactly one field is set. It reads nothing, so [Factory.Describe] may call it.
+func (s Secret) Validate() error {
+	_, err := secret.From(s.Env, s.File)
+	return err
+}
+
+// Read returns the current value, without a file's final newline. An empty value is an error.
+//
+// Read it in each call or query, with that context. A rotated file then takes effect at once, and copies of
+// the value are removed from the result, the evidence and the log of a panic. Values of fewer than six
+// bytes are not removed, nor are encodings other than those of JSON and URLs.
+func (s Secret) Read(ctx context.Context) (string, error) {
+	read, err := secret.From(s.Env, s.File)
+	if err != nil {
+		return "", err
+	}
+	value, err := read()
+	secret.Tracked(ctx).Learn(value)
+	return value, err
+}

@@ -1,0 +1,108 @@
+package workflowtest
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/engine"
+	"github.com/leasehold/leasehold/internal/tool/usercall"
+	"github.com/leasehold/leasehold/pkg/internal/rejection"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// UseTools makes real function tools answer their calls, and sets [Env.FuncTools]. It skips other kinds, so
+// you can pass runner.Program.Tools. Their approvals and once_within apply, and the test's end closes their resources.
+//
+// An unknown outcome is queried or resent as the tool's options allow, in no virtual time. A [Stub] replaces only the
+// function and its query: a request that does not fit the tool's input type is still rejected.
+func (e *Env) UseTools(factories ...tools.Factory) {
+	e.t.Helper()
+	e.FuncTools = true
+	for _, f := range factories {
+		input, isFunction := f.Config().(engine.InputType)
+		if !isFunction {
+			continue
+		}
+		adapter, c, err := f.New(f.Tool, input, tools.Deps{Logger: e.logger(), Edition: e.Edition})
+		if err != nil {
+			e.t.Fatalf("tool %q: %v", f.Tool, err)
+		}
+		if closer, ok := adapter.(io.Closer); ok {
+			e.t.Cleanup(func() { _ = closer.Close() }) // a function tool returns no error
+		}
+		t := e.tool(f.Tool)
+		t.input, t.linked = input, tools.Tool{Name: f.Tool, Kind: f.Kind, Adapter: adapter, Capabilities: c}
+		if c.OnceWithinMS > 0 {
+			e.OnceWithin(f.Tool, c.IntentKey, time.Duration(c.OnceWithinMS)*time.Millisecond)
+		}
+		if c.SetsState {
+			e.SetsState(f.Tool, c.ResourceKey)
+		}
+	}
+}
+
+// misfitError rejects a request that does not fit its function tool.
+type misfitError struct{ reason rejection.Error }
+
+func (e misfitError) Error() string { return string(e.reason) }
+func (e misfitError) Unwrap() error { return e.reason }
+
+// newRequest returns the first attempt of a call.
+func newRequest(id protocol.OperationID, tool string, body json.RawMessage) tools.Request {
+	parts, _ := protocol.ParseOperationID(id) // the engine has built it
+	_, digest, _ := protocol.DigestRequest(body)
+	return tools.Request{OperationID: id, RunID: parts.RunID, StepID: parts.StepID, Tool: tool, Body: body, Digest: digest, Attempt: 1}
+}
+
+// callLinked does what a dispatcher and a reconciler do with a call. It returns what a stub with the same outcome would.
+func (e *Env) callLinked(tool tools.Tool, req tools.Request) (json.RawMessage, error) {
+	ctx, c, call := context.WithoutCancel(e.Context), tool.Capabilities, usercall.Traced(tool, e.logger())
+	o := usercall.Redacted(ctx, req, call)
+	if o.Kind == tools.NotExecuted {
+		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter}
+	}
+	f := tools.Facts{Basis: o.Kind, CoversAll: true, RunLive: true, RetentionLeft: c.Retention(), Delivered: 1}
+	for {
+		step := tools.Converge(c, f)
+		exhaustedRead := c.ReadOnly && c.Attempts > 0 && f.Delivered >= c.Attempts
+		querier, canQuery := tool.Adapter.(tools.Querier)
+		switch {
+		case step.Do == tools.ActionConcludeSucceeded:
+			return o.Result, nil
+		case step.Do == tools.ActionConcludeFailed, exhaustedRead:
+			return nil, rejection.Error(errorOf(o))
+		case step.Attention != "":
+			e.t.Logf("the outcome of step %q is unknown: %s: %s", req.StepID, step.Attention, errorOf(o))
+			return nil, errors.New(errorOf(o))
+		case step.Do == tools.ActionQuery && canQuery:
+			o = usercall.Redacted(ctx, req, querier.Query)
+			f.Asked = o.Kind
+			continue
+		case step.Do == tools.ActionResend:
+			req.Attempt++
+			o = usercall.Redacted(ctx, req, call)
+			f.Basis, f.CoversAll = o.Kind, o.Kind == tools.Rejected && c.KeyCheckedFirst
+			if o.Kind != tools.NotExecuted {
+				f.Delivered++
+			}
+		}
+		f.Asked = ""
+		f.Rounds++
+		if f.Rounds > maxRefusals {
+			return nil, fmt.Errorf("still unknown after %d rounds: %s", maxRefusals, errorOf(o))
+		}
+	}
+}
+
+// errorOf returns the text of a function's error.
+func errorOf(o tools.Outcome) string {
+	var evidence struct{ Error string }
+	_ = json.Unmarshal(o.Answer, &evidence) // not every outcome has one
+	return cmp.Or(evidence.Error, o.Detail)
+}

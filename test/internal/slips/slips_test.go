@@ -1,0 +1,104 @@
+package slips_test
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
+	"github.com/leasehold/leasehold/test/internal/slips"
+	"github.com/leasehold/leasehold/test/lab/labtest"
+)
+
+func TestSlipsOnAWorker(t *testing.T) {
+	t.Parallel()
+	var (
+		s     shop
+		fixed atomic.Bool
+	)
+	w, p := labtest.New(t, &programs), runner.Builtins()
+	p.Tools = s.tools()
+	for i, slip := range slips.Table() {
+		parent, children := slip.Workflows(fixed.Load)
+		p.Workflows = append(p.Workflows, parent)
+		if i == 0 {
+			p.Workflows = append(p.Workflows, children...)
+		}
+		// Ten attempts would take minutes.
+		w.Submit(store.NewTask{TaskID: protocol.TaskID(slip.Name), Workflow: slip.Name, MaxAttempts: 2})
+	}
+	s.start(t, w, p, nil)
+	for _, slip := range slips.Table() {
+		slip.ExpectFirstOutcome(w)
+		s.expectEffects(t, slip.Name, slip.FirstEffects())
+		if slip.Warns != "" && strings.Count(s.logged(), slip.Warns) != 1 {
+			t.Errorf("%s: the log does not have %q once", slip.Name, slip.Warns)
+		}
+	}
+	fixed.Store(true)
+	for _, slip := range slips.Table() {
+		slip.ExpectSuccess(w)
+		s.expectEffects(t, slip.Name, slip.After)
+	}
+}
+
+// kitTest catches the failure and the log of a test under workflowtest.
+type kitTest struct {
+	testing.TB
+	shop
+
+	failure string
+}
+
+func (k *kitTest) Output() io.Writer { return &k.shop }
+
+func (k *kitTest) Fatalf(format string, args ...any) {
+	k.failure = fmt.Sprintf(format, args...)
+	runtime.Goexit()
+}
+
+func runInKit(t *testing.T, slip slips.Slip, edition int, fixed bool) *kitTest {
+	t.Helper()
+	k := &kitTest{TB: t}
+	parent, children := slip.Workflows(func() bool { return fixed })
+	env := workflowtest.New(k, children...)
+	env.Edition = edition
+	env.UseTools(k.tools()...)
+	var running sync.WaitGroup
+	running.Go(func() { _, _ = workflowtest.Run(env, parent, struct{}{}) }) // a failed run shows as a refund
+	running.Wait()
+	return k
+}
+
+func TestSlipsUnderTheKit(t *testing.T) {
+	t.Parallel()
+	for _, slip := range slips.Table() {
+		t.Run(slip.Name, func(t *testing.T) {
+			t.Parallel()
+			k, want := runInKit(t, slip, 2, false), cmp.Or(slip.Kit, slip.Blocks)
+			if !strings.Contains(k.failure, want) || want == "" && k.failure != "" || !strings.Contains(k.logged(), slip.Warns) {
+				t.Errorf("the kit fails with %q, want %q; its log: %s", k.failure, want, k.logged())
+			}
+			if k = runInKit(t, slip, 2, true); k.failure != "" {
+				t.Fatalf("the corrected code fails with %q", k.failure)
+			}
+			k.expectEffects(t, "test", slip.After)
+		})
+	}
+}
+
+func TestKitRefundsAfterABugUnderEditionOne(t *testing.T) {
+	t.Parallel()
+	table := slips.Table()
+	k := runInKit(t, table[slices.IndexFunc(table, func(s slips.Slip) bool { return s.Name == "nil_pointer" })], 1, false)
+	k.expectEffects(t, "test", "refund")
+}
