@@ -127,6 +127,12 @@ deploys: ## Deploy generated edits under waiting runs (DURATION: go on with fres
 	@.ci/setup.sh clients
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite,deploys -count=1 -vet=off -timeout 0 -v -run '^TestDeploys$$' ./test/python
 
+.PHONY: test-checkout
+test-checkout: ## Test examples/checkout, and run its programs through kills, freezes and a rollout
+	@.ci/setup.sh demo
+	go test -C examples/checkout -count=1 -vet=off ./...
+	go test -tags suite -count=1 -vet=off -timeout 30m -v ./test/e2e/checkout
+
 .PHONY: lint
 lint: ## Run go vet, golangci-lint, ShellCheck and actionlint
 	@.ci/setup.sh lint
@@ -152,7 +158,7 @@ docs: ## Build the manual's site in dist/docs/site, and check its links and the 
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run all three tiers, on fresh databases
-	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
+	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos ordinary deploys test-checkout slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: test-rare
 test-rare: ## Run the tests that the build tag release adds, and all product tests with the race detector
