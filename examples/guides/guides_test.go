@@ -51,6 +51,7 @@ func TestWorkflowsDoWhatTheGuidesSay(t *testing.T) {
 		{workflow.Define("pay_twice", payTwice), `"7"`, stopRepeats, `"transfer-7" transfer`},
 		{workflow.Define("remind", remind), `"ann"`, payLate, `5 mail`},
 		{workflow.Define("renew", renew), order, nil, `"transfer-a" transfer`},
+		{workflow.Define("rent", rent), order, nil, `"returned" charge refund`},
 		{workflow.Define("report", report), `"eu"`, nil, `2000`},
 		{workflow.Define("review", review), `"a"`, nil, `false`},
 		{workflow.Define("ship_all", shipAll), orders, nil, `["parcel-1","parcel-1"] ship ship`},
@@ -78,6 +79,16 @@ func TestWorkflowsDoWhatTheGuidesSay(t *testing.T) {
 	}
 }
 
+func TestCancelledRentalIsRefunded(t *testing.T) {
+	t.Parallel()
+	env := setup(t)
+	env.Cancel(time.Hour)
+	_, err := workflowtest.Run(env, workflow.Define("rent", rent), Order{"a", 5})
+	if calls := env.Calls(); err == nil || len(calls) != 2 || calls[1].Tool != "refund" {
+		t.Fatal(calls, err)
+	}
+}
+
 // echoModel answers with the last message.
 type echoModel struct{}
 
@@ -101,11 +112,11 @@ func TestToolsDoWhatTheGuidesSay(t *testing.T) {
 		tool          tools.Factory
 		request, want string
 	}{
-		{shipTool, `{"id": "a"}`, `succeeded "parcel-a"`},
-		{shipTool, `{"id": "nowhere"}`, `rejected {"error":"no such address"}`},
-		{chargeTool, `{"cents": 5}`, `succeeded "payment-5"`},
-		{refundTool, `"payment-5"`, `succeeded "refund-payment-5"`},
-		{transferTool, `{"invoice": "7"}`, `succeeded "transfer-7"`},
+		{ship.Factory(), `{"id": "a"}`, `succeeded "parcel-a"`},
+		{ship.Factory(), `{"id": "nowhere"}`, `rejected {"error":"no such address"}`},
+		{charge.Factory(), `{"cents": 5}`, `succeeded "payment-5"`},
+		{refund.Factory(), `"payment-5"`, `succeeded "refund-payment-5"`},
+		{transfer.Factory(), `{"invoice": "7"}`, `succeeded "transfer-7"`},
 	} {
 		adapter, _, err := c.tool.New(c.tool.Tool, nil, tools.Deps{})
 		if err != nil {

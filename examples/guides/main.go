@@ -11,7 +11,7 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Tools = append(p.Tools, chargeTool, refundTool, shipTool, transferTool)
+	p.Tools = append(p.Tools, charge.Factory(), refund.Factory(), ship.Factory(), transfer.Factory())
 	p.Workflows = append(p.Workflows, checkout,
 		workflow.Define("account", account),
 		workflow.Define("batch", batch),
@@ -22,6 +22,7 @@ func main() {
 		workflow.Define("pay_invoice", payInvoice),
 		workflow.Define("remind", remind),
 		workflow.Define("renew", renew),
+		workflow.Define("rent", rent),
 		workflow.Define("report", report),
 		workflow.Define("review", review),
 		workflow.Define("ship_all", shipAll),

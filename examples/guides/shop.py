@@ -161,12 +161,12 @@ async def remind(run: leasehold.Run, address: str) -> int:
 
 @app.workflow
 async def batch(run: leasehold.Run, orders: list[Order]) -> list[str]:
-    return await run.all(*(run.child(f"order-{order.id}", checkout, order) for order in orders))
+    return await run.all(*(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order) for order in orders))
 
 
 @app.workflow
 async def count_failures(run: leasehold.Run, orders: list[Order]) -> int:
-    children = [await run.start(run.child(f"order-{order.id}", checkout, order)) for order in orders]
+    children = [await run.start(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order)) for order in orders]
     failures = 0
     for child in children:
         try:
@@ -199,3 +199,11 @@ async def renew(run: leasehold.Run, order: Order) -> str:
     if await run.patched("use-transfer"):
         return await transfer(order.id)
     return await charge(order)
+
+
+@app.workflow
+async def rent(run: leasehold.Run, deposit: Order) -> str:
+    await run.call("deposit", charge, deposit)
+    await run.sleep("rental", timedelta(days=7))
+    await run.compensate("deposit")
+    return "returned"

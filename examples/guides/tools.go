@@ -16,7 +16,7 @@ type Order struct {
 	Cents int    `json:"cents"`
 }
 
-var shipTool = functool.New("ship", functool.Options{},
+var ship = functool.Define("ship", functool.Options{},
 	func(ctx context.Context, order Order) (string, error) {
 		parcel, err := provider.Ship(ctx, order.ID)
 		if errors.Is(err, errBadAddress) {
@@ -25,25 +25,21 @@ var shipTool = functool.New("ship", functool.Options{},
 		return parcel, err
 	})
 
-var ship = workflow.Tool[Order, string]{Name: "ship"} // what workflows call
+var charge = functool.Define("charge", functool.Options{}, createCharge).WithQuery(findCharge).WithUndo(refund)
 
-var chargeTool = functool.NewWithQuery("charge", functool.Options{},
-	func(ctx context.Context, order Order) (string, error) {
-		return provider.Charge(ctx, order.Cents, functool.IdempotencyKey(ctx))
-	},
-	func(ctx context.Context, _ Order) (string, error) {
-		payment, err := provider.Find(ctx, functool.IdempotencyKey(ctx))
-		if err == nil && payment == "" {
-			return "", functool.ErrAbsent
-		}
-		return payment, err
-	})
+func createCharge(ctx context.Context, order Order) (string, error) {
+	return provider.Charge(ctx, order.Cents, functool.IdempotencyKey(ctx))
+}
 
-var charge = workflow.Tool[Order, string]{Name: "charge", Compensate: &workflow.Compensation{
-	Tool: "refund", Request: json.RawMessage(`{"$ref": "result#"}`), // or one field: "result#/id"
-}}
+func findCharge(ctx context.Context, _ Order) (string, error) {
+	payment, err := provider.Find(ctx, functool.IdempotencyKey(ctx))
+	if err == nil && payment == "" {
+		return "", functool.ErrAbsent
+	}
+	return payment, err
+}
 
-var refundTool = functool.New("refund",
+var refund = functool.Define("refund",
 	functool.Options{Class: tools.ClassIdempotencyKey, Retention: 24 * time.Hour},
 	func(ctx context.Context, payment string) (string, error) {
 		return provider.Refund(ctx, payment, functool.IdempotencyKey(ctx))
@@ -53,12 +49,10 @@ type Transfer struct {
 	Invoice string `json:"invoice"`
 }
 
-var transferTool = functool.New("transfer",
+var transfer = functool.Define("transfer",
 	functool.Options{IntentKey: "/invoice", OnceWithin: 720 * time.Hour},
 	func(ctx context.Context, in Transfer) (string, error) {
 		return provider.Transfer(ctx, in.Invoice)
 	})
-
-var transfer = workflow.Tool[Transfer, string]{Name: "transfer"}
 
 var mail = workflow.Tool[map[string]string, json.RawMessage]{Name: "mail"}

@@ -43,7 +43,7 @@ func crawl(ctx context.Context, run *workflow.Run, urls []string) ([]int, error)
 func shipAll(ctx context.Context, run *workflow.Run, orders []Order) ([]string, error) {
 	var calls []workflow.Future[string]
 	for _, order := range orders {
-		calls = append(calls, ship.Start(ctx, run, workflow.StepID("ship-"+order.ID), order))
+		calls = append(calls, ship.Start(ctx, run, workflow.SafeID("ship-"+order.ID), order))
 	}
 	return workflow.All(ctx, run, calls...)
 }
@@ -124,7 +124,7 @@ func remind(ctx context.Context, run *workflow.Run, address string) (int, error)
 func batch(ctx context.Context, run *workflow.Run, orders []Order) ([]string, error) {
 	var children []workflow.Future[string]
 	for _, order := range orders {
-		children = append(children, checkout.Start(ctx, run, workflow.StepID("order-"+order.ID), order))
+		children = append(children, checkout.Start(ctx, run, workflow.SafeID("order-"+order.ID), order))
 	}
 	return workflow.All(ctx, run, children...)
 }
@@ -132,7 +132,7 @@ func batch(ctx context.Context, run *workflow.Run, orders []Order) ([]string, er
 func countFailures(ctx context.Context, run *workflow.Run, orders []Order) (int, error) {
 	var children []workflow.Future[string]
 	for _, order := range orders {
-		children = append(children, checkout.Start(ctx, run, workflow.StepID("order-"+order.ID), order))
+		children = append(children, checkout.Start(ctx, run, workflow.SafeID("order-"+order.ID), order))
 	}
 	failures := 0
 	for _, child := range children {
@@ -173,4 +173,14 @@ func renew(ctx context.Context, run *workflow.Run, order Order) (string, error) 
 		return transfer.Call(ctx, run, "transfer", Transfer{Invoice: order.ID})
 	}
 	return charge.Call(ctx, run, "pay", order)
+}
+
+func rent(ctx context.Context, run *workflow.Run, deposit Order) (string, error) {
+	if _, err := charge.Call(ctx, run, "deposit", deposit); err != nil {
+		return "", err
+	}
+	if err := run.Sleep(ctx, "rental", 7*24*time.Hour); err != nil {
+		return "", err
+	}
+	return "returned", run.Compensate(ctx, "deposit")
 }

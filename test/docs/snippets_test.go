@@ -18,7 +18,7 @@ func TestGuidesShowTheCodeOfTheirExample(t *testing.T) {
 	} {
 		page := doctest.Read(t, "../../docs/guides/"+name+".md")
 		for language, files := range map[string]string{"python": "*.py", "go": "*.go", "yaml\ntools:": "*.yaml"} {
-			example := doctest.Read(t, folder+files)
+			example := doctest.Read(t, folder+files) + doctest.Read(t, folder+"../checkout/orders/*.go")
 			blocks := doctest.Blocks(page, language)
 			if len(blocks) == 0 && files != "*.yaml" {
 				t.Errorf("%s shows no %s", name, language)
@@ -27,7 +27,7 @@ func TestGuidesShowTheCodeOfTheirExample(t *testing.T) {
 				// A block can join declarations that are apart in the example.
 				for part := range strings.SplitSeq(block, "\n\n") {
 					if !strings.Contains(example, strings.TrimSpace(part)+"\n") {
-						t.Errorf("examples/guides lacks these lines of %s:\n%s", name, part)
+						t.Errorf("the examples lack these lines of %s:\n%s", name, part)
 					}
 				}
 			}
