@@ -206,7 +206,7 @@ func TestApprovalByFilterSkipsPossibleDuplicates(t *testing.T) {
 	}
 }
 
-func TestApprovalByFilterSkipsUndosAndRetries(t *testing.T) {
+func TestApprovalByFilterSkipsUndosAndAmendedRetries(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	for _, via := range []string{"cli", "remote-cli"} {
@@ -217,6 +217,11 @@ func TestApprovalByFilterSkipsUndosAndRetries(t *testing.T) {
 		s.expect("cli", "operation deny --reason replaced "+string(sameRun[0]), 200)
 		s.rewrite(`UPDATE leasehold.tool_operations SET amended_version = 2 WHERE operation_id = '` + string(sameRun[0]) + `'`)
 		s.rewrite(fmt.Sprintf(`UPDATE leasehold.agent_runs SET resumed_from = '%s' WHERE run_id = '%s'`, s.Column(first, "run_id"), s.Column(retry, "run_id")))
+		// This retry has a child in which a request was amended.
+		amended, child := s.Plan(via, approvalTool, `7`)[0], s.Plan("other", approvalTool, `8`)[0]
+		s.rewrite(fmt.Sprintf(`UPDATE leasehold.agent_runs SET resumed_from = '%[1]s' WHERE run_id = '%[2]s';
+		  INSERT INTO leasehold.child_tasks (task_id, parent_run_id) SELECT task_id, '%[2]s' FROM leasehold.agent_runs WHERE run_id = '%[3]s';
+		  INSERT INTO leasehold.amended_steps VALUES ('%[3]s', 'step')`, s.Column(undo, "run_id"), s.Column(amended, "run_id"), s.Column(child, "run_id")))
 		explained := s.Plan(via, approvalTool, `6`)[0]
 		s.Exec(`SELECT leasehold.hold_for_approval($1, 'denied', now())`, string(explained))
 		s.expect(via, "operation approve --reason outage --tool "+via, 409, "amendment")
@@ -224,7 +229,8 @@ func TestApprovalByFilterSkipsUndosAndRetries(t *testing.T) {
 		s.expectDecisions(sameRun[1], "prepared")
 		s.expectDecisions(explained, "prepared")
 		s.expectDecisions(undo, "prepared")
-		s.expectDecisions(retry, "prepared")
+		s.expectDecisions(retry, "approve prepared")
+		s.expectDecisions(amended, "prepared")
 	}
 }
 

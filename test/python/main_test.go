@@ -12,7 +12,7 @@ import (
 )
 
 // programs builds leasehold, or any other program, on first use.
-var programs = lab.Programs{Extra: []string{"./test/python/internal/goworker"}}
+var programs = lab.Programs{Extra: []string{"./test/python/internal/goworker", "./test/python/internal/gotools"}}
 
 func TestMain(m *testing.M) { os.Exit(labtest.Run(m, &programs)) }
 

@@ -68,7 +68,7 @@ func writeShape(w io.Writer, t reflect.Type, seen map[reflect.Type]int) {
 // withoutSealed replaces each encrypted value with null, which fits any type. The request of a plan or an agent is
 // already encrypted when a worker sees it.
 func withoutSealed(value json.RawMessage) json.RawMessage {
-	if !bytes.Contains(value, []byte(`"$sealed"`)) {
+	if !protocol.HoldsSealed(value) {
 		return value
 	}
 	var (

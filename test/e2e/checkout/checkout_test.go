@@ -50,7 +50,7 @@ func setup(t *testing.T) (f *fixture, bin string) {
 	return f, bin
 }
 
-func urlOf(p *lab.Process) string { return "http://" + p.AwaitLog(`listening on (\S+)`) }
+func urlOf(p *lab.Process) string { return "http://" + p.AwaitLog(`127\.0\.0\.1:\d+`) }
 
 func (f *fixture) must(err error) {
 	f.t.Helper()
@@ -104,9 +104,8 @@ func orderOf(n int) (card, country, events string) {
 	return "pm_card_visa", "DE", "charged"
 }
 
-// place posts ten orders, each twice, and returns while Stripe is answering a charge.
-func (f *fixture) place() {
-	charged := f.stripe.Count("charged")
+// post sends ten orders, each twice.
+func (f *fixture) post() {
 	for i := range 20 {
 		n := f.orders + i/2
 		card, country, _ := orderOf(n)
@@ -122,8 +121,16 @@ func (f *fixture) place() {
 		}
 	}
 	f.orders += 10
+}
+
+// place posts orders, and returns while Stripe is answering a charge.
+func (f *fixture) place() {
+	charged := f.stripe.Count("charged")
+	f.post()
 	f.Within(2*lab.Limit, 20*time.Millisecond, "a card is charged", func() bool { return f.stripe.Count("charged") > charged })
 }
+
+const refusals = `leasehold.operation_journal WHERE evidence @> '{"answer": {"status": 409}}'`
 
 func (f *fixture) count(from string) int64 { return f.Number(`SELECT count(*) FROM ` + from) }
 
@@ -134,10 +141,15 @@ func TestOrdersSurviveFaultsAndARollout(t *testing.T) {
 	for i := range f.replicas {
 		f.start(i, old)
 	}
-	for i := range f.replicas {
+	// One replica may have all the work, so each role also loses both at once.
+	for _, victims := range [][]int{{0, 3}, {1, 4}, {2, 5}, {0}, {1}, {2}} {
 		f.place()
-		f.replicas[i].Kill()
-		f.start(i, old)
+		for _, i := range victims {
+			f.replicas[i].Kill()
+		}
+		for _, i := range victims {
+			f.start(i, old)
+		}
 	}
 	// One replica of each role stays frozen past its leases and claims. It wakes beside the next release.
 	f.place()
@@ -149,12 +161,11 @@ func TestOrdersSurviveFaultsAndARollout(t *testing.T) {
 	// Workers go first, so that old senders get new requests.
 	for i := range roles {
 		f.start(i, next)
-		f.place()
+		f.post()
 		f.replicas[i+len(roles)].Terminate()
 		f.start(i+len(roles), next)
-		if i > 0 {
-			f.place()
-		}
+		f.post()
+		f.Until("an old sender meets the new field", func() bool { return f.count(refusals) > 0 })
 	}
 	f.Within(2*lab.Limit, time.Second, "the freeze ends", func() bool { return time.Now().After(thaw) })
 	for i := range roles {
@@ -192,7 +203,7 @@ func (f *fixture) judge() {
 		"throttled requests": int64(f.stripe.Count("throttled")),
 		"lost leases":        f.count(`leasehold.lease_journal WHERE previous_owner IS NOT NULL`),
 		"expired claims":     f.count(`leasehold.operation_journal WHERE kind = 'expire'`),
-		"refused new fields": f.count(`leasehold.operation_journal WHERE evidence @> '{"answer": {"status": 409}}'`),
+		"refused new fields": f.count(refusals),
 	} {
 		f.t.Logf("%s: %d", what, n)
 		if n == 0 {

@@ -2,6 +2,7 @@ package slips_test
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"runtime"
@@ -14,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 	"github.com/leasehold/leasehold/test/internal/slips"
 	"github.com/leasehold/leasehold/test/lab/labtest"
@@ -43,6 +45,9 @@ func TestSlipsOnAWorker(t *testing.T) {
 		if slip.Warns != "" && strings.Count(s.logged(), slip.Warns) != 1 {
 			t.Errorf("%s: the log does not have %q once", slip.Name, slip.Warns)
 		}
+	}
+	if t.Failed() {
+		return
 	}
 	fixed.Store(true)
 	for _, slip := range slips.Table() {
@@ -101,4 +106,24 @@ func TestKitRefundsAfterABugUnderEditionOne(t *testing.T) {
 	table := slips.Table()
 	k := runInKit(t, table[slices.IndexFunc(table, func(s slips.Slip) bool { return s.Name == "nil_pointer" })], 1, false)
 	k.expectEffects(t, "test", "refund")
+}
+
+func TestKitFailsForAnUndoThatItsToolRejects(t *testing.T) {
+	t.Parallel()
+	k := &kitTest{TB: t}
+	env := workflowtest.New(k)
+	env.UseTools(k.tools()...)
+	workflowtest.Stub(env, "refund", func(struct{}) (string, error) { return "refunded", nil })
+	charge := workflow.Tool[slips.Item, slips.Item]{Name: "charge", Compensate: &workflow.Compensation{Tool: "refund", Request: struct{ Title string }{}}}
+	var running sync.WaitGroup
+	running.Go(func() {
+		_, _ = workflowtest.Run(env, workflow.Define("w", func(ctx context.Context, run *workflow.Run, in slips.Item) (slips.Item, error) {
+			out, err := charge.Call(ctx, run, "pay", in)
+			return out, workflow.Fail(err)
+		}), slips.Item{})
+	})
+	running.Wait()
+	if !strings.Contains(k.failure, `unknown field "Title"`) {
+		t.Errorf("the kit fails with %q", k.failure)
+	}
 }

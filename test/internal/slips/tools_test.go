@@ -9,8 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -179,34 +177,21 @@ func TestNewFieldWaitsForASenderOfItsRelease(t *testing.T) {
 	}
 }
 
-// The kit parks a run at each wait, so only a worker can be inside a call when its errgroup is cancelled.
-func TestErrgroupCancelsNoCall(t *testing.T) {
+func TestUndoWaitsForASenderThatKnowsItsResult(t *testing.T) {
 	t.Parallel()
 	var s shop
-	ship := functool.Define("ship", functool.Options{}, s.act)
-	registered := make(chan struct{})
-	var executions atomic.Int32
-	p := s.afterCharge(func(ctx context.Context, run *workflow.Run, in slips.Item) error {
-		group, ctx := errgroup.WithContext(ctx)
-		group.Go(func() error {
-			_, err := ship.Call(ctx, run, "a", in)
-			return err
-		})
-		if executions.Add(1) == 1 {
-			<-registered
-			group.Go(func() error { return run.Sleep(ctx, "beside", 0) })
-		}
-		return group.Wait()
-	})
+	p := s.afterCharge(func(context.Context, *workflow.Run, slips.Item) error { return workflow.Fail(nil) })
 	w := labtest.New(t, &programs)
-	s.start(t, w, p, nil, runner.RoleDispatcher)
-	p.Tools = s.tools()
 	s.start(t, w, p, nil, runner.RoleWorker)
-	run := submit(w, "order", "true")
-	w.UntilOp(lab.OpID(run, "a"), protocol.OperationPrepared)
-	close(registered)
-	w.Until("the run is tried again", func() bool { return executions.Load() > 1 })
+	// The charge is of the next release, while the worker and the refund are not.
+	p.Tools = append(s.tools()[1:], functool.New("charge", functool.Options{}, func(context.Context, slips.Item) (map[string]bool, error) {
+		return map[string]bool{"Gift": true}, nil
+	}))
 	s.start(t, w, p, nil, runner.RoleDispatcher)
-	w.UntilRun(run, protocol.RunSucceeded)
-	s.expectEffects(t, "order", "a")
+	submit(w, "order", "true")
+	const status = `SELECT min(status) FROM leasehold.tool_operations WHERE tool_name = 'refund' AND status IN ('unknown', 'failed_final')`
+	w.Until("the refund is answered", func() bool { return w.Text(status) != "null" })
+	if got := w.Text(status); got != "unknown" {
+		t.Errorf("the refund is %s", got)
+	}
 }

@@ -1,0 +1,134 @@
+package usercall_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/tool/usercall"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/sendonce"
+)
+
+// adapter makes some requests, and reports kind whatever became of them.
+type adapter struct {
+	kind     tools.Kind
+	requests func(context.Context)
+}
+
+func (a adapter) Call(ctx context.Context, _ tools.Request) tools.Outcome {
+	a.requests(ctx)
+	return tools.Outcome{Kind: a.kind}
+}
+
+// service drops the first request for /lost, and answers those for /pair only in twos.
+type service struct {
+	t      *testing.T
+	url    string
+	client *http.Client
+}
+
+func startService(t *testing.T, client string) service {
+	t.Helper()
+	var lost atomic.Bool
+	pair := make(chan struct{})
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		_, _ = io.Copy(io.Discard, r.Body)
+		if r.URL.Path == "/lost" && !lost.Swap(true) {
+			panic(http.ErrAbortHandler)
+		}
+		if r.URL.Path == "/pair" {
+			select {
+			case pair <- struct{}{}:
+			case <-pair:
+			case <-t.Context().Done():
+			}
+		}
+		w.WriteHeader(http.StatusTooManyRequests)
+	}))
+	server.EnableHTTP2 = strings.HasSuffix(client, "2")
+	server.StartTLS()
+	t.Cleanup(server.Close)
+	s := service{t, server.URL, server.Client()}
+	if transport, ok := s.client.Transport.(*http.Transport); ok && strings.HasPrefix(client, "sendonce") {
+		s.client = sendonce.New(sendonce.Options{TLS: transport.TLSClientConfig, HTTP2: server.EnableHTTP2}).HTTPClient()
+	}
+	return s
+}
+
+// send makes a request such as "POST /lost body".
+func (s service) send(ctx context.Context, request string) {
+	words := append(strings.Fields(request), "")
+	body := map[string]io.Reader{"body": strings.NewReader("x"), "stream": io.MultiReader(strings.NewReader("x"))}[words[2]]
+	req, err := http.NewRequestWithContext(ctx, words[0], s.url+words[1], body)
+	if err != nil {
+		s.t.Error(err)
+		return
+	}
+	if words[2] == "key" {
+		req.Header.Set("Idempotency-Key", "k")
+	}
+	if resp, err := s.client.Do(req); err == nil {
+		_ = resp.Body.Close()
+	}
+}
+
+func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
+	t.Parallel()
+	const retried = "POST /lost body, POST /lost body"
+	for _, c := range []struct {
+		name, requests string
+		said, want     tools.Kind
+		capabilities   tools.Capabilities
+		warns          bool
+	}{
+		{name: "throttled retry", requests: retried, said: tools.NotExecuted, want: tools.Unknown},
+		{name: "rejected retry", requests: "POST /lost stream, POST / stream", said: tools.Rejected, want: tools.Unknown},
+		{name: "key without a body", requests: "DELETE /lost key, DELETE / key", said: tools.NotSent, want: tools.Unknown},
+		{name: "answered writes", requests: "POST / body, POST / body", said: tools.Rejected, want: tools.Rejected},
+		{name: "lost read", requests: "GET /lost, POST / body", said: tools.Rejected, want: tools.Rejected},
+		{name: "lost token request", requests: "POST /lost body", said: tools.NotSent, want: tools.NotSent},
+		{name: "read-only", requests: retried, said: tools.Rejected, want: tools.Rejected, capabilities: tools.Capabilities{ReadOnly: true}},
+		{name: "success", requests: retried, said: tools.Succeeded, want: tools.Succeeded, warns: true},
+		{name: "keyed success", requests: retried, said: tools.Succeeded, want: tools.Succeeded, capabilities: tools.Capabilities{Class: tools.ClassIdempotencyKey}},
+	} {
+		for _, client := range []string{"http1", "http2", "sendonce1", "sendonce2"} {
+			t.Run(fmt.Sprint(c.name, " by ", client), func(t *testing.T) {
+				t.Parallel()
+				s := startService(t, client)
+				tool := tools.Tool{Capabilities: c.capabilities, Adapter: adapter{c.said, func(ctx context.Context) {
+					for request := range strings.SplitSeq(c.requests, ", ") {
+						s.send(ctx, request)
+					}
+				}}}
+				var log strings.Builder
+				o := usercall.Traced(tool, slog.New(slog.NewTextHandler(&log, nil)))(t.Context(), tools.Request{})
+				if o.Kind != c.want || (log.Len() > 0) != c.warns || o.Kind == tools.Unknown && !strings.Contains(o.OwnDetail, "no response") {
+					t.Errorf("the outcome is %+v, want %s; the log is %q", o, c.want, &log)
+				}
+			})
+		}
+	}
+}
+
+func TestAnsweredParallelWritesKeepTheirRejection(t *testing.T) {
+	t.Parallel()
+	s := startService(t, "http1")
+	tool := tools.Tool{Adapter: adapter{tools.Rejected, func(ctx context.Context) {
+		var requests sync.WaitGroup
+		for range 8 {
+			requests.Go(func() { s.send(ctx, "POST /pair body") })
+		}
+		requests.Wait()
+	}}}
+	if o := usercall.Traced(tool, nil)(t.Context(), tools.Request{}); o.Kind != tools.Rejected {
+		t.Errorf("the outcome is %+v", o)
+	}
+}

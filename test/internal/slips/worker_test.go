@@ -1,0 +1,106 @@
+package slips_test
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"testing"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/tools/functool"
+	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/test/internal/slips"
+	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
+)
+
+// The kit parks a run at each wait, so only a worker can be inside a call when its errgroup is cancelled.
+func TestErrgroupCancelsNoCall(t *testing.T) {
+	t.Parallel()
+	var s shop
+	ship := functool.Define("ship", functool.Options{}, s.act)
+	registered := make(chan struct{})
+	var executions atomic.Int32
+	p := s.afterCharge(func(ctx context.Context, run *workflow.Run, in slips.Item) error {
+		group, ctx := errgroup.WithContext(ctx)
+		group.Go(func() error {
+			_, err := ship.Call(ctx, run, "a", in)
+			return err
+		})
+		if executions.Add(1) == 1 {
+			<-registered
+			group.Go(func() error { return run.Sleep(ctx, "beside", 0) })
+		}
+		return group.Wait()
+	})
+	w := labtest.New(t, &programs)
+	s.start(t, w, p, nil, runner.RoleDispatcher)
+	p.Tools = s.tools()
+	s.start(t, w, p, nil, runner.RoleWorker)
+	run := submit(w, "order", "true")
+	w.UntilOp(lab.OpID(run, "a"), protocol.OperationPrepared)
+	close(registered)
+	w.Until("the run is tried again", func() bool { return executions.Load() > 1 })
+	s.start(t, w, p, nil, runner.RoleDispatcher)
+	w.UntilRun(run, protocol.RunSucceeded)
+	s.expectEffects(t, "order", "a")
+}
+
+// runOrder starts all roles, and a task "order" that calls next after an undoable charge.
+func (s *shop) runOrder(t *testing.T, next func(context.Context, *workflow.Run, slips.Item) error) *lab.World {
+	t.Helper()
+	w, p := labtest.New(t, &programs), s.afterCharge(next)
+	p.Tools = s.tools()
+	submit(w, "order", "true")
+	s.start(t, w, p, nil)
+	return w
+}
+
+func TestConcurrentUseKeepsItsAttempts(t *testing.T) {
+	t.Parallel()
+	var executions atomic.Int32
+	w := new(shop).runOrder(t, func(ctx context.Context, run *workflow.Run, _ slips.Item) (err error) {
+		if executions.Add(1) == 1 {
+			_, err = workflow.Do(ctx, run, "outer", func(ctx context.Context) (int, error) { return 0, run.Sleep(ctx, "inner", 0) })
+		}
+		return err
+	})
+	slips.Slip{Name: "order"}.ExpectFirstOutcome(w)
+}
+
+// A worker returns this error only after five minutes of waiting for the tool.
+func TestUnknownToolIsABug(t *testing.T) {
+	t.Parallel()
+	w := new(shop).runOrder(t, func(context.Context, *workflow.Run, slips.Item) error { return workflow.Fail(workflow.ErrUnknownTool) })
+	slips.Slip{Name: "order", Blocks: "a tool that no process has"}.ExpectFirstOutcome(w)
+}
+
+func TestCorrectedIDIsNotSentAfterItsFallback(t *testing.T) {
+	t.Parallel()
+	var (
+		s           shop
+		fixed, done atomic.Bool
+	)
+	ship := workflow.Tool[slips.Item, slips.Item]{Name: "ship"}
+	w := s.runOrder(t, func(ctx context.Context, run *workflow.Run, in slips.Item) error {
+		id := workflow.StepID("New York")
+		if fixed.Load() {
+			id = workflow.SafeID("New York")
+			defer done.Store(true)
+		}
+		_, err := ship.Start(ctx, run, id, in).Get(ctx)
+		if err != nil {
+			in.Name = "fallback"
+			_, failed := ship.Call(ctx, run, "fallback", in)
+			return errors.Join(err, failed)
+		}
+		return nil
+	})
+	slips.Slip{Name: "order", Blocks: "a step id is invalid"}.ExpectFirstOutcome(w)
+	fixed.Store(true)
+	w.Until("the corrected code has run", done.Load)
+	s.expectEffects(t, "order", "fallback")
+}
