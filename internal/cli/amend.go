@@ -22,7 +22,7 @@ func (e *env) operationAmend() *cobra.Command {
 		Long: `Replace the request of a prepared operation. One transaction cancels it and
 creates the next effect version with the new request. The run waits for the new
 operation, which needs its own approval if the old one did. Operations that have
-been sent cannot be amended, except a call of a Python tool of which no attempt
+been sent cannot be amended, except a call of a function tool of which no attempt
 was executed.
 
 A configured database takes precedence over LEASEHOLD_SERVER, but not --server.`,

@@ -24,6 +24,8 @@ func (s Secret) Validate() error {
 // Read it in each call or query, with that context. A rotated file then takes effect at once, and copies of
 // the value are removed from the result, the evidence and the log of a panic. Values of fewer than six
 // bytes are not removed, nor are encodings other than those of JSON and URLs.
+//
+// With the context of a workflow or its step, the value is removed only from errors.
 func (s Secret) Read(ctx context.Context) (string, error) {
 	read, err := secret.From(s.Env, s.File)
 	if err != nil {

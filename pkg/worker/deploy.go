@@ -56,7 +56,7 @@ func (e *execution) IsLastAttempt() bool {
 // BlocksOnBug reports whether a programming error must block the run instead of failing it.
 func (e *execution) BlocksOnBug() bool {
 	// A call that is still in the buffer may have an undo too.
-	return e.Flush() == nil && e.session.Load().blocksOnBug()
+	return e.flush() == nil && e.session.Load().blocksOnBug()
 }
 
 // blocksOnBug is true under edition 2 if the run's failure could start an undo. If the answer cannot be read,

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -52,6 +53,7 @@ var errGoexit = errors.New("workflow called runtime.Goexit")
 // A stopped execution takes precedence over a replay violation, and both take
 // precedence over the workflow's return value.
 func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (out Outcome) {
+	ctx, _ = secret.Track(ctx)
 	run, err := newRun(ctx, wf, state, backend)
 	if err != nil {
 		return Outcome{Kind: Retry, Err: err}
@@ -60,6 +62,7 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 		return out
 	}
 	result, err := invoke(ctx, wf, run)
+	err = run.withoutSecrets(err)
 	stopped, misuse := run.close()
 	defer run.addDetail(&out)
 	if state.DryRun && !run.busy.Load() {

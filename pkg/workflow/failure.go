@@ -16,12 +16,12 @@ type stepFailure struct {
 	journaled bool
 	// expiry is set if a durable deadline caused the failure.
 	expiry *expiry
-	// actions is Run.actions at the time.
-	actions int
+	// actions is Run.actions at the time, and stepsTaken the number of steps that the code had reached.
+	actions, stepsTaken int
 }
 
 func (r *Run) addFailure(f stepFailure) {
-	f.actions = r.actions
+	f.actions, f.stepsTaken = r.actions, len(r.used)
 	r.failures = append(r.failures, f)
 	r.sequels.mark(f.steps...)
 }
@@ -36,6 +36,7 @@ func (r *Run) fail(id protocol.StepID, err error) error {
 		// continue.
 		return r.recordStop(&Stopped{Cause: cause})
 	}
+	err = r.withoutSecrets(err)
 	n := note{step: id, Error: recordError(err, 0, encodeFields)}
 	if depth := r.deadlines.passed(); depth > 0 {
 		if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Cause(r.deadlines.scopes[depth-1].ctx)) {
@@ -68,7 +69,7 @@ func (r *Run) mergeFailures(from int) {
 	if len(r.failures)-from < 2 {
 		return
 	}
-	merged := stepFailure{journaled: true, actions: r.actions}
+	merged := stepFailure{journaled: true, actions: r.actions, stepsTaken: len(r.used)}
 	for _, f := range r.failures[from:] {
 		merged.steps, merged.errs = append(merged.steps, f.steps...), append(merged.errs, f.errs...)
 		merged.expiry, merged.actions = cmp.Or(merged.expiry, f.expiry), min(merged.actions, f.actions)

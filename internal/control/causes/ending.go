@@ -22,7 +22,7 @@ func endingOf(o dbquery.OperationFacts) string {
 	case endedWithBadResult:
 		return " (its function returned a value that cannot be stored)"
 	case endedWithBug:
-		return " (the tool has a bug)"
+		return " (its function ended in a programming error)"
 	case endedWithError:
 		if o.ReadOnly || o.MaxAttempts > 0 {
 			return " (the tool reported an error)"

@@ -25,31 +25,31 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 		return cause(store.CauseLimit, "call to "+o.Tool+" is stopped by an interrupt or an earlier failed write", "A worker of this release withdraws it. Check that one runs.")
 	case o.Misfit:
 		return cause(store.CauseLimit, "call to "+o.Tool+" does not fit a new input_schema",
-			"The call is sent if that schema is withdrawn. Otherwise amend the request (leasehold operation amend), or cancel the run.")
+			"The call is sent if that schema is withdrawn. Otherwise amend the request (leasehold operation amend)"+orCancel(f))
 	case o.Hold == "repeat" && windowDisputed:
 		return cause(store.CauseLimit, "call to "+o.Tool+" waits as a repeat until the processes agree on once_within",
 			"The call is sent if that rule ends, and stopped if all processes get it.")
 	case o.Hold == "rule":
 		return cause(store.CauseLimit, "call to "+o.Tool+" has no usable value for the intent or resource under the rules in force",
-			"Finish or reverse the rollout (see leasehold tool list), amend the request with the missing or encrypted value, or cancel the run.")
+			"Finish or reverse the rollout (see leasehold tool list), amend the request with the missing or encrypted value"+orCancel(f))
 	case o.NeedsApproval:
 		c := cause(store.CauseApproval, "call to "+o.Tool+" needs approval", "Approve or deny the operation.")
 		c.AskedBy = AskedBy(f.Creators)
 		return c
 	case unknown && o.Attention != "":
-		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention+endingOf(o), reviewAdvice(o)+endingAdvice(o))
+		return cause(store.CauseReview, "call to "+o.Tool+" needs manual review: "+o.Attention+endingOf(o), reviewAdvice(f, o)+endingAdvice(o))
 	case o.Pause.ByOperator && o.Pause.Until.After(f.Now):
 		return cause(store.CausePaused, "tool "+o.Tool+" is paused by "+o.Pause.Reason, "Resume the tool, or wait for the end of its pause.")
 	case f.Gate == "open" && !o.DueAt.IsZero() && f.Now.Sub(later(o.DueAt, o.Pause.Until)) >= patience:
 		return newCause(store.CauseNoReconciler, later(o.DueAt, o.Pause.Until), "no reconciler has checked the call to "+o.Tool,
 			"Check that a reconciler runs, has this tool and keeps up.")
 	case unknown && f.Gate == "open" && o.Describes == "" && isRefusedAlone(o):
-		return cause(store.CauseRetrying, resendSummary(o), resendAdvice(o))
+		return cause(store.CauseRetrying, resendSummary(o), resendAdvice(f, o))
 	case o.Status == protocol.OperationDispatching, unknown && o.Basis == "in_progress" && f.Now.Sub(o.Since) < longJob:
 		return nil
 	case unknown && o.Basis == "in_progress":
 		return cause(store.CauseNoProgress, "call to "+o.Tool+" has been in progress for "+age(f.Now, o.Since),
-			"Check the job at the remote service, or cancel the run.")
+			"Check the job at the remote service"+orCancel(f))
 	case f.Gate != "open":
 		return cause(store.CausePaused, "the gate stops calls to "+o.Tool, "Open the gate.")
 	case unknown && (o.Basis == "not_sent" || o.Basis == "not_executed"):
@@ -75,7 +75,15 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
 }
 
-func reviewAdvice(o dbquery.OperationFacts) string {
+// orCancel ends a sentence of advice. It offers no cancellation of an undo, which would leave the effect in place.
+func orCancel(f dbquery.RunFacts) string {
+	if f.Workflow == "compensation" {
+		return "."
+	}
+	return ", or cancel the run."
+}
+
+func reviewAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
 	const resolve = "Find out at the remote service whether the call took effect, and resolve the operation."
 	switch {
 	case o.Ended == endedWithBadResult:
@@ -85,7 +93,7 @@ func reviewAdvice(o dbquery.OperationFacts) string {
 	case o.Ended == endedWithBug:
 		return "Find out at the remote service what the function did before its error. If the call took effect, resolve the operation. Otherwise resend it after the fix."
 	case isRefusedAlone(o) && !o.DueAt.IsZero():
-		return resolve + " It is still resent. " + resendAdvice(o)
+		return resolve + " It is still resent. " + resendAdvice(f, o)
 	}
 	return resolve
 }

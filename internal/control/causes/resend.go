@@ -40,9 +40,10 @@ func resendSummary(o dbquery.OperationFacts) string {
 }
 
 // resendAdvice names a rule that matches the body too. The status alone also stands for faults that pass.
-func resendAdvice(o dbquery.OperationFacts) string {
+func resendAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
 	if isOfOtherRelease(o) {
-		return "The call is sent once the tools' process has the caller's signature. Otherwise amend the request (leasehold operation amend), or cancel the run."
+		return "The call is sent once the tools' process has the caller's signature. So finish the rollout, or deploy a tool that has the request's fields. " +
+			"If no attempt has run the function, you can amend the request instead (leasehold operation amend)."
 	}
 	if o.HasSignature && o.Basis == "in_progress" {
 		return "An earlier attempt is still running in the Python app. If its calls need longer, raise the tool's timeout setting."
@@ -51,5 +52,5 @@ func resendAdvice(o dbquery.OperationFacts) string {
 	if o.ResponseStatus != 0 && !o.ResponseHidden {
 		rule = fmt.Sprintf("a rule to the answers of an HTTP tool: {status: [%d], contains: [TEXT OF THE BODY], means: rejected}", o.ResponseStatus)
 	}
-	return "Fix what the response names, or cancel the run. If it is a final refusal without any effect, add " + rule + "."
+	return "Fix what the response names" + orCancel(f) + " If it is a final refusal without any effect, add " + rule + "."
 }

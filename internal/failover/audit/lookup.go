@@ -280,7 +280,12 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 		return outcome
 	}
 	l.unanswered[name]++
-	l.failed = errors.Join(l.failed, fmt.Errorf("tool %s: query %s: %s", name, l.finding.Operation, outcome.Detail))
+	// An audit stores no evidence, so only this message can show a function's error. A data policy may hide that text.
+	var evidence struct{ Error string }
+	if l.tool.Guard == nil {
+		_ = json.Unmarshal(outcome.Answer, &evidence) // not every adapter has this member
+	}
+	l.failed = errors.Join(l.failed, fmt.Errorf("tool %s: query %s: %s", name, l.finding.Operation, cmp.Or(evidence.Error, outcome.Detail)))
 	return outcome
 }
 

@@ -25,3 +25,9 @@ func (r *Redactor) LearnFrom(other *Redactor) {
 		r.Learn(secret)
 	}
 }
+
+// IsEmpty reports whether r knows no secret.
+func (r *Redactor) IsEmpty() bool {
+	plain, _ := r.secrets()
+	return len(plain) == 0
+}

@@ -35,13 +35,25 @@ type caller[In, Out any] struct {
 
 func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
 
+// closeTimeout lets a process exit although a pool waits for a connection that its tool has leaked.
+const closeTimeout = 5 * time.Second
+
 func (c caller[In, Out]) Close() error {
-	c.resources.releaseAll()
-	return nil
+	closed := make(chan struct{})
+	go func() {
+		defer close(closed)
+		c.resources.releaseAll()
+	}()
+	select {
+	case <-closed:
+		return nil
+	case <-time.After(closeTimeout):
+		return fmt.Errorf("a resource has not closed within %s", closeTimeout)
+	}
 }
 
 func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outcome {
-	in, err := decode[In](req.Body)
+	in, err := decodeRequest[In](req)
 	switch {
 	case err != nil && req.Signature != "" && req.Signature != c.signature:
 		return otherSignature(err)
@@ -81,9 +93,9 @@ type querier[In, Out any] struct {
 }
 
 func (q querier[In, Out]) Query(ctx context.Context, req tools.Request) tools.Outcome {
-	in, err := decode[In](req.Body)
+	in, err := decodeRequest[In](req)
 	if err != nil {
-		return failure(tools.Unknown, err)
+		return failure(tools.Unknown, fmt.Errorf("only a release whose input type fits can look this call up: %w", err))
 	}
 	out := q.invoke(ctx, q.query, req, in)
 	if out.Kind == tools.NotExecuted { // that describes the query, not the call

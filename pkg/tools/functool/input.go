@@ -11,10 +11,12 @@ import (
 	"fmt"
 	"io"
 	"reflect"
+	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // input is a tool's input type. It also serves as the tool's settings, which have no keys, because those are all that a worker builds.
@@ -90,6 +92,43 @@ func withoutSealed(value json.RawMessage) json.RawMessage {
 		value, _ = json.Marshal(items)
 	}
 	return value
+}
+
+// decodeRequest lets an undo drop the fields that another release has added to its call's result. A rollback would otherwise
+// stall the undo. A result that also lacks a field may have renamed it, and is refused.
+func decodeRequest[In any](req tools.Request) (In, error) {
+	in, err := decode[In](req.Body)
+	if err == nil || req.Signature != engine.ResultSignature {
+		return in, err
+	}
+	var known In
+	d := json.NewDecoder(bytes.NewReader(req.Body))
+	d.UseNumber()
+	if d.Decode(&known) != nil {
+		return in, err
+	}
+	if kept, failed := json.Marshal(&known); failed != nil || !hasMembersOf(req.Body, kept) {
+		return in, err
+	}
+	return known, nil
+}
+
+// hasMembersOf reports whether whole has every object member of part, at any depth.
+func hasMembersOf(whole, part json.RawMessage) bool {
+	var (
+		members, wholeMembers map[string]json.RawMessage
+		items, wholeItems     []json.RawMessage
+	)
+	if json.Unmarshal(part, &items) == nil && json.Unmarshal(whole, &wholeItems) == nil {
+		return slices.EqualFunc(wholeItems, items, hasMembersOf)
+	}
+	_, _ = json.Unmarshal(part, &members), json.Unmarshal(whole, &wholeMembers) // a scalar has none
+	for name, member := range members {
+		if wholeMembers[name] == nil || !hasMembersOf(wholeMembers[name], member) {
+			return false
+		}
+	}
+	return true
 }
 
 // decode refuses unknown fields, so that a misspelled amount does not arrive as zero.

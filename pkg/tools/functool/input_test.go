@@ -64,3 +64,17 @@ func TestLostFieldOfAResultIsLogged(t *testing.T) {
 		t.Errorf("the log is %q", &s.log)
 	}
 }
+
+func TestUndoDropsANewFieldOfItsResultButNoRenamedOne(t *testing.T) {
+	t.Parallel()
+	s := newSender(t, identity[struct{ Parts []struct{ ID string } }])
+	for result, want := range map[string]tools.Kind{
+		`{"Parts": [{"ID": "a", "Fee": 1}], "Fee": 1}`: tools.Succeeded,
+		`{"Parts": [{"Payment": "a"}]}`:                tools.NotExecuted,
+		`{"Parts": [{"ID": 1}]}`:                       tools.NotExecuted,
+	} {
+		if v := s.send(tools.Request{Body: []byte(result), Signature: engine.ResultSignature}); v.Kind != want {
+			t.Errorf("%s: got %s, want %s", result, v.Kind, want)
+		}
+	}
+}

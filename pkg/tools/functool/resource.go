@@ -2,6 +2,7 @@ package functool
 
 import (
 	"context"
+	"fmt"
 	"sync"
 
 	"github.com/leasehold/leasehold/internal/tool/secret"
@@ -24,7 +25,7 @@ type Resource[T any] struct {
 
 // NewResource declares a resource for [With]. closeValue may be nil.
 //
-// open must cause no effect. If it fails, the call waits as after [NotExecuted], and a later one tries again. Its context
+// open must cause no effect. If it fails or panics, the call waits as after [NotExecuted], and a later one tries again. Its context
 // ends if that call times out meanwhile, and otherwise when the resource is closed. A [tools.Secret] that it
 // reads is removed from the outcome of every call.
 func NewResource[T any](open func(context.Context) (T, error), closeValue func(T)) *Resource[T] {
@@ -73,6 +74,11 @@ func (r *Resource[T]) openFor(call context.Context) (err error) {
 	ctx, r.secrets = secret.Track(context.Background())
 	ctx, r.cancel = context.WithCancel(ctx)
 	detach := context.AfterFunc(call, r.cancel)
+	defer func() {
+		if p := recover(); p != nil { // the tool has not run, so its outcome is not unknown
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
 	r.value, err = r.open(ctx)
 	switch inTime := detach(); {
 	case err != nil:

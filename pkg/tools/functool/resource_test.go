@@ -96,13 +96,27 @@ func TestCallWaitsWhileItsResourceCannotBeOpened(t *testing.T) {
 				return 0, errors.New("refused")
 			case 2: // it succeeds too late, with a context that has ended
 				<-ctx.Done()
+			case 3:
+				panic("no settings")
 			}
 			return opens, nil
 		}, func(int) { closes++ })
 		s := newSender(t, functool.With(pool, func(_ context.Context, opened, _ int) (int, error) { return opened, nil }))
 		defer s.stop()
-		if got := fmt.Sprintf("%s %s %s", s.call("1").Kind, s.call("1").Kind, s.call("1").Result); got != "not_executed not_executed 3" || closes != 1 {
+		if got := fmt.Sprintf("%s %s %s %s", s.call("1").Kind, s.call("1").Kind, s.call("1").Kind, s.call("1").Result); got != "not_executed not_executed not_executed 4" || closes != 1 {
 			t.Errorf("the calls gave %s, with %d closes", got, closes)
+		}
+	})
+}
+
+func TestStuckResourceDoesNotStopTheExit(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		pool := functool.NewResource(func(context.Context) (int, error) { return 0, nil }, func(int) { <-t.Context().Done() })
+		s := newSender(t, functool.With(pool, func(_ context.Context, _, n int) (int, error) { return n, nil }))
+		s.call("1")
+		if closer, ok := s.tool.Adapter.(io.Closer); !ok || closer.Close() == nil {
+			t.Error("the stuck resource was not reported")
 		}
 	})
 }

@@ -34,7 +34,11 @@ func (e *Env) UseTools(factories ...tools.Factory) {
 			e.t.Fatalf("tool %q: %v", f.Tool, err)
 		}
 		if closer, ok := adapter.(io.Closer); ok {
-			e.t.Cleanup(func() { _ = closer.Close() }) // a function tool returns no error
+			e.t.Cleanup(func() {
+				if err := closer.Close(); err != nil {
+					e.t.Logf("tool %q: %v", f.Tool, err)
+				}
+			})
 		}
 		t := e.tool(f.Tool)
 		t.input, t.linked = input, tools.Tool{Name: f.Tool, Kind: f.Kind, Adapter: adapter, Capabilities: c}
@@ -70,7 +74,8 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request) (json.RawMessage, e
 	f := tools.Facts{Basis: o.Kind, CoversAll: true, RunLive: true, RetentionLeft: c.Retention(), Delivered: 1}
 	for {
 		step := tools.Converge(c, f)
-		exhaustedRead := c.ReadOnly && c.Attempts > 0 && f.Delivered >= c.Attempts
+		exhaustedRead := c.ReadOnly && c.Attempts > 0 && f.Delivered >= c.Attempts &&
+			(o.Ended != tools.EndedWithBadResult || e.Edition < 2 || !e.hasUndosAtStake())
 		querier, canQuery := tool.Adapter.(tools.Querier)
 		switch {
 		case step.Do == tools.ActionConcludeSucceeded:

@@ -76,6 +76,10 @@ func (l *line) register(in workflow.Intent, call callRecord) {
 		Status: protocol.OperationPrepared, CreatedAt: e.now,
 	}}
 	op.held = (in.Hold != "" || e.tool(in.Tool).linked.Capabilities.Approval) && !e.approved[in.Step]
+	if undo := in.Compensate; undo != nil && e.tool(in.Tool).input != nil && e.tool(undo.Tool).input == nil && e.tool(undo.Tool).stub == nil {
+		// It may be in the configuration file, which a test does not have.
+		l.state.Logger.Warn("the test lacks the tool of an undo; a worker without it would not make the call", "step_id", in.Step, "tool", undo.Tool)
+	}
 	l.operations = append(l.operations, op)
 	op.intent, _ = e.intentOf(in)
 	if op.intent == "" { // Commit has checked it

@@ -62,6 +62,12 @@ func Table() []Slip {
 		{Name: "key_in_a_call_id", Blocks: invalidID, After: "a", Python: true, code: func(o *order) error {
 			return o.ship(string(o.id("ship-New York")), "a")
 		}},
+		{Name: "reworded_invalid_id", Blocks: invalidID, After: "a", code: func(o *order) error {
+			if err := o.ship(string(o.id("New York")), "a"); err != nil {
+				return errors.New("ship: " + err.Error())
+			}
+			return nil
+		}},
 		{Name: "key_in_a_child_id", Blocks: invalidID, After: "a", Python: true, code: func(o *order) error {
 			_, err := shipment.Call(o.ctx, o.run, o.id("ann@example.com"), o.item("a"))
 			return err

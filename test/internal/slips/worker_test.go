@@ -3,6 +3,11 @@ package slips_test
 import (
 	"context"
 	"errors"
+	"io"
+	"net/url"
+	"os"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -10,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/test/internal/slips"
@@ -103,4 +109,39 @@ func TestCorrectedIDIsNotSentAfterItsFallback(t *testing.T) {
 	fixed.Store(true)
 	w.Until("the corrected code has run", done.Load)
 	s.expectEffects(t, "order", "fallback")
+}
+
+func TestFailureAfterAHandledBugIsUndone(t *testing.T) {
+	t.Parallel()
+	w := new(shop).runOrder(t, func(ctx context.Context, run *workflow.Run, _ slips.Item) error {
+		_ = workflow.Publish(ctx, run, "status", "not a name", 1)
+		return workflow.Fail(run.Sleep(ctx, "think", 0))
+	})
+	w.UntilRun(w.ActiveRun("order"), protocol.RunFailed)
+}
+
+func TestErrorsOfAWorkflowKeepNoSecret(t *testing.T) {
+	t.Parallel()
+	var s shop
+	secret := tools.Secret{File: filepath.Join(t.TempDir(), "key")}
+	if err := os.WriteFile(secret.File, []byte("hunter2"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	read := func(ctx context.Context) (int, error) {
+		key, _ := secret.Read(ctx)
+		return 0, workflow.Fail(&url.Error{Op: "Get", URL: "/rates?key=" + key, Err: io.EOF})
+	}
+	w := s.runOrder(t, func(ctx context.Context, run *workflow.Run, _ slips.Item) error {
+		if _, err := workflow.Step(ctx, run, "handled", workflow.Policy{}, read); !errors.Is(err, io.EOF) {
+			t.Errorf("the step's error is %v", err)
+		}
+		_ = run.Sleep(ctx, "later", 0)
+		_, err := read(ctx)
+		return err
+	})
+	w.UntilRun(w.ActiveRun("order"), protocol.RunFailed)
+	kept := w.Text(`SELECT string_agg(payload::text, ' ') FROM leasehold.run_journal`) + s.logged()
+	if strings.Contains(kept, "hunter2") || !strings.Contains(kept, "key=***") {
+		t.Errorf("the journal and the log have: %s", kept)
+	}
 }

@@ -25,6 +25,8 @@ func slips() []mutant {
 		{"slip: unstorable id", "a NUL in a step id starts the undos", never(engine+"stepid.go", "r.state.Edition >= 2"), inKit},
 		{"slip: call id", "a space in a call's id starts the undos", never(engine+"call.go", "protocol.ValidateStepID(c.Step) != nil"), inKit},
 		{"slip: child id", "a space in a child's id starts the undos", code(engine+"child.go", "bug(invalidStepID, ", "("), inKit},
+		{"slip: reworded", "a bug that is wrapped with %v starts the undos", never(bugGo, "reworded != nil"), inKit},
+		{"slip: secret", "a step's error stores a credential", code(engine+"failure.go", "err = r.withoutSecrets(err)", ""), slip("TestErrorsOfAWorkflowKeepNoSecret")},
 		{"slip: NaN", "a step's NaN starts the undos", never(engine+"do.go", "!final(err)"), inKit},
 		{"slip: misfit", "a misspelled field starts the undos", never(bugGo, "rejection.IsMisfit"), inKit},
 		{"slip: unknown tool", "a misspelled tool starts the undos", never(bugGo, "errors.Is(err, ErrUnknownTool)"), slip("TestUnknownToolIsABug")},
@@ -47,7 +49,8 @@ func slips() []mutant {
 
 		{"go tool: call's signature", "an old replica rejects a new field", never(engine+"input.go", `c.sealed.Signature == ""`), rollout},
 		{"go tool: undo's signature", "an old replica rejects an undo's new field", code(engine+"input.go", "undo.Signature, err =", "_, err ="), rollout},
-		{"go tool: result's signature", "an old replica rejects a new result", code(engine+"compensation.go", "= resultSignature", `= ""`), slip("TestUndoWaitsForASenderThatKnowsItsResult")},
+		{"go tool: result's signature", "an old replica rejects a new result", code(engine+"compensation.go", "= engine.ResultSignature", `= ""`), slip("TestUndoWaitsForASenderThatKnowsItsResult")},
+		{"go tool: renamed result", "an undo gets a renamed field as zero", never(functool+"input.go", "!hasMembersOf(req.Body, kept)"), tool("TestUndoDropsANewFieldOfItsResultButNoRenamedOne")},
 		{"go tool: same signature", "a wrong request waits for ever", code(functool+"adapter.go", " && req.Signature != c.signature", ""), tool("TestOnlyARequestOfAnotherSignatureWaits")},
 		{"go tool: read's bug", "a read's bug starts the undos", never("pkg/internal/sending/reads.go", "v.bug"), read},
 		{"go tool: write's bug", "a write's bug starts the undos", never("pkg/reconciler/attempts.go", "bug.Recorded"), write},
