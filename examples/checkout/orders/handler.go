@@ -15,7 +15,7 @@ import (
 )
 
 // Handler serves POST /orders. A client may send an order again, and it is placed once.
-func Handler(pool *pgxpool.Pool) http.Handler {
+func Handler(pool *pgxpool.Pool, log *slog.Logger) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /orders", func(w http.ResponseWriter, r *http.Request) {
 		var order Order
@@ -32,7 +32,7 @@ func Handler(pool *pgxpool.Pool) http.Handler {
 		case errors.Is(err, protocol.ErrTaskConflict):
 			http.Error(w, "another order has this id", http.StatusConflict)
 		default:
-			slog.ErrorContext(r.Context(), "failed to place an order", "error", err)
+			log.ErrorContext(r.Context(), "failed to place an order", "error", err)
 			http.Error(w, "try again", http.StatusServiceUnavailable)
 		}
 	})

@@ -26,3 +26,12 @@ func TestCauseNamesTheCureForHowACallEnded(t *testing.T) {
 		}
 	}
 }
+
+func TestAdviceOffersNoCancellationOfAnUndo(t *testing.T) {
+	t.Parallel()
+	for workflow, offered := range map[string]bool{"order": true, "compensation": false} {
+		if advice := resendAdvice(dbquery.RunFacts{Workflow: workflow}, dbquery.OperationFacts{}); strings.Contains(advice, "cancel") != offered {
+			t.Errorf("%s: %s", workflow, advice)
+		}
+	}
+}

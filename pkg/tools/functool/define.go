@@ -32,7 +32,7 @@ type Undo[Result any] interface {
 	nameFor(*Result) string
 }
 
-func (d Definition[In, Out]) nameFor(*In) string { return d.Name } //nolint:unused // it implements Undo
+func (d Definition[In, Out]) nameFor(*In) string { return d.Name }
 
 // WithUndo returns d with a compensation, which passes a call's result to undo. For another request, set the field Compensate.
 func (d Definition[In, Out]) WithUndo(undo Undo[Out]) Definition[In, Out] {

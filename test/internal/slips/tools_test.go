@@ -151,8 +151,9 @@ func TestNewFieldWaitsForASenderOfItsRelease(t *testing.T) {
 	})
 	next.Tools = append(next.Tools, ship.Factory())
 	w := labtest.New(t, &programs)
-	s.start(t, w, next, nil, runner.RoleWorker)
-	stopOld := s.start(t, w, runner.Program{Tools: s.tools()}, quickRounds(), runner.RoleDispatcher, runner.RoleReconciler)
+	// An old worker runs the undo, so only the signature from its registration can protect it.
+	s.start(t, w, next, map[string]string{"worker.workflows": "order"}, runner.RoleWorker)
+	stopOld := s.start(t, w, runner.Program{Workflows: runner.Builtins().Workflows, Tools: s.tools()}, quickRounds())
 	call := w.Submit(store.NewTask{TaskID: "call", Tenant: "acme", Workflow: "order", Input: json.RawMessage("true")})
 	submit(w, "undo", "false")
 	w.UntilRun(w.Submit(store.NewTask{TaskID: "mistake", Input: lab.Plan(lab.Step{ID: "a", Tool: "ship", Request: map[string]bool{"Gifts": true}})}), protocol.RunFailed)
@@ -166,7 +167,7 @@ func TestNewFieldWaitsForASenderOfItsRelease(t *testing.T) {
 		t.Errorf("the tool was paused:\n%s", s.logged())
 	}
 	stopOld()
-	s.start(t, w, next, quickRounds(), runner.RoleDispatcher, runner.RoleReconciler)
+	s.start(t, w, next, quickRounds())
 	w.Until("all runs end", func() bool {
 		return w.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE finished_at IS NULL`) == 0
 	})

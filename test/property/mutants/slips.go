@@ -38,11 +38,13 @@ func slips() []mutant {
 		{"slip: lost field", "a field is dropped in silence", never("pkg/internal/lostfield/lostfield.go", "!value.IsZero()"), inKit},
 		{
 			"slip: optional fields", "many new optional fields block a run",
-			code(engine+"earlierform.go", `form.read("", body, recorded)`, `form.read("", body, nil)`), test{"./pkg/workflow", "TestRecordedRequestGivesTheEarlierForm"},
+			code(engine+"earlierform.go", `form.read("", body, recorded)`, `form.read("", body, nil)`),
+			test{"./pkg/workflow", "TestRecordedRequestGivesTheEarlierForm"},
 		},
 		{
 			"slip: amended family", "a request from before an amendment is approved in bulk",
-			code("internal/control/bulk_exception.go", " || *run.FamilyAmended", ""), test{"./internal/cli", "TestApprovalByFilterSkipsUndosAndAmendedRetries"},
+			code("internal/control/bulk_exception.go", " || *run.FamilyAmended", ""),
+			test{"./internal/cli", "TestApprovalByFilterSkipsUndosAndAmendedRetries"},
 		},
 		{"slip: kit's bug", "a test refunds where production blocks", never(kit+"guards.go", "b.env.hasUndosAtStake()"), inKit},
 		{"slip: kit's child", "a test reads a renamed field as zero", code(kit+"shape.go", "b.inputShape, nil", "nil, nil"), inKit},

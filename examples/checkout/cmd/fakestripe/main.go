@@ -4,7 +4,7 @@ package main
 import (
 	"context"
 	"flag"
-	"log"
+	"fmt"
 	"net"
 	"net/http"
 	"os"
@@ -20,9 +20,10 @@ func main() {
 	flag.DurationVar(&fake.Delay, "delay", 0, "how long each response takes")
 	flag.Parse()
 	listener, err := new(net.ListenConfig).Listen(context.Background(), "tcp", *address)
-	if err != nil {
-		log.Fatal(err)
+	if err == nil {
+		fmt.Fprintln(os.Stderr, "listening on", listener.Addr())
+		err = (&http.Server{Handler: fake, ReadTimeout: 10 * time.Second}).Serve(listener)
 	}
-	log.Println("listening on", listener.Addr())
-	log.Fatal((&http.Server{Handler: fake, ReadTimeout: 10 * time.Second}).Serve(listener))
+	fmt.Fprintln(os.Stderr, err)
+	os.Exit(1)
 }

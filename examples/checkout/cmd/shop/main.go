@@ -4,9 +4,10 @@ package main
 import (
 	"context"
 	"flag"
-	"log"
+	"log/slog"
 	"net"
 	"net/http"
+	"os"
 	"time"
 
 	"example.com/checkout/orders"
@@ -15,10 +16,12 @@ import (
 func main() {
 	address := flag.String("listen", "127.0.0.1:8070", "the address to listen on")
 	flag.Parse()
-	log.Fatal(serve(context.Background(), *address))
+	log := slog.Default()
+	log.Error("the shop has stopped", "error", serve(context.Background(), *address, log))
+	os.Exit(1)
 }
 
-func serve(ctx context.Context, address string) error {
+func serve(ctx context.Context, address string, log *slog.Logger) error {
 	pool, err := orders.OpenDatabase(ctx)
 	if err != nil {
 		return err
@@ -31,6 +34,6 @@ func serve(ctx context.Context, address string) error {
 	if err != nil {
 		return err
 	}
-	log.Println("listening on", listener.Addr())
-	return (&http.Server{Handler: orders.Handler(pool), ReadTimeout: 10 * time.Second}).Serve(listener)
+	log.InfoContext(ctx, "listening", "address", listener.Addr())
+	return (&http.Server{Handler: orders.Handler(pool, log), ReadTimeout: 10 * time.Second}).Serve(listener)
 }
