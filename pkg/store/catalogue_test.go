@@ -216,6 +216,8 @@ var withoutLease = map[string]string{
 	"fleet_sessions":            "reads who is connected",
 	"take_doubts":               "reserves only due unknown operations; changes no status",
 	"read_doubts":               "reconcile owner",
+	"read_tool_bug":             "reads two flags",
+	"has_amended_family":        "reads a flag",
 	"read_attempts":             "reads counts",
 	"record_absence":            "as grant_resend",
 	"grant_resend":              "reconcile owner, revision, and the tool's capability snapshot",
