@@ -525,6 +525,9 @@ def _as_id(name: str) -> str:
 def safe_id(text: str) -> str:
     """Return the text if it is a valid step id, and otherwise its hash. The result is the same in every release.
 
+    Args:
+        text: The whole id, with any prefix.
+
     Example:
         await run.call(leasehold.safe_id(f"remind-{customer}"), remind, customer)
     """
