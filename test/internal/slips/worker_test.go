@@ -145,3 +145,27 @@ func TestErrorsOfAWorkflowKeepNoSecret(t *testing.T) {
 		t.Errorf("the journal and the log have: %s", kept)
 	}
 }
+
+func TestManyNewOptionalFieldsAreFree(t *testing.T) {
+	t.Parallel()
+	var (
+		s          shop
+		executions atomic.Int32
+	)
+	ship := functool.Define("ship", functool.Options{}, func(_ context.Context, in map[int]*string) (int, error) { return len(in), nil })
+	p := s.afterCharge(func(ctx context.Context, run *workflow.Run, _ slips.Item) error {
+		first, request := executions.Add(1) == 1, map[int]*string{}
+		for field := range map[bool]int{true: 11, false: 16}[first] {
+			request[100+field] = nil
+		}
+		if _, err := ship.Call(ctx, run, "a", request); err != nil || !first {
+			return err
+		}
+		return errors.New("the next release replays this")
+	})
+	p.Tools = append(p.Tools, ship.Factory())
+	w := labtest.New(t, &programs)
+	submit(w, "order", "true")
+	s.start(t, w, p, nil)
+	slips.Slip{Name: "order"}.ExpectFirstOutcome(w)
+}

@@ -35,6 +35,7 @@ func slips() []mutant {
 		{"slip: errgroup call", "an errgroup cancels a good call", code(engine+"cancel.go", "ByMisuse(ctx.Err())", "ByMisuse(nil)"), slip("TestErrgroupCancelsNoCall")},
 		{"slip: overtaken", "corrected ids leave the run blocked", code(bugGo, "Overtaken: true", "Overtaken: false"), onWorker},
 		{"slip: fallback", "a corrected call is sent after its fallback", code(bugGo, "f.resolvedAt == r.actions", "true"), slip("TestCorrectedIDIsNotSentAfterItsFallback")},
+		{"slip: recorded request", "a worker guesses although it can read the request", code(engine+"earlierform.go", "r.recordedRequest(op.ID)", "nil"), slip("TestManyNewOptionalFieldsAreFree")},
 		{"slip: lost field", "a field is dropped in silence", never("pkg/internal/lostfield/lostfield.go", "!value.IsZero()"), inKit},
 		{
 			"slip: optional fields", "many new optional fields block a run",
