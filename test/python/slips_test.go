@@ -39,7 +39,10 @@ func TestSlipsUndoNothing(t *testing.T) {
 	}
 	s.await("the read has used its attempts", func() bool {
 		op := s.Op(lab.OpID(waiting, "rate"))
-		return op.Status == "failed_final" || strings.Contains(op.Attention, "the tool has a bug")
+		if op.Status == "failed_final" {
+			t.Fatal("the read has failed")
+		}
+		return strings.Contains(op.Attention, "the tool has a bug")
 	})
 
 	s.environ = append(s.environ, "FIXED=1")

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"runtime"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 	"github.com/leasehold/leasehold/test/internal/slips"
@@ -125,5 +127,24 @@ func TestKitFailsForAnUndoThatItsToolRejects(t *testing.T) {
 	running.Wait()
 	if !strings.Contains(k.failure, `unknown field "Title"`) {
 		t.Errorf("the kit fails with %q", k.failure)
+	}
+}
+
+func TestKitHoldsAReadWithABugAndWarnsOfAMissingUndo(t *testing.T) {
+	t.Parallel()
+	k := &kitTest{TB: t}
+	rate := functool.Define("rate", functool.Options{ReadOnly: true, Attempts: 2}, func(context.Context, int) (float64, error) { return math.NaN(), nil })
+	p := k.afterCharge(func(ctx context.Context, run *workflow.Run, _ slips.Item) error {
+		_, err := rate.Call(ctx, run, "rate", 1)
+		return err
+	})
+	env := workflowtest.New(k)
+	env.Edition = 2
+	env.UseTools(k.tools()[0], rate.Factory())
+	var running sync.WaitGroup
+	running.Go(func() { _, _ = env.RunJSON(p.Workflows[len(p.Workflows)-1], []byte("true")) })
+	running.Wait()
+	if !strings.Contains(k.failure, "waits forever") || !strings.Contains(k.logged(), "lacks the tool of an undo") {
+		t.Errorf("the kit fails with %q; its log: %s", k.failure, k.logged())
 	}
 }

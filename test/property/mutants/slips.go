@@ -7,6 +7,7 @@ func slips() []mutant {
 		bugGo    = engine + "bug.go"
 		kit      = engine + "workflowtest/"
 		functool = "pkg/tools/functool/"
+		python   = "clients/python/src/leasehold/_app/"
 		callGo   = "pkg/internal/sending/call.go"
 		traceGo  = "internal/tool/usercall/trace.go"
 		clientGo = "pkg/tools/sendonce/httpclient.go"
@@ -20,6 +21,7 @@ func slips() []mutant {
 	rollout, secrets := slip("TestNewFieldWaitsForASenderOfItsRelease"), tool("TestSecretIsRereadAndNeverStoredOrLogged")
 	trace := test{"./internal/tool/usercall", "TestUnansweredWriteOutweighsNoEffect"}
 	client := test{"./pkg/tools/sendonce", "TestHTTPClientSendsEachWriteOnce"}
+	inPython := test{"./test/python", "TestSlipsUndoNothing"}
 	return []mutant{
 		{"slip: repeated id", "a run ships after an error that dooms it", code(engine+"stepid.go", `r.abort(bug("a step`, `r.recordMisuse(bug("a step`), onWorker},
 		{"slip: unstorable id", "a NUL in a step id starts the undos", never(engine+"stepid.go", "r.state.Edition >= 2"), inKit},
@@ -49,6 +51,14 @@ func slips() []mutant {
 		},
 		{"slip: kit's bug", "a test refunds where production blocks", never(kit+"guards.go", "b.env.hasUndosAtStake()"), inKit},
 		{"slip: kit's child", "a test reads a renamed field as zero", code(kit+"shape.go", "b.inputShape, nil", "nil, nil"), inKit},
+		{"slip: kit's read", "a test refunds after a tool's bug", code(kit+"functool.go", "!e.hasUndosAtStake()", "true"), slip("TestKitHoldsAReadWithABugAndWarnsOfAMissingUndo")},
+		{"slip: Python's id", "an invalid id or a NaN starts the undos", code(python+"errors.py", "error._bug = kind", "pass"), inPython},
+		{"slip: Python's tool", "a tool's AttributeError starts the undos", code(python+"outcomes.py", "errors.bug_in(error)", "False"), inPython},
+		{
+			"slip: advice", "an operator is advised to cancel a refund",
+			never("internal/control/causes/operation.go", `f.Workflow == "compensation"`),
+			test{"./internal/control/causes", "TestAdviceOffersNoCancellationOfAnUndo"},
+		},
 
 		{"go tool: call's signature", "an old replica rejects a new field", never(engine+"input.go", `c.sealed.Signature == ""`), rollout},
 		{"go tool: undo's signature", "an old replica rejects an undo's new field", code(engine+"input.go", "undo.Signature, err =", "_, err ="), rollout},
@@ -64,6 +74,13 @@ func slips() []mutant {
 		{"go tool: not sent", "a lost response reads as not sent", code(clientGo, "!x.Sent || x.Unprocessed", "true"), client},
 		{"go tool: secret", "an error stores a credential", code("pkg/tools/secret.go", "Learn(value)", `Learn("")`), secrets},
 		{"go tool: resource's secret", "an error stores a pool's password", code(functool+"resource.go", "r.value, r.secrets, ctx", "r.value, nil, ctx"), secrets},
+		{"go tool: open's panic", "a call that never ran is unknown", code(functool+"resource.go", "recover()", "error(nil)"), tool("TestCallWaitsWhileItsResourceCannotBeOpened")},
+		{"go tool: stuck close", "a leaked connection stops the exit", code(functool+"adapter.go", "time.After(closeTimeout)", "make(chan int)"), tool("TestStuckResourceDoesNotStopTheExit")},
+		{
+			"go tool: audit", "an audit prints a credential",
+			code("internal/failover/audit/lookup.go", "usercall.Redacted(ctx, l.request, querier.Query)", "usercall.Func(querier.Query)(ctx, l.request)"),
+			test{"./internal/failover/audit", "TestFailedLookupShowsItsErrorWithoutSecrets"},
+		},
 		{
 			"go tool: shared resource", "one role closes the pool of another",
 			code(functool+"resource.go", "delete(r.users, user)", "clear(r.users)"), tool("TestResourceIsOpenFromItsFirstCallUntilItsLastToolStops"),
