@@ -35,7 +35,7 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 			op = succeeded
 		}
 		if !ok || r.journal.undoOf(op) == nil {
-			return nil, errNoCompensation(id)
+			return nil, r.errNoCompensation(id)
 		}
 		call = &batch{Run: r, calls: []pendingCall{{op: op}}}
 		return outcomeSource{call, wait}, nil
@@ -90,13 +90,18 @@ func (r *Run) Discharge(ctx context.Context, id StepID) error {
 	}
 	child, isChild := r.journal.children[id]
 	if op, ok := r.journal.latest(id); !isChild && (!ok || r.journal.undoOf(op) == nil) {
-		return errNoCompensation(id)
+		return r.errNoCompensation(id)
 	}
 	return r.saveEvent(ctx, step, record{Discharge: id, DischargedChild: child.TaskID}, nil)
 }
 
-func errNoCompensation(id protocol.StepID) error {
-	return Fail(bug("it names a step that has no undo", fmt.Errorf("%w: step %q has registered no call with a compensation", protocol.ErrInvalid, id)))
+// errNoCompensation is no bug if the step has failed. Correct code may clean up a call that timed out before it was registered.
+func (r *Run) errNoCompensation(id protocol.StepID) error {
+	err := fmt.Errorf("%w: step %q has registered no call with a compensation", protocol.ErrInvalid, id)
+	if _, failed := r.sequels.before[id]; !failed {
+		err = bug("it names a step that has no undo", err)
+	}
+	return Fail(err)
 }
 
 // undoOf returns the compensation of op, or of the operation that it amends.

@@ -3,6 +3,7 @@ package slips_test
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -147,4 +148,23 @@ func TestKitHoldsAReadWithABugAndWarnsOfAMissingUndo(t *testing.T) {
 	if !strings.Contains(k.failure, "waits forever") || !strings.Contains(k.logged(), "lacks the tool of an undo") {
 		t.Errorf("the kit fails with %q; its log: %s", k.failure, k.logged())
 	}
+}
+
+func TestCleanUpOfAnUnregisteredCallIsNoBug(t *testing.T) {
+	t.Parallel()
+	var s shop
+	ship := workflow.Tool[slips.Item, slips.Item]{Name: "ship", Compensate: &workflow.Compensation{Tool: "refund"}}
+	p := s.afterCharge(func(ctx context.Context, run *workflow.Run, in slips.Item) error {
+		overdue, cancel := workflow.WithTimeout(ctx, run, "limit", 0)
+		defer cancel()
+		_, err := ship.Call(overdue, run, "a", in)
+		return errors.Join(err, run.Compensate(ctx, "a"))
+	})
+	env := workflowtest.New(t)
+	env.Edition = 2
+	env.UseTools(s.tools()...)
+	if _, err := env.RunJSON(p.Workflows[len(p.Workflows)-1], []byte("true")); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the run ended with %v", err)
+	}
+	s.expectEffects(t, "test", "refund")
 }
