@@ -10,6 +10,9 @@ database:
   dsn_file: ""
   max_conns: 10 # per process, plus two for lease renewal
   connect_timeout: 10s # per attempt at startup; retried until it succeeds
+  # For the logins that serve and the Helm chart create (docs/operations/managed.md).
+  plain_passwords: false
+  login_suffix: ""
   # Overrides of dsn for processes that share this file. In a cluster, give each pod only its
   # own dsn.
   roles:

@@ -28,6 +28,9 @@ UNION
 SELECT 'setting of ' || o.rolname || ': ' || s
 FROM pg_db_role_setting d JOIN ours o ON o.oid = d.setrole CROSS JOIN unnest(d.setconfig) AS s
 UNION
+SELECT 'CONNECT for ' || o.rolname FROM pg_database d CROSS JOIN aclexplode(d.datacl) a JOIN ours o ON o.oid = a.grantee
+WHERE d.datname = current_database() AND a.privilege_type = 'CONNECT'
+UNION
 SELECT 'schema ' || n.nspname FROM pg_namespace n WHERE n.nspname = 'leasehold'
 UNION
 SELECT a.privilege_type || ' on schema leasehold for ' || CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END
@@ -44,13 +47,13 @@ SELECT 'new functions of leasehold_owner for PUBLIC' WHERE NOT EXISTS (
   WHERE r.rolname = 'leasehold_owner' AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
 // missingPrivilegesSQL lists the privileges that the script needs and the connected role lacks,
-// each with the SQL that grants it. Before PostgreSQL 16, CREATEROLE allows granting any role but a
+// and the SQL that grants them. Before PostgreSQL 16, CREATEROLE allows granting any role but a
 // superuser. Since then, it takes ADMIN on each role. roles.sql reports missing predefined roles
 // itself.
 //
 // -- name: MissingPrivileges
 const missingPrivilegesSQL = `
-SELECT format('%s (%s;)', x.what, x.fix) FROM (
+SELECT coalesce(string_agg(x.what, ', ' ORDER BY x.what), ''), coalesce(string_agg(x.fix || ';', ' ' ORDER BY x.what), '') FROM (
   SELECT r.*, current_setting('server_version_num')::integer >= 160000 AS admins, d.datdba, d.datname
   FROM pg_roles r CROSS JOIN pg_database d WHERE r.rolname = current_user AND d.datname = current_database()) me
 CROSS JOIN LATERAL (
@@ -69,7 +72,7 @@ CROSS JOIN LATERAL (
   UNION ALL
   SELECT 'ownership of database ' || me.datname, format('ALTER DATABASE %I OWNER TO %I', me.datname, me.rolname)
   WHERE NOT pg_has_role(me.oid, me.datdba, 'USAGE')
-) x WHERE NOT me.rolsuper ORDER BY 1`
+) x WHERE NOT me.rolsuper`
 
 // applyRoles takes the lock of [Up], because PostgreSQL fails one of two concurrent changes to a role or a grant.
 func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (changes []RoleChange, err error) {
@@ -102,12 +105,12 @@ func changeRoles(ctx context.Context, conn *pgx.Conn, steps []step, logins []Log
 	for _, l := range logins {
 		groups, names = append(groups, "leasehold_"+l.Group), append(names, l.Name)
 	}
-	missing, err := collect(ctx, conn, "check privileges", pgx.RowTo[string], missingPrivilegesSQL, groups, names)
-	if err != nil {
-		return nil, err
+	var missing, statements string
+	if err := conn.QueryRow(ctx, missingPrivilegesSQL, groups, names).Scan(&missing, &statements); err != nil {
+		return nil, fmt.Errorf("check privileges: %w", err)
 	}
-	if len(missing) > 0 {
-		return nil, fmt.Errorf("this login lacks %s: run these statements as an administrator", strings.Join(missing, ", "))
+	if missing != "" {
+		return nil, fmt.Errorf("this login lacks %s; as an administrator, run: %s", missing, statements)
 	}
 	before, err := collect(ctx, conn, "read roles", pgx.RowTo[string], roleFactsSQL, names)
 	if err != nil {

@@ -100,6 +100,10 @@ BEGIN
   IF NOT pg_has_role(%[2]s, '%[3]s', 'MEMBER') THEN
     GRANT %[3]s TO %[1]s;
   END IF;
+  IF NOT has_database_privilege(%[2]s, current_database(), 'CONNECT') THEN
+    PERFORM pg_advisory_xact_lock(465725516142); -- one of two concurrent grants on a database would fail
+    EXECUTE format('GRANT CONNECT ON DATABASE %%I TO %%I', current_database(), %[2]s);
+  END IF;
 END
 $login$;
 `, `"`+l.Name+`"`, `'`+l.Name+`'`, "leasehold_"+l.Group)

@@ -84,6 +84,7 @@ func parseWithAppName(dsn string) (*pgx.ConnConfig, error) {
 	if err != nil {
 		return nil, err
 	}
+	dbconn.UseISODates(config)
 	if config.RuntimeParams["application_name"] == "" {
 		host, err := os.Hostname()
 		if err != nil {

@@ -4,7 +4,7 @@ services:
     environment:
       LEASEHOLD_DATABASE_DSN: postgres://migrator:${MIGRATOR_PASSWORD:?set it in .env}@postgres/leasehold
       LEASEHOLD_SECRET: ${LEASEHOLD_SECRET:?set it in .env}
-      # List your tools' variables here. `env_file: .env` would give them the database's passwords too.
+      # List your app's variables here. `env_file: .env` would give it the database's passwords too.
     ports:
       - 127.0.0.1:8088:8088 # console and API, for a proxy that adds TLS
       - 127.0.0.1:9110:9110 # health and metrics

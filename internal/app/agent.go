@@ -58,23 +58,27 @@ func agentConfig(cfg *config.Config, factories []tools.Factory, linked map[strin
 }
 
 func newModel(m config.Model) (agent.Model, error) {
-	headers, files := map[string]string{}, map[string]string{}
+	headers, files, variables := map[string]string{}, map[string]string{}, map[string]string{}
 	for _, h := range m.Headers {
-		if h.ValueFile != "" {
+		switch {
+		case h.ValueFile != "":
 			files[h.Name] = h.ValueFile
-		} else {
+		case h.ValueEnv != "":
+			variables[h.Name] = h.ValueEnv
+		default:
 			headers[h.Name] = h.Value
 		}
 	}
 	if m.API == config.APIAnthropic {
 		return anthropic.New(anthropic.Config{
 			BaseURL: m.BaseURL, Model: m.Model, APIKeyFile: m.APIKeyFile, ContextTokens: m.ContextTokens, Timeout: m.Timeout, Params: m.Params.Fields(),
-			Headers: headers, HeaderFiles: files,
+			APIKeyEnv: m.APIKeyEnv, Headers: headers, HeaderFiles: files, HeaderEnv: variables,
 		})
 	}
 	return openai.New(openai.Config{
 		BaseURL: m.BaseURL, Model: m.Model, APIKeyFile: m.APIKeyFile, ContextTokens: m.ContextTokens, Timeout: m.Timeout, Params: m.Params.Fields(),
-		Headers: headers, HeaderFiles: files, Responses: m.API == config.APIResponses, Stream: m.Stream != nil && *m.Stream,
+		APIKeyEnv: m.APIKeyEnv, Headers: headers, HeaderFiles: files, HeaderEnv: variables,
+		Responses: m.API == config.APIResponses, Stream: m.Stream != nil && *m.Stream,
 	})
 }
 

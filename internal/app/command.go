@@ -5,11 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
+	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
 )
 
@@ -23,9 +22,8 @@ const (
 // Main runs the process of a role with this program's arguments, environment
 // and signals, and returns its exit code.
 func Main(role Role) int {
-	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, syscall.SIGTERM, os.Interrupt)
-	defer signal.Stop(signals)
+	signals, release := supervisor.SetUpProcess()
+	defer release()
 	setMemoryLimit()
 	setGCPercent()
 	return execute(context.Background(), role, os.Args[1:], Options{

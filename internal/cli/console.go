@@ -18,6 +18,7 @@ import (
 	"github.com/leasehold/leasehold/internal/api"
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/app/httpserver"
+	"github.com/leasehold/leasehold/internal/app/serve"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/console"
 	"github.com/leasehold/leasehold/internal/control"
@@ -31,13 +32,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/card"
 )
 
-// consoleConns is the console's pool size. Further requests wait.
+// consoleConns is the console's pool size, unless database.max_conns is lower. Further requests wait.
 const consoleConns = 8
 
 // consoleFlags are the flags of `leasehold console`.
 type consoleFlags struct {
 	listen       string // empty means as configured
 	alone, reads bool
+	healthFrom   string // the admin address of the `serve` that has started this console
 }
 
 func (e *env) consoleCommand() *cobra.Command {
@@ -60,6 +62,8 @@ has a token. It works only on loopback and with the database of "leasehold dev".
 	cmd.Flags().StringVar(&f.listen, "listen", "", "address to listen on (default: console.listen)")
 	cmd.Flags().BoolVar(&f.alone, "alone", false, "allow local users without a login (leasehold dev only)")
 	cmd.Flags().BoolVar(&f.reads, "read-only", false, "disable all actions")
+	cmd.Flags().StringVar(&f.healthFrom, "health-from", "", "private to serve")
+	cmd.Flags().Lookup("health-from").Hidden = true
 	cmd.AddCommand(e.hashPasswordCommand(), e.newTokenCommand(), e.newKeyCommand())
 	return cmd
 }
@@ -95,7 +99,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		ReadOnly: f.reads, Version: app.Version, Logger: log,
 	}
 	wrap, note := func(h http.Handler) http.Handler { return h }, fmt.Sprintf("loopback, no login, as %s", e.actor)
-	sc := store.Config{MaxConns: consoleConns, AppName: app.SessionName("console"), Logger: log}
+	sc := store.Config{MaxConns: int32(min(consoleConns, cfg.Database.MaxConns)), AppName: app.SessionName("console"), Logger: log}
 	agent := signedIn
 	if f.alone {
 		sc.ReloadDSN = func() (string, error) { return dsn.Reveal(), nil } // only this DSN was checked
@@ -151,7 +155,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	all.Handle("/mcp", agents)
 	all.Handle("/", c)
 	all.Handle("/api/", http.NewCrossOriginProtection().Handler(programs))
-	at, scheme := httpserver.Options{Name: "the console", Address: f.listen, Handler: wrap(all), Logger: log}, "http"
+	at, scheme := httpserver.Options{Name: "the console", Address: f.listen, Handler: serve.WithProbes(wrap(all), f.healthFrom), Logger: log}, "http"
 	if !f.alone && cfg.Console.TLSCertFile != "" { // with --alone the browser is local, so TLS is not needed
 		at.CertFile, at.KeyFile, scheme = cfg.Console.TLSCertFile, cfg.Console.TLSKeyFile, "https"
 	}
@@ -164,7 +168,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	server.HTTP.RegisterOnShutdown(programs.EndStreams)
 	health := telemetry.NewHealth()
 	reported := app.RequireReport(health)
-	serve := func(ctx context.Context) error {
+	listen := func(ctx context.Context) error {
 		reported()
 		return server.Run(ctx)
 	}
@@ -183,14 +187,14 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	work.Go(func() error { return o.Control.Run(ctx) })
 	work.Go(func() error {
 		if f.reads || f.alone { // such a console may have any file
-			return serve(ctx)
+			return listen(ctx)
 		}
 		cfg.LogUnsetEdition(ctx, log)
 		report := rules.Report{Role: "console", Edition: cfg.Edition, Tools: map[string]rules.Tool{}}
 		for _, tool := range list {
 			report.Tools[tool.Name] = tool.Rules
 		}
-		return app.Reporting(ctx, st, report, registry, log, func(ctx context.Context, _ *rules.Process) error { return serve(ctx) })
+		return app.Reporting(ctx, st, report, registry, log, func(ctx context.Context, _ *rules.Process) error { return listen(ctx) })
 	})
 	return work.Wait()
 }

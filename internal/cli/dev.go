@@ -84,12 +84,8 @@ func (e *env) dev(ctx context.Context, o devOptions) error {
 	if err != nil {
 		return fmt.Errorf("resolve --dir: %w", err)
 	}
-	source := e.configFile
-	if o.app != "" {
-		source = e.appFile()
-	}
 	for _, name := range []string{commandsConfig, childrenConfig} {
-		if file := filepath.Join(dir, name); sameFile(file, source) {
+		if file := filepath.Join(dir, name); sameFile(file, e.appFile()) {
 			return usageError{fmt.Errorf("--config: dev overwrites and deletes %s; use another file or another --dir", file)}
 		}
 	}

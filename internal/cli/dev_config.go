@@ -39,8 +39,8 @@ func (d *devSession) configure(ctx context.Context) (err error) {
 	}
 	d.cfg = cfg
 	d.document = cmp.Or(options.Document, &yaml.Node{})
-	if options.Document == nil && d.configFile != "" {
-		if d.document, err = document.Load(d.configFile); err != nil {
+	if options.Document == nil && d.appFile() != "" {
+		if d.document, err = document.Load(d.appFile()); err != nil {
 			return fmt.Errorf("read --config: %w", err)
 		}
 	}

@@ -132,7 +132,7 @@ func (d *devSession) run(ctx context.Context) (err error) {
 	if d.options.app != "" {
 		d.startCheck(ctx)
 	}
-	return d.supervise(ctx)
+	return unlessStopped(ctx, d.supervise(ctx))
 }
 
 // unlessStopped drops the error of work that Ctrl-C has interrupted.

@@ -125,7 +125,7 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 		server = append(server, storageFindings(st.CheckStorage(ctx))...)
 	}
 	if checkServer && e.served != nil {
-		open, err := e.served.database.Checklist(ctx, e.served.cfg)
+		open, err := e.served.database.Checklist(ctx, e.served.cfg, e.served.environment)
 		server = append(server, open...)
 		unchecked = errors.Join(unchecked, err)
 	}

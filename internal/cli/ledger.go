@@ -84,8 +84,9 @@ type ledger interface {
 // service returns the control layer of a single command.
 func (e *env) service(st *store.Store) *control.Service {
 	return control.New(st, control.Options{
-		Config:    e.policyConfig,
-		Cancelled: func(ctx context.Context, id protocol.RunID) { e.traceCancel(ctx, st, id) },
+		Config:     e.policyConfig,
+		LacksTools: e.lacksTools(),
+		Cancelled:  func(ctx context.Context, id protocol.RunID) { e.traceCancel(ctx, st, id) },
 	})
 }
 

@@ -112,7 +112,7 @@ all tools that it matches.`,
 			if err != nil {
 				return err
 			}
-			if cfg, err := e.load(""); err == nil && !isConfigured(cfg, args[0]) {
+			if cfg, err := e.load(""); err == nil && !e.lacksTools() && !isConfigured(cfg, args[0]) {
 				e.say("paused, but the tool is not in this configuration; check the name (`leasehold tool list`)")
 			}
 			return e.print(map[string]any{"tool": args[0], "paused_until": until}, nil, [][]string{{args[0], "paused until " + stamp(until)}})

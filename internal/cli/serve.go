@@ -3,19 +3,17 @@ package cli
 import (
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/app/serve"
-	"github.com/leasehold/leasehold/internal/app/supervisor"
 )
 
 // serveOptions are the flags of `leasehold serve`.
 type serveOptions struct {
 	app, listen, adminListen string
-	workflowEnv              []string
+	toolsOnly                []string
 }
 
 const defaultAdminListen = "127.0.0.1:9110"
@@ -35,26 +33,20 @@ It needs two variables, or the same names with _FILE:
 It reads --config, or else ./leasehold.yaml. The default edition is 2. A process
 that dies is restarted. SIGTERM lets running calls finish, and then stops all.
 
-Your other variables go only to the tools. See docs/operations/production.md.`,
+Workflows and tools get your other variables. See docs/operations/production.md.`,
 		Example: `  leasehold serve --app shop:app
   leasehold serve --app shop:app --listen :8088 --admin-listen :9110   # in a container`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if os.Getpid() == 1 {
-				code, err := supervisor.RunAsInit(cmd.Context())
-				if err == nil {
-					os.Exit(code) //nolint:forbidigo // the child has drained, and has printed its error
-				}
-				return err
-			}
 			return e.withInstallation(o, func(s *installation) error { return s.serve(cmd.Context()) })
 		},
 	}
 	cmd.PersistentFlags().StringVar(&o.app, "app", "", "a Python module and its leasehold.App, such as shop:app (default: LEASEHOLD_APP)")
-	cmd.PersistentFlags().StringSliceVar(&o.workflowEnv, "workflow-env", nil, "names of variables that the workflows and all other processes get too (default: LEASEHOLD_WORKFLOW_ENV)")
+	cmd.PersistentFlags().StringSliceVar(&o.toolsOnly, "tools-only-env", nil, "names of variables that the workflows do not get (default: LEASEHOLD_TOOLS_ONLY_ENV)")
+	cmd.PersistentFlags().StringSlice("workflow-env", nil, "deprecated and ignored: the workflows get all your variables")
 	cmd.Flags().StringVar(&o.listen, "listen", "", "address of the console and the API (default: console.listen)")
 	cmd.Flags().StringVar(&o.adminListen, "admin-listen", "", "address of /livez, /readyz and /metrics (default: http.listen, else "+defaultAdminListen+")")
-	cmd.AddCommand(e.serveCredentials(), e.serveExec(&o), e.serveDropLogins(&o))
+	cmd.AddCommand(e.serveCredentials(), e.serveExec(&o), e.serveSetup(&o), e.serveSecrets(&o), e.serveDropLogins(&o))
 	return cmd
 }
 

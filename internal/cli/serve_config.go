@@ -7,7 +7,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"unicode"
 
@@ -41,13 +40,15 @@ type installation struct {
 	ports childPorts
 	app   childApp
 	cfg   *config.Config
+	// withoutApp says that the import has failed, so cfg has only the tools of the file.
+	withoutApp bool
 }
 
 // withInstallation derives everything that needs neither the app nor a connection, and calls do.
 func (e *env) withInstallation(o serveOptions, do func(*installation) error) (err error) {
 	o.app = cmp.Or(o.app, os.Getenv(config.AppVariable))
-	if o.workflowEnv == nil {
-		o.workflowEnv = strings.FieldsFunc(os.Getenv(config.WorkflowEnvVariable), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	if o.toolsOnly == nil {
+		o.toolsOnly = strings.FieldsFunc(os.Getenv(config.ToolsOnlyVariable), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 	}
 	// A forgotten --config would leave the tools without their approvals.
 	if _, err := os.Stat("leasehold.yaml"); err == nil && e.appFile() == "" {
@@ -88,19 +89,19 @@ func (s *installation) derive() (err error) {
 		return err
 	}
 	s.environment.Variables, s.withheld = s.database.Withhold(os.Environ(), s.secret)
-	s.environment.Shared = s.options.workflowEnv
-	for _, name := range s.environment.Shared {
-		switch variable, _, hasValue := strings.Cut(name, "="); {
-		case hasValue:
-			return fmt.Errorf("--workflow-env takes only a name: set %s in the environment", variable)
-		case strings.HasPrefix(name, config.EnvPrefix), slices.Contains(s.withheld, name):
-			return fmt.Errorf("--workflow-env: %s is a setting or a login of Leasehold, which the workflows never get", name)
+	s.environment.ToolsOnly = s.options.toolsOnly
+	for _, name := range s.options.toolsOnly {
+		if variable, _, hasValue := strings.Cut(name, "="); hasValue {
+			return fmt.Errorf("--tools-only-env takes only a name: set %s in the environment", variable)
+		}
+		if _, set := os.LookupEnv(name); !set {
+			s.say("warning: --tools-only-env names a variable that is not set; check the spelling")
 		}
 	}
 	return nil
 }
 
-// configure imports the app, and loads the configuration with its workflows and tools.
+// configure loads the configuration, with the workflows and tools that importApp has found.
 func (s *installation) configure(ctx context.Context) (err error) {
 	appconfig.DefaultEdition(s.source.Document)
 	if s.options.app != "" {
@@ -114,11 +115,10 @@ func (s *installation) configure(ctx context.Context) (err error) {
 	if s.cfg, err = config.Load(s.source); err != nil {
 		return err
 	}
-	s.environment.OfTools = s.cfg.ToolVariables()
-	s.environment.LinkedTools = s.hasOwnTools() || s.cfg.Data.KMSURI != ""
+	s.environment.Named = s.cfg.NamedVariables()
 	for _, name := range s.withheld {
-		if slices.Contains(s.environment.OfTools, name) {
-			return usageError{fmt.Errorf("a tool reads %s. %s", name, s.explainWithheld())}
+		if slices.Contains(s.environment.Named, name) {
+			return usageError{fmt.Errorf("a tool or a model reads %s. %s", name, s.explainWithheld())}
 		}
 	}
 	return nil
@@ -136,9 +136,6 @@ func (e *env) hasOwnTools() bool {
 }
 
 func (s *installation) addApp(ctx context.Context, file *yaml.Node) (err error) {
-	if s.app.Description, err = s.describe(ctx); err != nil {
-		return err
-	}
 	if err := s.app.prepareServers(ctx, s.dir, &s.ports, firstChildAddress); err != nil {
 		return err
 	}
@@ -150,29 +147,27 @@ func (s *installation) addApp(ctx context.Context, file *yaml.Node) (err error) 
 	return err
 }
 
-// describe imports the app as each of its processes will, so that a missing variable is explained before anything starts.
-func (s *installation) describe(ctx context.Context) (appconfig.Description, error) {
-	var (
-		workflows    appconfig.Description
-		workflowsErr error
-		importing    sync.WaitGroup
-	)
-	importing.Go(func() { workflows, workflowsErr = describeAppIn(ctx, s.options.app, s.environment.Workflows()) })
-	description, err := describeAppIn(ctx, s.options.app, s.environment.Tools())
-	importing.Wait()
-	switch {
-	case err != nil && len(s.withheld) > 0:
-		return description, fmt.Errorf("%w\n%s", err, s.explainWithheld())
-	case err != nil:
-		return description, err
-	case workflowsErr != nil:
-		return description, fmt.Errorf("%w\nThe import works for the tools, but the workflows' process does not get your variables. "+
-			"Read a secret inside its tool, or in the app's lifespan for the role \"tools\". Pass other variables with --workflow-env NAME", workflowsErr)
+// importApp imports the app as each of its processes will, so that a missing variable is explained before anything starts.
+func (s *installation) importApp(ctx context.Context) (err error) {
+	if s.options.app == "" {
+		return nil
 	}
-	description.Workflows = workflows.Workflows
-	return description, nil
+	s.app.Description, err = describeAppIn(ctx, s.options.app, s.environment.Tools())
+	if err != nil && len(s.withheld) > 0 {
+		return fmt.Errorf("%w\n%s", err, s.explainWithheld())
+	}
+	if err != nil || len(s.options.toolsOnly) == 0 {
+		return err
+	}
+	workflows, err := describeAppIn(ctx, s.options.app, s.environment.Workflows())
+	if err != nil {
+		return fmt.Errorf("%w\nThe import fails without the variables in --tools-only-env. "+
+			"Read them inside a tool, or in the app's lifespan for the role \"tools\"", err)
+	}
+	s.app.Workflows = workflows.Workflows
+	return nil
 }
 
 func (s *installation) explainWithheld() string {
-	return "No process gets " + strings.Join(s.withheld, " or ") + ", which has the secret or the login of the database's owner: give your tools their own"
+	return "No process gets " + strings.Join(s.withheld, " or ") + ", which has the secret or the login of the database's owner: give your code its own"
 }

@@ -6,14 +6,17 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/python/appconfig"
 )
 
 func (e *env) serveExec(o *serveOptions) *cobra.Command {
@@ -23,7 +26,8 @@ func (e *env) serveExec(o *serveOptions) *cobra.Command {
 		Long: `Run another leasehold command with the configuration that serve derives. Give it
 the environment, --app and --config of serve, which must have started once with
 this secret. Here, doctor also checks the production checklist, and run check
-replays against --app.`,
+replays against --app. If the app cannot be imported, commands that do not need
+its tools still work, such as tool pause and run show.`,
 		Example: `  leasehold serve exec doctor
   leasehold serve exec --app shop:app run check`,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -58,6 +62,9 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 	if slices.Contains([]string{"dev", "serve", "process", "console"}, name) {
 		return usageError{fmt.Errorf("serve exec does not start %s: run `leasehold serve`", name)}
 	}
+	if err := s.importAppFor(ctx, name); err != nil {
+		return err
+	}
 	if err := s.configure(ctx); err != nil {
 		return err
 	}
@@ -76,6 +83,30 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 	return err
 }
 
+// worksWithoutApp matches the commands that neither call or describe a tool, nor store a new request under its rules.
+var worksWithoutApp = regexp.MustCompile(`^(doctor|top|version|size|(queue|migrate|rollout|archive|console) .*|` +
+	`tool (pause|resume|dismiss)|task (cancel|list|retry|show)|schedule (delete|list|pause|resume|show|trigger)|` +
+	`run (blocked|cancel|continue|list|questions|show|signal|watch)|failover (close|durability|open|status)|` +
+	`operation (acknowledge|allow-repeat|approve|assign|deny|list|query|resend|resolve|settle|show|snooze))$`)
+
+// optionalImportTimeout ends an import that hangs, as one that connects to a service that is down.
+const optionalImportTimeout = 20 * time.Second
+
+// importAppFor lets an operator pause a tool or inspect runs after a deploy that has broken the app.
+func (s *installation) importAppFor(ctx context.Context, command string) error {
+	if !worksWithoutApp.MatchString(command) {
+		return s.importApp(ctx)
+	}
+	limited, cancel := context.WithTimeout(ctx, optionalImportTimeout)
+	defer cancel()
+	if err := s.importApp(limited); unlessStopped(ctx, err) != nil {
+		s.say("warning: %v\nThe command goes on without the app.", err)
+		s.app.Description = appconfig.DescribeEntries(s.source.Document)
+		s.withoutApp = true
+	}
+	return ctx.Err()
+}
+
 // loadFor loads the configuration of a command under `serve exec`.
 func (s *installation) loadFor(role config.Role, set []string) (*config.Config, error) {
 	o := s.source
@@ -92,3 +123,6 @@ func (e *env) requireServeExec() error {
 	}
 	return errors.New("this shell has the secret of `leasehold serve`: run the command as `leasehold serve exec ...`, which knows your tools and logins")
 }
+
+// lacksTools reports whether this command runs without the tools of an app that cannot be imported.
+func (e *env) lacksTools() bool { return e.served != nil && e.served.withoutApp }

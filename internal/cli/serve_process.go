@@ -10,15 +10,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync"
 
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/leasehold/leasehold/internal/app"
+	"github.com/leasehold/leasehold/internal/app/httpserver"
 	"github.com/leasehold/leasehold/internal/app/serve"
 	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/config/sizing"
 	"github.com/leasehold/leasehold/internal/observe/telemetry"
 )
 
@@ -29,6 +30,8 @@ type replica struct {
 	log     *slog.Logger
 	health  *telemetry.Health
 	metrics prometheus.Gatherers
+	// adminAddress is known before any child starts.
+	adminAddress string
 	// roles includes the console.
 	roles []supervisor.Child
 }
@@ -44,6 +47,7 @@ func (s *installation) serve(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r.adminAddress = admin.Address()
 	var background sync.WaitGroup
 	defer background.Wait()
 	serving, stop := context.WithCancel(context.WithoutCancel(ctx)) // probes are answered during the drain too
@@ -71,6 +75,9 @@ func (s *installation) serve(ctx context.Context) error {
 }
 
 func (r *replica) prepare(ctx context.Context) (err error) {
+	if err := r.importApp(ctx); err != nil {
+		return err
+	}
 	if err := r.configure(ctx); err != nil {
 		return err
 	}
@@ -98,8 +105,9 @@ func (r *replica) prepare(ctx context.Context) (err error) {
 	if len(r.withheld) > 0 {
 		r.log.WarnContext(ctx, "some variables are withheld", "reason", r.explainWithheld())
 	}
-	if names := r.environment.OnlyForTools(); len(names) > 0 {
-		r.log.InfoContext(ctx, "the workflows get these variables only with --workflow-env", "names", strings.Join(names, " "))
+	// Many hosts route requests and probes only to the port in this variable.
+	if os.Getenv("PORT") != "" && httpserver.IsLoopback(cfg.Console.Listen) {
+		r.log.WarnContext(ctx, "PORT is set, but the console listens only on loopback", "fix", "if this host probes that port, add --listen :$PORT")
 	}
 	own := prometheus.NewRegistry()
 	r.health.Register(prometheus.WrapRegistererWith(prometheus.Labels{"role": build.Role}, own))
@@ -149,6 +157,9 @@ func (r *replica) describeRoles(ctx context.Context) error {
 		args = append(args, "--config", file, "--set", "http.listen="+address)
 		child.Command = func(ctx context.Context) *exec.Cmd {
 			cmd := exec.CommandContext(ctx, executable, args...)
+			if child.Name == string(consoleRole) {
+				cmd.Args = append(cmd.Args, "--health-from", r.adminAddress)
+			}
 			cmd.Env = append(r.environment.Role(role, secrets), r.localTools())
 			cmd.Stdout = r.Out
 			cmd.Stderr = r.Err
@@ -162,9 +173,11 @@ func (r *replica) describeRoles(ctx context.Context) error {
 
 // start returns once all children are up. The app is first, so that a release that cannot start takes no work.
 func (r *replica) start(ctx context.Context, group *supervisor.Group) (children []supervisor.Child, err error) {
-	if err := r.database.SetUp(ctx, r.log); err != nil {
+	if err := r.database.SetUp(ctx, r.log, nil); err != nil {
 		return nil, err
 	}
+	pool := r.cfg.Database.MaxConns
+	r.database.WarnOfFewConnections(ctx, r.log, len(childRoles())*(pool+sizing.ExtraConns)+min(pool, consoleConns))
 	for _, stage := range [][]supervisor.Child{r.appChildren(r.Out), r.roles} {
 		for _, child := range stage {
 			child.Restart = func(exit error) bool {
@@ -176,7 +189,7 @@ func (r *replica) start(ctx context.Context, group *supervisor.Group) (children 
 			}
 		}
 		if err := group.AwaitReady(ctx); err != nil {
-			return nil, fmt.Errorf("%w: its error is above. If it misses a variable, see --workflow-env", err)
+			return nil, fmt.Errorf("%w: its error is above", err)
 		}
 		children = append(children, stage...)
 	}

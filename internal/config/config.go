@@ -38,11 +38,16 @@ type Database struct {
 	DSN Secret `yaml:"dsn"`
 	// File with dsn.
 	DSNFile string `yaml:"dsn_file"`
-	// Pool size per process. Lease renewal uses two more connections.
+	// Pool size per process; the console takes at most 8. Lease renewal uses two more connections.
 	MaxConns int `yaml:"max_conns"`
 	// Timeout per connection attempt at startup. The process retries and is unready meanwhile.
 	// Each host also has the DSN's `connect_timeout`: by default 5 s, or 2 s if there are several.
 	ConnectTimeout time.Duration `yaml:"connect_timeout"`
+	// Have `serve` and the Helm chart send the passwords of their logins as text, over TLS, for a service
+	// that refuses SCRAM verifiers. The server may log them.
+	PlainPasswords bool `yaml:"plain_passwords"`
+	// Text that a pooler needs after the name of each of those logins, such as `.PROJECT`.
+	LoginSuffix string `yaml:"login_suffix"`
 	// Overrides of dsn for processes that share a file. Each role takes `dsn` or `dsn_file`.
 	Roles DatabaseRoles `yaml:"roles"`
 }

@@ -16,7 +16,8 @@ const (
 	SecretVariable      = EnvPrefix + "SECRET"
 	SecretFileVariable  = EnvPrefix + "SECRET_FILE"
 	AppVariable         = EnvPrefix + "APP"
-	WorkflowEnvVariable = EnvPrefix + "WORKFLOW_ENV"
+	ToolsOnlyVariable   = EnvPrefix + "TOOLS_ONLY_ENV"
+	workflowEnvVariable = EnvPrefix + "WORKFLOW_ENV" // accepted, without effect
 )
 
 const (
@@ -44,16 +45,16 @@ func environment(environ []string) map[string]string {
 }
 
 // readEnv returns the values of the known variables and refuses the others.
-func readEnv(vars map[string]string, o Options, known map[string]leaf, tools []Tool, p *problems) map[string]any {
+func readEnv(vars map[string]string, o Options, known map[string]leaf, named []string, p *problems) map[string]any {
 	byName := make(map[string]leaf, len(known))
 	for _, l := range known {
 		byName[l.env()] = l
 	}
 	allowed := map[string]bool{
 		configVariable: true, ServerVariable: true, TokenVariable: true,
-		SecretVariable: true, SecretFileVariable: true, AppVariable: true, WorkflowEnvVariable: true, LocalToolsVariable: true,
+		SecretVariable: true, SecretFileVariable: true, AppVariable: true, ToolsOnlyVariable: true, workflowEnvVariable: true, LocalToolsVariable: true,
 	}
-	for _, name := range append(envNamedBy(tools), o.AllowEnv...) {
+	for _, name := range append(named, o.AllowEnv...) {
 		allowed[name] = true
 	}
 	values := map[string]any{}

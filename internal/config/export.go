@@ -33,8 +33,8 @@ func (c *Config) Export(document *yaml.Node) (file []byte, secrets []string, err
 	return file, secrets, err
 }
 
-// ToolVariables returns the environment variables from which tools and their callbacks read secrets.
-func (c *Config) ToolVariables() []string { return envNamedBy(c.Tools) }
+// NamedVariables returns the environment variables from which tools, callbacks and models read secrets.
+func (c *Config) NamedVariables() []string { return envNamedBy(c.Tools, c.Models) }
 
 // LoadDatabase loads only the database section of o.Document, with its variables and flags. The tool entries of
 // an app are incomplete until it is imported, and the import must not see the owner's login.

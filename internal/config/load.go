@@ -68,7 +68,7 @@ func Load(o Options) (*Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	env := readEnv(vars, o, known, f.tools, &p)
+	env := readEnv(vars, o, known, envNamedBy(f.tools, f.models), &p)
 	setPlace := cmp.Or(o.SetPlace, "flag")
 	flags := readSet(o.Set, setPlace, known, &p)
 	cfg, err := merge(known, f.values, env, flags)

@@ -39,7 +39,9 @@ type Model struct {
 	Model string `yaml:"model"`
 	// Optional file with the API key. Only workers read it, for each call.
 	APIKeyFile string `yaml:"api_key_file,omitempty"`
-	// Further request headers. Each has a `name`, and a `value` or, for a secret, a `value_file`.
+	// Environment variable with the API key, instead of that file.
+	APIKeyEnv string `yaml:"api_key_env,omitempty"`
+	// Further request headers. Each has a `name`, and a `value` or, for a secret, a `value_file` or `value_env`.
 	Headers []ModelHeader `yaml:"headers,omitempty"`
 	// Stream the replies of `chat` (default false). The other APIs always stream.
 	Stream *bool `yaml:"stream,omitempty"`
@@ -59,6 +61,7 @@ type ModelHeader struct {
 	Name      string `yaml:"name"`
 	Value     string `yaml:"value,omitempty"`
 	ValueFile string `yaml:"value_file,omitempty"`
+	ValueEnv  string `yaml:"value_env,omitempty"`
 }
 
 // Document is a YAML section that is passed on as a JSON object.
@@ -132,6 +135,8 @@ func (m Model) check(require requirer) {
 	require(m.Model != "", "model", "is missing: give the server's name for the model")
 	require(api == APIChat || m.Stream == nil || *m.Stream, "stream", "can be false only with api: chat")
 	require(m.ContextTokens == 0 || m.ContextTokens >= minContextTokens, "context_tokens", fmt.Sprint("must be at least ", minContextTokens))
+	require(m.APIKeyFile == "" || m.APIKeyEnv == "", "api_key_env", "cannot be used together with api_key_file")
+	require(optionalVariable.MatchString(m.APIKeyEnv), "api_key_env", "must be the name of a variable")
 	require(m.Timeout >= 0, "timeout", "must not be negative")
 	params := m.Params.Fields()
 	for _, name := range reserved {
@@ -159,7 +164,8 @@ func (m Model) checkURL(require requirer) {
 }
 
 var (
-	headerName = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+	headerName       = regexp.MustCompile(`^[A-Za-z0-9_.-]+$`)
+	optionalVariable = regexp.MustCompile(`^\w*$`)
 	// shortCredential matches names such as key, Ocp-Apim-Subscription-Key and Helicone-Auth.
 	shortCredential = regexp.MustCompile(`(?i)(^|[-_])(key|auth|sig|signature)$|^code$`)
 )
@@ -175,7 +181,9 @@ func (m Model) checkHeaders(require requirer) {
 		require(headerName.MatchString(h.Name), key+".name", "must be letters, digits, dots, dashes and underscores")
 		require(!slices.ContainsFunc(m.Headers[:i], func(other ModelHeader) bool { return is(other.Name) }), key+".name", "is defined twice")
 		require(!slices.ContainsFunc([]string{"Host", "Content-Type", "Content-Length", "Transfer-Encoding", "Accept-Encoding"}, is), key+".name", "is set by the agent")
-		require((h.Value == "") != (h.ValueFile == ""), key, "needs either value or value_file")
+		sources := slices.DeleteFunc([]string{h.Value, h.ValueFile, h.ValueEnv}, func(source string) bool { return source == "" })
+		require(len(sources) == 1, key, "needs either value or value_file or value_env")
+		require(optionalVariable.MatchString(h.ValueEnv), key+".value_env", "must be the name of a variable")
 		require(h.Value == "" || !namesCredential(h.Name), key+".value", "looks like a secret; put it in a file and set value_file")
 		require(!strings.ContainsFunc(h.Value, unicode.IsControl), key+".value", "must be one line of text")
 	}

@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"strings"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/text/document"
@@ -74,7 +73,7 @@ func (r DatabaseRoles) of(role Role) (RoleDSN, string) {
 
 func (r RoleDSN) resolve(section string) (Secret, error) {
 	if r.DSNFile == "" {
-		return r.DSN, checkDSN(section+".dsn", r.DSN.Reveal())
+		return NewSecret(dbconn.Trim(r.DSN.Reveal())), checkDSN(section+".dsn", r.DSN.Reveal())
 	}
 	b, err := document.ReadFile(r.DSNFile)
 	if err != nil && dbconn.ResemblesDSN(r.DSNFile) {
@@ -83,8 +82,7 @@ func (r RoleDSN) resolve(section string) (Secret, error) {
 	if err != nil {
 		return Secret{}, fmt.Errorf("%s.dsn_file: %w", section, err)
 	}
-	// Trim only the one newline that editors and `echo` add. Any other belongs to the secret.
-	text := strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r")
+	text := dbconn.Trim(string(b))
 	if text == "" {
 		return Secret{}, fmt.Errorf("%s.dsn_file: %s is empty", section, r.DSNFile)
 	}

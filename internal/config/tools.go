@@ -214,10 +214,16 @@ func readTool(n *yaml.Node, path, file string, p *problems) (Tool, bool) {
 	return t, len(p.list) == before
 }
 
-// envNamedBy lists the variables that tools name in fields ending in _env. They are not rejected as
-// unknown.
-func envNamedBy(list []Tool) []string {
+// envNamedBy lists the variables that tools and models name in fields ending in _env. They are not
+// rejected as unknown.
+func envNamedBy(list []Tool, models []Model) []string {
 	var names []string
+	for _, m := range models {
+		names = append(names, m.APIKeyEnv)
+		for _, h := range m.Headers {
+			names = append(names, h.ValueEnv)
+		}
+	}
 	for _, t := range list {
 		if t.Config != nil {
 			collectEnv(t.Config, &names)

@@ -25,6 +25,8 @@ type Options struct {
 	Tools []Tool
 	// Config returns the configuration that holds the tools' data policies.
 	Config func() (*config.Config, error)
+	// LacksTools says that Config may omit an undo, which inherits the data rules of a tool that it has.
+	LacksTools bool
 	// Cancelled is called after a run has been cancelled.
 	Cancelled func(context.Context, protocol.RunID)
 }

@@ -203,7 +203,7 @@ func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error
 func (s *Service) sharesPauseWithPrivateTool(tool string) bool {
 	pattern := protocol.ToolPattern(tool)
 	return slices.ContainsFunc(s.privateTools, func(private string) bool {
-		return private == tool || pattern != "" && (private == pattern || protocol.ToolPattern(private) == pattern)
+		return s.options.LacksTools || private == tool || pattern != "" && (private == pattern || protocol.ToolPattern(private) == pattern)
 	})
 }
 

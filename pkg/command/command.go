@@ -16,10 +16,7 @@
 package command
 
 import (
-	"context"
 	"os"
-	"os/signal"
-	"syscall"
 
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/pkg/runner"
@@ -28,12 +25,7 @@ import (
 // Main runs the command in the program's arguments and returns the exit code. It handles signals,
 // so call it once, from main.
 func Main(p runner.Program) int {
-	ctx := context.Background()
-	// A role installs its own handler. This one would swallow a signal that arrives before that.
-	if len(os.Args) < 2 || os.Args[1] != "process" {
-		var stop context.CancelFunc
-		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-		defer stop()
-	}
+	ctx, stop := cli.SignalContext(os.Args[1:])
+	defer stop()
 	return cli.Main(ctx, os.Args[1:], cli.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, p)
 }

@@ -66,6 +66,7 @@ func (s *Store) parsePool(
 		return nil, err
 	}
 	pc.ConnConfig.RuntimeParams["application_name"] = name
+	dbconn.UseISODates(pc.ConnConfig)
 	pc.ConnConfig.Tracer = cfg.Tracer
 	s.installGuards(pc, afterConnect)
 	pc.ConnConfig.OnNotice = func(c *pgconn.PgConn, n *pgconn.Notice) {

@@ -11,7 +11,7 @@ import (
 
 // Checklist returns doctor's warning about the open items of the checklist in docs/operations/production.md.
 // cfg is the user's configuration, without the first user and token.
-func (d *Database) Checklist(ctx context.Context, cfg *config.Config) ([]store.Finding, error) {
+func (d *Database) Checklist(ctx context.Context, cfg *config.Config, environment Environment) ([]store.Finding, error) {
 	facts, err := d.facts(ctx)
 	if err != nil {
 		return nil, err
@@ -27,6 +27,10 @@ func (d *Database) Checklist(ctx context.Context, cfg *config.Config) ([]store.F
 	add(exposure != "", "database.dsn", exposure)
 	add(facts.PublicMayConnect, "PUBLIC", "every login of the server may connect, also those of another Leasehold database. Fix: "+d.revokePublic())
 	add(len(facts.Logins) > 0, "logins", "another secret still opens the database, as "+strings.Join(facts.Logins, ", ")+". Fix: leasehold serve drop-logins")
+	for _, pair := range environment.Tools() {
+		name, value, _ := strings.Cut(pair, "=")
+		add(d.hasOwnersLogin(name, value), name, "gives your code the login of the database's owner, which can change any record. Use another login there")
+	}
 	add(!strings.HasPrefix(c.PublicURL, "https://"), "console.public_url", "is not an https URL. Put TLS in front of the console, and set its address")
 	add(c.Users.IsZero() && c.UsersFile == "" && c.OIDC.Issuer == "", "console.users", "is empty, so the audit log names every operator admin")
 	add(c.Tokens.IsZero() && c.TokensFile == "", "console.tokens", "is empty, so a new secret locks your applications out")

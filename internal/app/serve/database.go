@@ -26,6 +26,7 @@ type Database struct {
 	ownerDSN config.Secret
 	owner    dbconn.Login
 	prefix   string
+	suffix   string
 	// derived is empty if the configuration has the logins.
 	derived []migrations.Login
 }
@@ -38,7 +39,7 @@ func NewDatabase(cfg config.Database, secret Secret) (*Database, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	d := &Database{Roles: cfg.Roles, ownerDSN: dsn}
+	d := &Database{Roles: cfg.Roles, ownerDSN: dsn, suffix: cfg.LoginSuffix}
 	if d.owner, err = dbconn.LoginOf(dsn.Reveal()); err != nil {
 		return nil, err
 	}
@@ -49,9 +50,9 @@ func NewDatabase(cfg config.Database, secret Secret) (*Database, error) {
 		switch {
 		case !configured:
 			name := d.prefix + secret.deriveText("fingerprint "+d.owner.Database, 4) + "_" + string(l.role)
-			own := dbconn.Login{User: name, Password: secret.deriveText("login "+name, 24), Database: d.owner.Database}
+			own := dbconn.Login{User: name + d.suffix, Password: secret.deriveText("login "+name, 24), Database: d.owner.Database}
 			l.DSN = config.NewSecret(own.DSN(dsn.Reveal()))
-			d.derived = append(d.derived, migrations.Login{Name: name, Group: string(l.role), Password: own.Password})
+			d.derived = append(d.derived, migrations.Login{Name: name, Group: string(l.role), Password: own.Password, PlainPassword: cfg.PlainPasswords})
 		case !l.isSet() && l.role != config.RoleCallback:
 			return nil, fmt.Errorf("database.roles.%s: is missing: give the worker, dispatcher, reconciler and operator a login each, or none of them", l.role)
 		}

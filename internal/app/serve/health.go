@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/app/supervisor"
@@ -27,4 +28,26 @@ func Watch(ctx context.Context, health *telemetry.Health, child supervisor.Child
 		}
 		cancel()
 	}
+}
+
+// WithProbes adds the /livez and /readyz at adminAddress to the console, for a host that probes only the public port.
+// They need no login, so they return only a status. An empty address adds nothing.
+func WithProbes(console http.Handler, adminAddress string) http.Handler {
+	if adminAddress == "" {
+		return console
+	}
+	probes := map[string]supervisor.Probe{"/livez": supervisor.Livez(adminAddress), "/readyz": supervisor.Readyz(adminAddress)}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		probe := probes[r.URL.Path]
+		if probe == nil {
+			console.ServeHTTP(w, r)
+			return
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), watchInterval)
+		defer cancel()
+		w.Header().Set("Cache-Control", "no-store")
+		if probe(ctx) != nil {
+			w.WriteHeader(http.StatusServiceUnavailable)
+		}
+	})
 }

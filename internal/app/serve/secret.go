@@ -1,5 +1,6 @@
 // Package serve has the parts of `leasehold serve` that `leasehold dev` does not share: credentials, the set-up
 // of the database, the children's environments, one port for health and metrics, and the production checklist.
+// The Helm chart uses the same credentials and set-up.
 //
 // All children run as one Unix user. Their environments keep a secret from being used or logged by mistake,
 // but not from hostile code.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/config"
@@ -14,9 +15,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// SetUp installs or upgrades the schema, and creates the logins. It waits for a server that is away.
-// Several replicas may call it at once.
-func (d *Database) SetUp(ctx context.Context, log *slog.Logger) error {
+// SetUp installs or upgrades the schema, and creates the logins. It waits for a server that is away, until
+// giveUp, which may be nil. Several replicas may call it at once.
+func (d *Database) SetUp(ctx context.Context, log *slog.Logger, giveUp <-chan time.Time) error {
 	for attempt := 1; ; attempt++ {
 		err := d.setUp(ctx, log)
 		if !dbconn.IsUnavailable(err) {
@@ -25,7 +26,11 @@ func (d *Database) SetUp(ctx context.Context, log *slog.Logger) error {
 		if loops.ShouldLog(attempt) {
 			log.WarnContext(ctx, "waiting for the database", "error", err)
 		}
-		if !loops.Sleep(ctx, backoff.Delay(200*time.Millisecond, 3*time.Second, attempt)) {
+		select {
+		case <-time.After(backoff.Delay(200*time.Millisecond, 3*time.Second, attempt)):
+		case <-giveUp:
+			return err
+		case <-ctx.Done():
 			return context.Cause(ctx)
 		}
 	}
@@ -36,11 +41,20 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
+	if suffix, found := strings.CutPrefix(d.owner.User, facts.User+"."); found && d.derived != nil && d.suffix == "" {
+		return fmt.Errorf("this pooler needs a suffix after each login's name: add --set database.login_suffix=.%s, or put that key in the configuration", suffix)
+	}
+	// An ordinary start writes nothing, so that the console also comes up while the server cannot commit.
+	lacksLogins := d.derived != nil && d.checkLogins(ctx) != nil
+	if lacksLogins {
+		// This needs more privileges than the migration, so its error names all that are missing.
+		// The migration finds out whether the watchdog is allowed.
+		if err := d.createLogins(ctx, migrations.Without{Watchdog: true}); err != nil {
+			return err
+		}
+	}
 	if d.derived != nil && !facts.MayCreate {
-		return fmt.Errorf("the database's owner may not create logins. As an administrator, run: ALTER ROLE %q CREATEROLE;\n"+
-			"Or have an administrator run the output of this command and then GRANT leasehold_owner TO %[1]q; and set those logins in database.roles:\n"+
-			"  leasehold migrate roles --print --login worker=app_worker --login dispatcher=app_dispatcher "+
-			"--login reconciler=app_reconciler --login operator=app_operator", d.owner.User)
+		return fmt.Errorf("the database's owner may not maintain the logins. As an administrator, run: ALTER ROLE %q CREATEROLE", facts.User)
 	}
 	owner := d.ownerDSN.Reveal()
 	report, err := migrations.Up(ctx, owner, migrations.Options{Log: slog.New(onlyWarnings{log.Handler()}), Detect: true})
@@ -61,16 +75,36 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	if facts.PublicMayConnect {
 		log.WarnContext(ctx, "every login of the server may connect to this database", "fix", d.revokePublic())
 	}
-	// An ordinary start writes nothing, so that the console also comes up while the server cannot commit.
-	if d.derived != nil && (report.Functions || d.checkLogins(ctx) != nil) {
-		if _, err := without.ApplyRoles(ctx, owner, d.derived); err != nil {
-			return fmt.Errorf("%w. If serve cannot create its logins, set your own in database.roles", err)
-		}
-		if err := dbquery.AllowConnect(ctx, owner, d.derivedNames()); err != nil {
+	if lacksLogins || d.derived != nil && report.Functions {
+		if err := d.createLogins(ctx, without); err != nil {
 			return err
 		}
 	}
 	return d.checkLogins(ctx)
+}
+
+func (d *Database) createLogins(ctx context.Context, without migrations.Without) error {
+	_, err := without.ApplyRoles(ctx, d.ownerDSN.Reveal(), d.derived)
+	switch {
+	case err == nil:
+		// They keep their access if an operator follows the advice to lock PUBLIC out.
+		return dbquery.AllowConnect(ctx, d.ownerDSN.Reveal(), d.derivedNames())
+	case strings.Contains(err.Error(), "plaintext password"): // Neon gives this refusal no SQLSTATE of its own
+		return fmt.Errorf("%w. To send the passwords as text, add --set database.plain_passwords=true, or put that key in the configuration", err)
+	}
+	return fmt.Errorf("%w\nIf the owner may not create logins, have an administrator run the output of this command and grant leasehold_owner "+
+		"to the owner. Then set those logins in database.roles:\n"+
+		"  leasehold migrate roles --print --login worker=app_worker --login dispatcher=app_dispatcher "+
+		"--login reconciler=app_reconciler --login operator=app_operator", err)
+}
+
+// WarnOfFewConnections warns if a replica that uses this many connections can lock out a backup or an operator.
+func (d *Database) WarnOfFewConnections(ctx context.Context, log *slog.Logger, used int) {
+	const spare = 3
+	if facts, err := d.facts(ctx); err == nil && used+spare > facts.MaxConnections {
+		log.WarnContext(ctx, "this replica can use up the database's connections, and lock out pg_dump and other commands",
+			"replica", used, "allowed", facts.MaxConnections, "fix", "lower database.max_conns, or raise the server's max_connections")
+	}
 }
 
 func (d *Database) checkLogins(ctx context.Context) error {

@@ -1,4 +1,5 @@
 // Package supervisor starts child processes, waits until they are ready, restarts them, and drains them in order.
+// [SetUpProcess] handles the signals of every long-running process, supervised or not.
 //
 // It does not limit how long a child drains: each limits its own drain, and the caller decides when to kill.
 package supervisor
@@ -78,6 +79,7 @@ func (g *Group) PID(name string) int {
 // together, so that none starts a long call while it waits for its turn.
 func (g *Group) Drain() {
 	for _, p := range g.children {
+		_, _ = p.stopWriter.Write([]byte{0}) // it fails only if the child has been stopped already
 		callers := g.named(p.Callers...)
 		if len(callers) == 0 {
 			p.stop()

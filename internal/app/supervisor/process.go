@@ -41,7 +41,9 @@ type Child struct {
 type process struct {
 	Child
 
-	// stop sends SIGTERM only once, because a second one would make a role abandon its calls.
+	// The stop pipe outlasts the child's restarts.
+	stopReader, stopWriter *os.File
+
 	stop, kill context.CancelFunc
 	current    atomic.Pointer[os.Process]
 	wasReady   atomic.Bool
@@ -50,16 +52,22 @@ type process struct {
 }
 
 func start(child Child, failed chan<- error) (*process, error) {
+	reader, writer, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
 	alive, kill := context.WithCancel(context.Background())
 	wanted, stop := context.WithCancel(alive)
-	p := &process{Child: child, stop: stop, kill: kill, done: make(chan struct{})}
+	context.AfterFunc(wanted, func() { _ = writer.Close() })
+	p := &process{Child: child, stopReader: reader, stopWriter: writer, stop: stop, kill: kill, done: make(chan struct{})}
 	cmd, err := p.spawn(alive)
 	if err != nil {
 		kill()
-		return nil, err
+		return nil, errors.Join(err, reader.Close())
 	}
 	go func() {
 		defer close(p.done)
+		defer reader.Close()
 		defer kill()
 		if err := p.supervise(alive, wanted, cmd); err != nil {
 			select {
@@ -75,6 +83,7 @@ func (p *process) spawn(alive context.Context) (*exec.Cmd, error) {
 	cmd := p.Command(alive)
 	cmd.SysProcAttr = cmp.Or(cmd.SysProcAttr, ChildAttributes())
 	cmd.WaitDelay = time.Second // a grandchild may keep an output pipe open
+	passStopPipe(cmd, p.stopReader)
 	if p.Log != "" {
 		log, err := os.OpenFile(p.Log, os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
 		if err != nil {

@@ -111,9 +111,9 @@ const (
 	sweep = 2 * time.Second
 	// renewalBytes is the most WAL that one batched renewal writes.
 	renewalBytes = 130
-	// extraConns counts a process's connections outside its pool: one for renewals, one for
+	// ExtraConns counts a process's connections outside its pool: one for renewals, one for
 	// confirmations and two for LISTEN, of which one is used only while the other is replaced.
-	extraConns = 4
+	ExtraConns = 4
 	// timeoutFactor is a call's timeout as a multiple of the p99. The call may wait for a
 	// connection and be retried.
 	timeoutFactor = 10
@@ -136,7 +136,7 @@ func Compute(l Load) (Plan, error) {
 	p.InFlight = l.Operations * l.ToolLatency.Seconds() // Little's law
 	// Allow for twice the mean, so that a slow minute does not build a backlog.
 	p.Dispatchers = max(1, ceil(2*p.InFlight/float64(l.InFlight))) + 1
-	p.Connections = (p.Workers + p.Dispatchers + p.Reconcilers) * (l.Connections + extraConns)
+	p.Connections = (p.Workers + p.Dispatchers + p.Reconcilers) * (l.Connections + ExtraConns)
 	p.Renewals = float64(l.Runs) / s.HeartbeatInterval.Seconds()
 	p.RenewalBytes = p.Renewals * renewalBytes
 	return p, nil

@@ -14,6 +14,7 @@ package dbconn
 
 import (
 	"context"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -33,7 +34,7 @@ const (
 
 // Parse is [pgx.ParseConfig] with a default connect timeout.
 func Parse(dsn string) (*pgx.ConnConfig, error) {
-	config, err := pgx.ParseConfig(dsn)
+	config, err := pgx.ParseConfig(Trim(dsn))
 	if err == nil {
 		setDefaultTimeout(config)
 	}
@@ -42,7 +43,7 @@ func Parse(dsn string) (*pgx.ConnConfig, error) {
 
 // ParsePool is [pgxpool.ParseConfig] with a default connect timeout.
 func ParsePool(dsn string) (*pgxpool.Config, error) {
-	config, err := pgxpool.ParseConfig(dsn)
+	config, err := pgxpool.ParseConfig(Trim(dsn))
 	if err == nil {
 		setDefaultTimeout(config.ConnConfig)
 	}
@@ -58,6 +59,22 @@ func setDefaultTimeout(c *pgx.ConnConfig) {
 	if slices.ContainsFunc(c.Fallbacks, func(f *pgconn.FallbackConfig) bool { return f.Host != c.Host || f.Port != c.Port }) {
 		c.ConnectTimeout = multiHostTimeout
 	}
+}
+
+// UseISODates overrides the DateStyle of the server, the database and the login. In its text modes, pgx reads no other.
+// Poolers keep this parameter for each client.
+func UseISODates(c *pgx.ConnConfig) {
+	maps.DeleteFunc(c.RuntimeParams, func(name, _ string) bool { return strings.EqualFold(name, "DateStyle") })
+	c.RuntimeParams["DateStyle"] = "ISO"
+}
+
+// Trim removes the blank lines and spaces around a connection string, which would become part of its last value.
+func Trim(dsn string) string {
+	trimmed := strings.TrimSpace(dsn)
+	if strings.HasSuffix(trimmed, `\`) { // it escapes a space that belongs to the value
+		return strings.TrimRight(dsn, "\r\n")
+	}
+	return trimmed
 }
 
 // Connect is [pgx.Connect] with a [Monitor].

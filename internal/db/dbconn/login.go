@@ -51,3 +51,29 @@ func IsUnavailable(err error) bool {
 	_, network := errors.AsType[net.Error](err)
 	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
+
+var escapedCharacter = regexp.MustCompile(`\\(.)`)
+
+// ReplaceOption changes an option of a valid dsn to a value that needs no quoting, and returns its old value.
+// It does not add a missing option.
+func ReplaceOption(dsn, key, value string) (replaced, old string) {
+	if m := urlParts.FindStringSubmatch(dsn); m != nil {
+		options := strings.Split(m[3], "&")
+		for i, option := range options {
+			if escaped, found := strings.CutPrefix(option, key+"="); found {
+				old, _ = url.PathUnescape(escaped)
+				options[i] = key + "=" + value
+			}
+		}
+		return strings.TrimSuffix(dsn, m[3]) + strings.Join(options, "&"), old
+	}
+	replaced = keywordPair.ReplaceAllStringFunc(dsn, func(pair string) string {
+		name, quoted, _ := strings.Cut(pair, "=")
+		if strings.TrimSpace(name) != key {
+			return pair
+		}
+		old = escapedCharacter.ReplaceAllString(strings.Trim(quoted, " '"), "$1")
+		return key + "=" + value
+	})
+	return replaced, old
+}

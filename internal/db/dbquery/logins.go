@@ -11,6 +11,10 @@ import (
 
 // LoginFacts is what the catalogue says about access to the connected database. Any login can read it.
 type LoginFacts struct {
+	// User is the connected login as the server knows it. A pooler may know it by a longer name.
+	User string
+	// MaxConnections is how many connections ordinary logins may have to this database.
+	MaxConnections int
 	// MayCreate says that the connected login may create others.
 	MayCreate bool
 	// PublicMayConnect says that every login of the server may connect to this database.
@@ -20,7 +24,11 @@ type LoginFacts struct {
 }
 
 const loginFactsSQL = `-- name: LoginFacts
-SELECT me.rolsuper OR me.rolcreaterole, has_database_privilege('public', current_database(), 'CONNECT'),
+SELECT session_user::text,
+  least(current_setting('max_connections')::integer - current_setting('superuser_reserved_connections')::integer
+          - coalesce(current_setting('reserved_connections', true)::integer, 0),
+        (SELECT nullif(datconnlimit, -1) FROM pg_database WHERE datname = current_database())),
+  me.rolsuper OR me.rolcreaterole, has_database_privilege('public', current_database(), 'CONNECT'),
   ARRAY(SELECT rolname::text FROM pg_roles WHERE starts_with(rolname, $1::text) ORDER BY 1),
   ARRAY(SELECT DISTINCT usename::text FROM pg_stat_activity WHERE starts_with(usename, $1::text) ORDER BY 1)
 FROM pg_roles me WHERE me.rolname = current_user`
@@ -32,7 +40,7 @@ func ReadLoginFacts(ctx context.Context, dsn, prefix string) (f LoginFacts, err 
 		return f, err
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
-	err = conn.QueryRow(ctx, loginFactsSQL, pgx.QueryExecModeExec, prefix).Scan(&f.MayCreate, &f.PublicMayConnect, &f.Logins, &f.Connected)
+	err = conn.QueryRow(ctx, loginFactsSQL, pgx.QueryExecModeExec, prefix).Scan(&f.User, &f.MaxConnections, &f.MayCreate, &f.PublicMayConnect, &f.Logins, &f.Connected)
 	return f, err
 }
 
@@ -43,6 +51,7 @@ const (
 )
 
 // The lock ("login" in ASCII) is needed because PostgreSQL fails one of two concurrent grants on a database.
+// The script of a login in package migrations takes it too.
 const loginStatementsSQL = `-- name: LoginStatements
 SELECT 'SELECT pg_advisory_xact_lock(465725516142);' || coalesce(string_agg(format($1::text, current_database(), name), ''), '')
 FROM unnest($2::text[]) AS name`

@@ -64,6 +64,18 @@ func FirstPartialEntry(file *yaml.Node) string {
 	return ""
 }
 
+// DescribeEntries stands in for the description of an app that cannot be imported. It has a tool for each entry
+// without a kind, so that the file's data rules still apply. It lacks signatures, and the rules that undos inherit.
+func DescribeEntries(file *yaml.Node) (d Description) {
+	for _, entry := range get(file, "tools").Content {
+		if get(entry, "kind").Value == "" || CallsApp(get(entry, "config")) {
+			hasClass := !slices.Contains([]string{"", "none"}, get(entry, "config", "capabilities", "class").Value)
+			d.Tools = append(d.Tools, Tool{Name: get(entry, "name").Value, Lookup: hasClass})
+		}
+	}
+	return d
+}
+
 // CallsApp reports whether an entry with this config section, which may be nil, is for a tool of an app.
 func CallsApp(config *yaml.Node) bool { return config != nil && get(config, "preset").Value == preset }
 

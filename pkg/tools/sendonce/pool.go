@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// maxAge ends the reuse of a connection, so that steady calls follow a host name to its new address.
+const maxAge = time.Minute
+
 // conn is a connection. It serves one request at a time, even over HTTP/2. Multiplexing would save
 // handshakes, but a write could then no longer be attributed to a request.
 type conn struct {
@@ -18,6 +21,7 @@ type conn struct {
 
 	gate   *gate
 	key    string
+	opened time.Time
 	reused bool
 	expiry *time.Timer
 	// idleSince is checked too, because expiry fires late in a process that was frozen.
@@ -58,7 +62,7 @@ func (p *pool) take(key string) *conn {
 		c := list[len(list)-1]
 		p.idle[key] = list[:len(list)-1]
 		c.expiry.Stop()
-		if c.Err() == nil && c.Available() > 0 && time.Since(c.idleSince) < p.idleFor {
+		if c.Err() == nil && c.Available() > 0 && time.Since(c.idleSince) < p.idleFor && time.Since(c.opened) < maxAge {
 			c.reused = true
 			return c
 		}
@@ -168,5 +172,5 @@ func (c *Client) connect(ctx context.Context, u *url.URL, proxy *Proxy) (*conn, 
 		}
 		return nil, err
 	}
-	return &conn{ClientConn: cc, gate: d.gate, key: key}, nil
+	return &conn{ClientConn: cc, gate: d.gate, key: key, opened: time.Now()}, nil
 }

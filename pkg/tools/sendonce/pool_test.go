@@ -8,6 +8,23 @@ import (
 	"time"
 )
 
+func TestBusyConnectionIsReplacedWhenItIsOld(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(server.Close)
+	c := New(Options{Idle: time.Hour, Connect: time.Minute})
+	t.Cleanup(c.Close)
+	busy, err := c.connect(t.Context(), &url.URL{Scheme: "http", Host: server.Listener.Addr().String()}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	busy.opened = busy.opened.Add(-maxAge)
+	c.pool.put(busy)
+	if c.pool.take(busy.key) != nil {
+		t.Error("it is reused, so steady calls would never follow the host to a new address")
+	}
+}
+
 // A process that wakes from a freeze may send before its timers have fired.
 func TestOverdueConnectionIsNotReusedBeforeItsTimerFires(t *testing.T) {
 	t.Parallel()

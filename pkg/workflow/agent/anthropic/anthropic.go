@@ -31,6 +31,9 @@ type Config struct {
 	// Headers maps the names of further headers to their values. HeaderFiles maps them to files that hold
 	// secret values, and are read for each call.
 	Headers, HeaderFiles map[string]string
+	// APIKeyEnv and HeaderEnv are like APIKeyFile and HeaderFiles, but name environment variables.
+	APIKeyEnv string
+	HeaderEnv map[string]string
 }
 
 // Model calls one model.
@@ -44,6 +47,7 @@ func New(cfg Config) (*Model, error) {
 	endpoint, err := wire.New(wire.Config{
 		BaseURL: cmp.Or(cfg.BaseURL, "https://api.anthropic.com"), APIKeyFile: cfg.APIKeyFile,
 		Headers: cfg.Headers, HeaderFiles: cfg.HeaderFiles, Timeout: cfg.Timeout,
+		APIKeyEnv: cfg.APIKeyEnv, HeaderEnv: cfg.HeaderEnv,
 		KeyHeader: "X-Api-Key", APIHeaders: map[string]string{"Anthropic-Version": "2023-06-01"},
 	})
 	if err != nil {

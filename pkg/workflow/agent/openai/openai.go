@@ -45,6 +45,9 @@ type Config struct {
 	// Headers maps the names of further headers to their values. HeaderFiles maps them to files that hold
 	// secret values, and are read for each call.
 	Headers, HeaderFiles map[string]string
+	// APIKeyEnv and HeaderEnv are like APIKeyFile and HeaderFiles, but name environment variables.
+	APIKeyEnv string
+	HeaderEnv map[string]string
 }
 
 // Model calls one model.
@@ -60,6 +63,7 @@ func New(cfg Config) (*Model, error) {
 	}
 	endpoint, err := wire.New(wire.Config{
 		BaseURL: cfg.BaseURL, APIKeyFile: cfg.APIKeyFile, Headers: cfg.Headers, HeaderFiles: cfg.HeaderFiles, Timeout: cfg.Timeout,
+		APIKeyEnv: cfg.APIKeyEnv, HeaderEnv: cfg.HeaderEnv,
 		KeyHeader: "Authorization", KeyScheme: "Bearer ",
 	})
 	if err != nil {

@@ -6,11 +6,9 @@ import signal
 import socket
 import threading
 
-from .shutdown import STOP_SIGNALS
 
-
-def detach_children(ports: list[int]) -> None:
-    """Have each child drop the server's signal handling, and its sockets on these local ports.
+def detach_children(signals: list[signal.Signals], ports: list[int]) -> None:
+    """Have each child drop the server's handlers of these signals, and its sockets on these local ports.
 
     A Pool ends its children with SIGTERM. They would otherwise survive that, and pass it on to the server through the
     wakeup descriptor. With the sockets, a child would keep the port and its connections open after the server's exit.
@@ -19,7 +17,7 @@ def detach_children(ports: list[int]) -> None:
     is_server = True
 
     def block_signals() -> None:  # a signal can reach the child before `detach` has run
-        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, STOP_SIGNALS)
+        forking.mask = signal.pthread_sigmask(signal.SIG_BLOCK, signals)
 
     def unblock_signals() -> None:
         signal.pthread_sigmask(signal.SIG_SETMASK, forking.mask)
@@ -29,7 +27,8 @@ def detach_children(ports: list[int]) -> None:
         if is_server:  # a grandchild keeps what its parent has set up
             is_server = False
             signal.set_wakeup_fd(-1)
-            signal.signal(signal.SIGTERM, signal.SIG_DFL)
+            for number in signals:
+                signal.signal(number, signal.SIG_DFL)
             signal.signal(signal.SIGINT, signal.default_int_handler)
             _drop_sockets(ports)
 

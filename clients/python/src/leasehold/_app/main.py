@@ -14,8 +14,9 @@ from .app import App, Role, describe
 from .debugger import enable_breakpoints
 from .forks import detach_children
 from .loops import Loops
+from .output import drop_unwritable_output
 from .relay import bypass_proxies
-from .shutdown import limit_cleanup, stop_on_signals
+from .shutdown import inherit_stop_pipe, limit_cleanup, stop_on_signals
 from .sources import report_imports
 from .tokens import Tokens
 from .tool_server import ToolServer, bind
@@ -41,6 +42,8 @@ def main() -> int:
     if args.command == "describe":
         output = os.fdopen(os.dup(1), "wb")
         os.dup2(2, 1)  # the module may print
+    drop_unwritable_output()
+    stop_pipe = inherit_stop_pipe()
     enable_breakpoints()
     report_imports()
     if args.command == "workflows":
@@ -70,7 +73,7 @@ def main() -> int:
 
     logging.basicConfig(format="%(asctime)s %(levelname)s %(name)s: %(message)s")
     try:
-        asyncio.run(_live(args.command, app, tokens, open_port))
+        asyncio.run(_live(args.command, app, tokens, open_port, stop_pipe))
     except Exception as error:  # usually that of the lifespan
         print(f"the {args.command} of {args.app} have stopped:\n{errors.format_error(error)}", end="", file=sys.stderr)
         return 1
@@ -98,16 +101,16 @@ def listen(address: str) -> socket.socket:
     return listener
 
 
-async def _live(role: Role, app: App, tokens: Tokens, open_port: Callable[[], socket.socket]) -> None:
+async def _live(role: Role, app: App, tokens: Tokens, open_port: Callable[[], socket.socket], stop_pipe: int | None) -> None:
     loops = Loops()
     if role == "workflows":
         bypass_proxies()  # again, because the module may have loaded a .env file
     async with app._lifespan(role):
         # The port opens only now. A call that waited on it while the lifespan failed would have an unknown outcome.
-        await _serve(role, app, tokens, open_port(), loops)
+        await _serve(role, app, tokens, open_port(), loops, stop_pipe)
 
 
-async def _serve(role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops) -> None:
+async def _serve(role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops, stop_pipe: int | None) -> None:
     ports = [listener.getsockname()[1]]
     server: WorkflowServer | ToolServer
     if role == "workflows":
@@ -115,8 +118,7 @@ async def _serve(role: Role, app: App, tokens: Tokens, listener: socket.socket, 
         ports.append(server.relay.port)
     else:
         server = ToolServer(functools.partial(bind, app._tools), tokens, loops)
-    stop_on_signals(loops)
-    detach_children(ports)
+    detach_children(stop_on_signals(loops, stop_pipe), ports)
 
     async def serve() -> None:
         try:

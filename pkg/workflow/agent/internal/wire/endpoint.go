@@ -30,9 +30,9 @@ const DefaultTimeout = 10 * time.Minute
 
 // Config has the settings that all clients have.
 type Config struct {
-	BaseURL, APIKeyFile  string
-	Headers, HeaderFiles map[string]string
-	Timeout              time.Duration
+	BaseURL, APIKeyFile, APIKeyEnv  string
+	Headers, HeaderFiles, HeaderEnv map[string]string
+	Timeout                         time.Duration
 
 	// KeyHeader is the header that carries the key, after KeyScheme.
 	KeyHeader, KeyScheme string
@@ -91,10 +91,16 @@ func (e *Endpoint) newCall() (*call, error) {
 	for name, value := range e.cfg.APIHeaders {
 		c.header.Set(name, value)
 	}
-	if file := e.cfg.APIKeyFile; file != "" {
-		key, err := readSecret(file, "the key", '!')
+	for _, s := range []struct {
+		field, name string
+		read        secretReader
+	}{{"api_key_file", e.cfg.APIKeyFile, os.ReadFile}, {"api_key_env", e.cfg.APIKeyEnv, readVariable}} {
+		if s.name == "" {
+			continue
+		}
+		key, err := readSecret(s.read, s.name, "the key", '!')
 		if err != nil {
-			return nil, fmt.Errorf("api_key_file: %w", err)
+			return nil, fmt.Errorf("%s: %w", s.field, err)
 		}
 		c.header.Set(e.cfg.KeyHeader, e.cfg.KeyScheme+key)
 		c.secrets = append(c.secrets, key)
@@ -102,27 +108,42 @@ func (e *Endpoint) newCall() (*call, error) {
 	for name, value := range e.cfg.Headers {
 		c.header.Set(name, value)
 	}
-	for name, file := range e.cfg.HeaderFiles {
-		value, err := readSecret(file, "the header's value", ' ')
+	return c, cmp.Or(c.setSecretHeaders("value_file", e.cfg.HeaderFiles, os.ReadFile), c.setSecretHeaders("value_env", e.cfg.HeaderEnv, readVariable))
+}
+
+func (c *call) setSecretHeaders(field string, sources map[string]string, read secretReader) error {
+	for name, source := range sources {
+		value, err := readSecret(read, source, "the header's value", ' ')
 		if err != nil {
-			return nil, fmt.Errorf("headers: value_file of %s: %w", name, err)
+			return fmt.Errorf("headers: %s of %s: %w", field, name, err)
 		}
 		c.header.Set(name, value)
 		// A server repeats a token without the scheme before it.
 		c.secrets = append(c.secrets, value, value[strings.LastIndexByte(value, ' ')+1:])
 	}
-	return c, nil
+	return nil
 }
 
-// readSecret reads a file that holds printable ASCII characters from lowest up.
-func readSecret(file, what string, lowest rune) (string, error) {
-	content, err := os.ReadFile(file)
+// secretReader returns the content of a file or of a variable.
+type secretReader func(name string) ([]byte, error)
+
+func readVariable(name string) ([]byte, error) {
+	value := os.Getenv(name)
+	if value == "" {
+		return nil, errors.New("the variable is not set") // the name may be the key itself, by mistake
+	}
+	return []byte(value), nil
+}
+
+// readSecret reads a secret that has printable ASCII characters from lowest up.
+func readSecret(read secretReader, name, what string, lowest rune) (string, error) {
+	content, err := read(name)
 	if err != nil {
 		return "", err
 	}
 	secret := strings.TrimSpace(strings.TrimPrefix(string(content), "\ufeff"))
 	if secret == "" || strings.ContainsFunc(secret, func(c rune) bool { return c < lowest || c > '~' }) {
-		return "", fmt.Errorf("%s must hold only %s, as ASCII text", file, what)
+		return "", fmt.Errorf("%s must hold only %s, as ASCII text", name, what)
 	}
 	return secret, nil
 }

@@ -61,9 +61,9 @@ func (*Reported) Error() string { return "the server reported an error" }
 func (c *call) statusError(body []byte) *agent.ModelError {
 	status := c.resp.StatusCode
 	e := c.classify(status, readProblem(body), c.resp.Status)
-	switch file := c.endpoint.cfg.APIKeyFile; {
-	case status == http.StatusUnauthorized && file != "":
-		e.Message, e.Brief = "the server rejected the API key in "+file+": "+e.Message, ""
+	switch source := cmp.Or(c.endpoint.cfg.APIKeyEnv, c.endpoint.cfg.APIKeyFile); {
+	case status == http.StatusUnauthorized && source != "":
+		e.Message, e.Brief = "the server rejected the API key in "+source+": "+e.Message, ""
 	case status == http.StatusUnauthorized && len(c.secrets) == 0:
 		e.Message, e.Brief = "the server requires an API key; set api_key_file: "+e.Message, ""
 	case e.Kind == agent.Rejected && (status == http.StatusNotFound || status < http.StatusBadRequest):

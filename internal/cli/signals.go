@@ -1,0 +1,35 @@
+package cli
+
+import (
+	"context"
+	"os"
+	"os/signal"
+	"syscall"
+
+	"github.com/leasehold/leasehold/internal/app/supervisor"
+)
+
+// SignalContext handles this process's signals as the command in args needs. The context ends when it is to stop.
+func SignalContext(args []string) (context.Context, context.CancelFunc) {
+	cmd, _, _ := new(env).root().Find(args) // Main reports a wrong command
+	switch cmd.CommandPath() {
+	case "leasehold process": // a role sets up its process itself
+		return context.WithCancel(context.Background())
+	case "leasehold dev", "leasehold serve", "leasehold console":
+		stops, release := supervisor.SetUpProcess()
+		ctx, cancel := context.WithCancel(context.Background())
+		go func() {
+			select {
+			case <-stops:
+				cancel()
+			case <-ctx.Done():
+			}
+		}()
+		return ctx, func() {
+			cancel()
+			release()
+		}
+	}
+	// Any other command ends with its terminal or with the reader of its output, as usual.
+	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+}
