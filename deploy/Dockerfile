@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 #
-# Each image contains one program and the public root certificates. Build from the repository's root:
+# Each image contains one program, the public root certificates and /tmp. Build from the repository's root:
 #
 #   docker build -f deploy/Dockerfile --target worker --build-arg VERSION=v1.2.3 \
 #     --build-arg REVISION=$(git rev-parse HEAD) -t leasehold-worker:v1.2.3 .
@@ -16,8 +16,10 @@ ARG TARGETOS TARGETARCH VERSION=unknown
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false \
     -ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$VERSION" \
     -o /out/ ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments
+RUN install -d -m 1777 /out/root/tmp
 
 FROM scratch AS base
+COPY --from=build /out/root/ /
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # The user is numeric, because the image has no /etc/passwd and Kubernetes can verify runAsNonRoot only
 # for a number.

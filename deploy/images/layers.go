@@ -30,7 +30,7 @@ const (
 	rootsPath = "/etc/ssl/certs/ca-certificates.crt"
 )
 
-// builder assembles images from two layers: the root certificates and one program.
+// builder assembles images from two layers: the root certificates with /tmp, and one program.
 type builder struct {
 	root, version string
 
@@ -39,7 +39,7 @@ type builder struct {
 }
 
 func (b builder) image(ctx context.Context, r recipe, arch string) (v1.Image, error) {
-	roots, err := layer(rootsPath, 0o644, rootCertificates())
+	roots, err := layer(rootsPath, 0o644, rootCertificates(), tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777})
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +87,8 @@ func (b builder) program(ctx context.Context, r recipe, arch string) (_ v1.Layer
 	return layer(r.entrypoint[0], 0o755, content)
 }
 
-// layer holds one file and its parent folders, owned by root and dated 1970.
-func layer(file string, mode int64, content []byte) (v1.Layer, error) {
+// layer holds one file, its parents and further folders, owned by root and dated 1970.
+func layer(file string, mode int64, content []byte, folders ...tar.Header) (v1.Layer, error) {
 	file = strings.TrimPrefix(file, "/")
 	headers := []tar.Header{{Typeflag: tar.TypeReg, Name: file, Mode: mode, Size: int64(len(content))}}
 	for dir := path.Dir(file); dir != "."; dir = path.Dir(dir) {
@@ -96,7 +96,7 @@ func layer(file string, mode int64, content []byte) (v1.Layer, error) {
 	}
 	var packed bytes.Buffer
 	w := tar.NewWriter(&packed)
-	for _, h := range slices.Backward(headers) {
+	for _, h := range slices.Backward(append(headers, folders...)) {
 		if err := w.WriteHeader(&h); err != nil {
 			return nil, err
 		}

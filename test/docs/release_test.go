@@ -17,7 +17,7 @@ func TestRecipeKeepsRunsOnTheirRelease(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewPrivate(t, nil)
 	r := newSite(t, db, db.DSN("operator"))
-	blocks := doctest.Blocks(doctest.Section(t, "../../docs/operations/deploy.md", "Keep runs on their release"), "sh")
+	blocks := doctest.Blocks(doctest.Section(t, "../../docs/operations/kustomize.md", "Keep runs on their release"), "sh")
 	const rollOut, rollBack, listLive = 0, 1, 2
 	follow := func(block int) string { // the guide's lh runs leasehold in a pod
 		return r.run("```sh\n" + strings.ReplaceAll(blocks[block], "lh ", "leasehold ") + "\n```\n")

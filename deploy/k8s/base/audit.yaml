@@ -77,6 +77,8 @@ spec:
                 - name: tools
                   mountPath: /run/secrets/leasehold/tools
                   readOnly: true
+                - name: leasehold-tmp
+                  mountPath: /tmp
           volumes:
             - name: config
               configMap:
@@ -92,3 +94,5 @@ spec:
                 secretName: leasehold-tools
                 defaultMode: 0440
                 optional: true
+            - name: leasehold-tmp
+              emptyDir: {}

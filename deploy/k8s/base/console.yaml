@@ -27,6 +27,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: leasehold-console
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: leasehold-tmp
     spec:
       serviceAccountName: leasehold-console
       # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
@@ -162,6 +164,8 @@ spec:
             - name: console
               mountPath: /run/secrets/leasehold/console
               readOnly: true
+            - name: leasehold-tmp
+              mountPath: /tmp
       volumes:
         - name: config
           configMap:
@@ -178,6 +182,8 @@ spec:
             # The console's users, tokens and cookie keys.
             secretName: leasehold-console
             defaultMode: 0440
+        - name: leasehold-tmp
+          emptyDir: {}
 ---
 apiVersion: v1
 kind: Service

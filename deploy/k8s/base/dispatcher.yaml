@@ -26,6 +26,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: leasehold-dispatcher
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: leasehold-tmp
     spec:
       serviceAccountName: leasehold-dispatcher
       # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
@@ -144,6 +146,8 @@ spec:
             - name: tools
               mountPath: /run/secrets/leasehold/tools
               readOnly: true
+            - name: leasehold-tmp
+              mountPath: /tmp
       volumes:
         - name: config
           configMap:
@@ -161,6 +165,8 @@ spec:
             secretName: leasehold-tools
             defaultMode: 0440
             optional: true
+        - name: leasehold-tmp
+          emptyDir: {}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -32,7 +32,8 @@ spec:
       serviceAccountName: leasehold-migrate
       automountServiceAccountToken: false
       enableServiceLinks: false
-      restartPolicy: OnFailure
+      # With OnFailure, Kubernetes would delete a failed pod and its log.
+      restartPolicy: Never
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532

@@ -28,6 +28,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: leasehold-reconciler
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: leasehold-tmp
     spec:
       serviceAccountName: leasehold-reconciler
       # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
@@ -146,6 +148,8 @@ spec:
             - name: tools
               mountPath: /run/secrets/leasehold/tools
               readOnly: true
+            - name: leasehold-tmp
+              mountPath: /tmp
       volumes:
         - name: config
           configMap:
@@ -163,6 +167,8 @@ spec:
             secretName: leasehold-tools
             defaultMode: 0440
             optional: true
+        - name: leasehold-tmp
+          emptyDir: {}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

@@ -26,6 +26,8 @@ spec:
     metadata:
       labels:
         app.kubernetes.io/name: leasehold-worker
+      annotations:
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: leasehold-tmp
     spec:
       serviceAccountName: leasehold-worker
       # Only components/witness-configmap needs the Kubernetes API. Service variables would be read as
@@ -141,6 +143,8 @@ spec:
             - name: database
               mountPath: /run/secrets/leasehold/database
               readOnly: true
+            - name: leasehold-tmp
+              mountPath: /tmp
       volumes:
         - name: config
           configMap:
@@ -151,6 +155,8 @@ spec:
             sources:
               - secret: {name: leasehold-worker-database}
               - configMap: {name: leasehold-database-ca, optional: true}
+        - name: leasehold-tmp
+          emptyDir: {}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

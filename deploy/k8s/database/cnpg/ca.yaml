@@ -18,7 +18,7 @@ spec:
             app.kubernetes.io/name: leasehold-publish-ca
         spec:
           serviceAccountName: leasehold-publish-ca
-          restartPolicy: OnFailure
+          restartPolicy: Never # a failed pod keeps its log
           securityContext:
             runAsNonRoot: true
             runAsUser: 65532

@@ -1,5 +1,5 @@
 # One replica of each process, PostgreSQL and an example service, for a cluster on a laptop
-# (docs/operations/deploy.md). The passwords below are not secret.
+# (docs/operations/kustomize.md). The passwords below are not secret.
 apiVersion: kustomize.config.k8s.io/v1beta1
 kind: Kustomization
 

@@ -1,0 +1,163 @@
+{{/*
+The parts that all pods share. leasehold.pod and leasehold.container take a dict:
+  Values  the chart's values
+  role    whose service account, files and resources the pod has: worker, dispatcher, reconciler, console or migrate
+  login   its database login: worker, dispatcher, reconciler, operator or migrator
+*/}}
+
+{{- define "leasehold.labels" -}}
+{app.kubernetes.io/name: leasehold-{{ . }}, app.kubernetes.io/part-of: leasehold}
+{{- end }}
+
+{{/* The text of the configuration. A file passes unchanged, because Helm would round its long numbers. */}}
+{{- define "leasehold.config" -}}
+{{ kindIs "string" .Values.config | ternary .Values.config (.Values.config | default dict | toYaml) }}
+{{- end }}
+
+{{/* The value of .key, such as "database.max_conns", in the variables or the configuration. It is empty if the user has not set it. */}}
+{{- define "leasehold.setting" -}}
+{{- $value := include "leasehold.config" . | fromYaml }}
+{{- with $value.Error }}{{ fail (print "config: " .) }}{{ end }}
+{{- range splitList "." .key }}{{ $value = get (kindIs "map" $value | ternary $value dict) . }}{{ end }}
+{{- get .Values.env (include "leasehold.variable" .key) | default $value | default "" }}
+{{- end }}
+
+{{- define "leasehold.variable" -}}
+LEASEHOLD_{{ replace "." "_" . | upper }}
+{{- end }}
+
+{{/* The port on which reconcilers receive callbacks, if they do. */}}
+{{- define "leasehold.callbackPort" -}}
+{{ include "leasehold.setting" (dict "Values" .Values "key" "reconciler.callbacks.listen") | splitList ":" | last }}
+{{- end }}
+
+{{/* The folders in /run/secrets/leasehold, each with its sources. A later source overrides the files of an earlier one. */}}
+{{- define "leasehold.secrets" -}}
+{{- $fingerprint := required "set fingerprint to the one that `leasehold serve secrets` prints" .Values.fingerprint }}
+{{- $own := .Values.secrets }}
+{{- $callsTools := has .role (list "dispatcher" "reconciler") }}
+database:
+  - secret: {name: leasehold-{{ .login }}-database-{{ $fingerprint }}}
+  - configMap: {name: leasehold-database-ca, optional: true}
+{{- if and (eq .role "reconciler") (include "leasehold.callbackPort" .) }}
+callback-database:
+  - secret: {name: leasehold-callback-database-{{ $fingerprint }}}
+{{- end }}
+{{- if eq .role "console" }}
+console:
+  - secret: {name: leasehold-console-{{ $fingerprint }}}
+  {{- with $own.console }}
+  - secret: {name: {{ quote . }}}
+  {{- end }}
+{{- end }}
+{{- if and $own.tools $callsTools }}
+tools:
+  - secret: {name: {{ quote $own.tools }}}
+{{- end }}
+{{- if and $own.models (eq .role "worker") }}
+models:
+  - secret: {name: {{ quote $own.models }}}
+{{- end }}
+{{- if and $own.keys (ne .role "migrate") }}
+keys:
+  - secret:
+      name: {{ quote $own.keys }}
+      items:
+        - {key: seal_keyset, path: seal_keyset}
+        - {key: digest_keyset, path: digest_keyset}
+        {{- if $callsTools }}
+        - {key: open_keyset, path: open_keyset}
+        {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The settings that the chart needs. They override the user's. */}}
+{{- define "leasehold.fixed" -}}
+{{- $secrets := include "leasehold.secrets" . | fromYaml }}
+config: /etc/leasehold/config.yaml
+http.listen: ":9100"
+console.listen: ":8080"
+database.dsn_file: /run/secrets/leasehold/database/dsn
+{{- if eq .role "migrate" }}
+secret_file: /run/secrets/leasehold/database/secret
+{{- else }}
+contract.witness_configmap: leasehold-witness
+{{- end }}
+{{- if hasKey $secrets "callback-database" }}
+database.roles.callback.dsn_file: /run/secrets/leasehold/callback-database/dsn
+{{- end }}
+{{- range $secrets.keys }}
+{{- range .secret.items }}
+data.{{ .key }}_file: /run/secrets/leasehold/keys/{{ .key }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The settings that the user may override. */}}
+{{- define "leasehold.defaults" -}}
+edition: "2"
+database.max_conns: "4" # twice the default replicas, as in a rollout, then fit 100 connections
+{{- if .Values.ingress.enabled }}
+console.public_url: https://{{ required "set ingress.host" .Values.ingress.host }}
+{{- end }}
+{{- if eq .role "console" }}
+console.tokens_file: /run/secrets/leasehold/console/tokens
+console.cookie_keys_file: /run/secrets/leasehold/console/cookie-keys
+{{- if not (include "leasehold.setting" (dict "Values" .Values "key" "console.oidc.issuer")) }}
+console.users_file: /run/secrets/leasehold/console/users
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "leasehold.pod" -}}
+serviceAccountName: leasehold-{{ .role }}
+automountServiceAccountToken: {{ ne .role "migrate" }} # for the witness
+enableServiceLinks: false
+securityContext: {runAsNonRoot: true, runAsUser: 65532, runAsGroup: 65532, fsGroup: 65532, seccompProfile: {type: RuntimeDefault}}
+imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
+{{- with .Values.scheduling }}
+{{ toYaml . }}
+{{- end }}
+volumes:
+  - {name: config, configMap: {name: leasehold-config}}
+  - {name: tmp, emptyDir: {}}
+  {{- range $name, $sources := include "leasehold.secrets" . | fromYaml }}
+  - {name: {{ $name }}, projected: {defaultMode: 0440, sources: {{ toJson $sources }}}}
+  {{- end }}
+{{- end }}
+
+{{/* Every container gets the user's variables, because each runs the user's main function. */}}
+{{- define "leasehold.container" -}}
+{{- $env := deepCopy .Values.env }}
+{{- range $key, $value := include "leasehold.defaults" . | fromYaml }}
+  {{- $inline := include "leasehold.setting" (dict "Values" $.Values "key" (trimSuffix "_file" $key)) }}
+  {{- if not (or $inline (include "leasehold.setting" (dict "Values" $.Values "key" $key))) }}
+    {{- $_ := set $env (include "leasehold.variable" $key) $value }}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := include "leasehold.fixed" . | fromYaml }}
+  {{- $_ := set $env (include "leasehold.variable" $key) $value }}
+{{- end -}}
+image: {{ required "set image to that of your program" .Values.image | quote }}
+securityContext: {allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+resources: {{ toJson (get .Values .role | default .Values.console).resources }}
+env:
+  {{- range $name, $value := $env }}
+  - {name: {{ quote $name }}, value: {{ quote $value }}}
+  {{- end }}
+  {{- if not $env.GOMEMLIMIT }}
+  - {name: GOMEMLIMIT, valueFrom: {resourceFieldRef: {resource: limits.memory}}}
+  {{- end }}
+{{- with compact (list .Values.secrets.env (and (has .role (list "dispatcher" "reconciler")) .Values.secrets.toolsEnv)) }}
+envFrom:
+  {{- range . }}
+  - secretRef: {name: {{ quote . }}}
+  {{- end }}
+{{- end }}
+volumeMounts:
+  - {name: config, mountPath: /etc/leasehold, readOnly: true}
+  - {name: tmp, mountPath: /tmp}
+  {{- range $name, $_ := include "leasehold.secrets" . | fromYaml }}
+  - {name: {{ $name }}, mountPath: /run/secrets/leasehold/{{ $name }}, readOnly: true}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,89 @@
+apiVersion: v1
+kind: ConfigMap
+metadata: {name: leasehold-config, namespace: {{ quote .Release.Namespace }}}
+data:
+  config.yaml: {{ include "leasehold.config" . | toJson }}
+
+{{- /* A process exits as soon as it has drained. A dispatcher or a reconciler waits for its calls, which can take an hour. */}}
+{{- range $role, $grace := dict "worker" 60 "dispatcher" 3700 "reconciler" 3700 "console" 30 }}
+{{- $console := eq $role "console" }}
+{{- $pod := dict "Values" $.Values "role" $role "login" (ternary "operator" $role $console) }}
+{{- $labels := include "leasehold.labels" $role }}
+{{- $callbackPort := and (eq $role "reconciler") (include "leasehold.callbackPort" $) }}
+{{- with and (eq $role "worker") (include "leasehold.setting" (dict "Values" $.Values "key" "worker.drain_timeout")) }}
+  {{- /* Helm can parse a duration only by adding it to a time. */}}
+  {{- $grace = toDate "2006Z07" "1970Z" | mustDateModify . | unixEpoch | add 30 | max $grace }}
+{{- end }}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata: {name: leasehold-{{ $role }}, namespace: {{ quote $.Release.Namespace }}}
+automountServiceAccountToken: false
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: leasehold-{{ $role }}, namespace: {{ quote $.Release.Namespace }}, labels: {{ $labels }}}
+spec:
+  {{- if not (and $.Values.autoscaling.enabled (hasKey $.Values.autoscaling.maxReplicas $role)) }}
+  replicas: {{ (get $.Values $role).replicas }}
+  {{- end }}
+  selector: {matchLabels: {app.kubernetes.io/name: leasehold-{{ $role }}}}
+  progressDeadlineSeconds: 1500 # longer than the wait for the Job
+  strategy: {type: RollingUpdate, rollingUpdate: {maxUnavailable: 0, maxSurge: 1}}
+  template:
+    metadata:
+      labels: {{ $labels }}
+      annotations:
+        checksum/config: {{ include "leasehold.config" $ | sha256sum | quote }}
+        kubectl.kubernetes.io/default-container: {{ $role }}
+        cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
+    spec:
+      {{- include "leasehold.pod" $pod | nindent 6 }}
+      terminationGracePeriodSeconds: {{ $grace }}
+      topologySpreadConstraints:
+        {{- range list "topology.kubernetes.io/zone" "kubernetes.io/hostname" }}
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector: {matchLabels: {app.kubernetes.io/name: leasehold-{{ $role }}}}
+          matchLabelKeys: [pod-template-hash]
+        {{- end }}
+      initContainers:
+        # This waits until the Job has created the pod's login and migrated the schema.
+        - name: schema
+          args: [migrate, status, --wait, 20m]
+          {{- include "leasehold.container" $pod | nindent 10 }}
+      containers:
+        - name: {{ $role }}
+          args: [{{ if not $console }}process, {{ end }}{{ $role }}]
+          {{- include "leasehold.container" $pod | nindent 10 }}
+          ports:
+            - {name: admin, containerPort: 9100}
+          {{- if or $console $callbackPort }}
+            - {name: {{ ternary "http" "callbacks" $console }}, containerPort: {{ $callbackPort | default 8080 }}}
+          # Requests still arrive for a moment after the pod starts to terminate.
+          lifecycle: {preStop: {sleep: {seconds: 5}}}
+          {{- end }}
+          # Liveness does not query the database, so an outage restarts no pod.
+          startupProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 2, failureThreshold: 30}
+          livenessProbe: {httpGet: {path: /livez, port: admin}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 3}
+          readinessProbe:
+            {{- /* Callbacks are stored while the gate is closed, so their pods must stay in the Service. */}}
+            httpGet: {path: "/readyz{{ if $callbackPort }}?exclude=gate&exclude=contract{{ end }}", port: admin}
+            periodSeconds: 5
+            timeoutSeconds: 5
+            failureThreshold: 2
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: leasehold-{{ $role }}, namespace: {{ quote $.Release.Namespace }}}
+spec:
+  maxUnavailable: 1
+  unhealthyPodEvictionPolicy: AlwaysAllow
+  selector:
+    matchLabels: {app.kubernetes.io/name: leasehold-{{ $role }}}
+    {{- if eq $role "dispatcher" }}
+    # The audit's pods have that label too, and a Job's pod would block every eviction.
+    matchExpressions: [{key: app.kubernetes.io/component, operator: NotIn, values: [audit]}]
+    {{- end }}
+{{- end }}

@@ -1,0 +1,32 @@
+{{- /* The policies select only Leasehold's pods, so the namespace can be shared with an application. */}}
+{{- $egress := .Values.egress }}
+{{- range $role := list "worker" "dispatcher" "reconciler" "console" "migrate" }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata: {name: leasehold-{{ $role }}, namespace: {{ quote $.Release.Namespace }}}
+spec:
+  podSelector: {matchLabels: {app.kubernetes.io/name: leasehold-{{ $role }}}}
+  policyTypes: [Ingress, Egress]
+  {{- $lists := list $egress.database }}
+  {{- if ne $role "migrate" }}{{ $lists = concat $lists (list $egress.apiServer $egress.other) }}{{ end }}
+  {{- if has $role (list "dispatcher" "reconciler") }}{{ $lists = append $lists $egress.tools }}{{ end }}
+  egress:
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}]
+    {{- range compact $lists }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
+  ingress:
+    - ports: [{port: admin}]
+      from: [{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: {{ quote $.Values.monitoring.namespace }}}}}]
+    {{- if eq $role "reconciler" }}
+    - ports: [{port: callbacks}]
+      from: [{namespaceSelector: {matchLabels: {leasehold-callbacks: allowed}}}]
+    {{- else if eq $role "console" }}
+    - ports: [{port: http}]
+      {{- /* With an Ingress the console is public, and a load balancer may connect from any address. */}}
+      {{- if not $.Values.ingress.enabled }}
+      from: [{podSelector: {}}, {namespaceSelector: {matchLabels: {leasehold-console: allowed}}}]
+      {{- end }}
+    {{- end }}
+{{- end }}

@@ -1,0 +1,79 @@
+# The guide is docs/operations/deploy.md. No value is a secret.
+
+# Required. Its entrypoint is a Go program that calls command.Main, or the stock leasehold.
+image: ""
+imagePullSecrets: [] # such as [{name: registry}]
+
+# Required. `leasehold serve secrets` prints the Secrets whose names end in it.
+fingerprint: ""
+
+# Your leasehold.yaml, as a section or with --set-file config=leasehold.yaml.
+# Unless it says otherwise, edition is 2 and database.max_conns is 4.
+config:
+# Variables for every pod, such as {APPROVAL_LIMIT: "5000"}.
+env: {}
+
+# The names of existing Secrets. Each is optional.
+secrets:
+  env: "" # variables for every pod
+  toolsEnv: "" # variables for the pods that call tools
+  tools: "" # files for those pods, in /run/secrets/leasehold/tools
+  models: "" # files for workers, in /run/secrets/leasehold/models
+  # Files for the console, in /run/secrets/leasehold/console. The keys users, tokens and cookie-keys replace the derived ones.
+  console: ""
+  keys: "" # the keysets of `leasehold keys new`
+
+# There is no CPU limit, because a throttled process misses renewals and deadlines.
+worker:
+  replicas: 2
+  resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}
+dispatcher:
+  replicas: 2
+  resources: {requests: {cpu: 100m, memory: 128Mi}, limits: {memory: 512Mi}}
+reconciler:
+  replicas: 2
+  resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 256Mi}}
+console:
+  replicas: 2
+  resources: {requests: {cpu: 100m, memory: 64Mi}, limits: {memory: 512Mi}}
+
+# nodeSelector, tolerations, affinity and priorityClassName for every pod.
+scheduling: {}
+
+# Lists of NetworkPolicy egress rules. Apart from DNS, all other egress is denied.
+egress:
+  # For every pod.
+  database:
+    - ports: [{port: 5432}, {port: 6432}]
+  # The witness is a ConfigMap. The API server's address differs between clusters, so this default allows HTTPS
+  # to any address. Narrow it with `to`, so that workers cannot reach a tool.
+  apiServer:
+    - ports: [{port: 443}, {port: 6443}, {port: 8443}]
+  # For the pods that call tools. The default is the public internet.
+  tools:
+    - to:
+        - ipBlock: {cidr: 0.0.0.0/0, except: [10.0.0.0/8, 100.64.0.0/10, 169.254.0.0/16, 172.16.0.0/12, 192.168.0.0/16]}
+        - ipBlock: {cidr: "::/0", except: ["fc00::/7", "fe80::/10"]}
+      ports: [{port: 443}, {port: 80}]
+  # For the roles and the console: models, a trace collector, an OpenID Connect provider.
+  other: []
+
+# For the console and the API. It must terminate TLS.
+ingress:
+  enabled: false
+  host: ""
+  className: ""
+  tlsSecret: ""
+  annotations: {}
+
+# A ServiceMonitor and the alerts, for the Prometheus operator.
+monitoring:
+  enabled: false
+  labels: {} # those by which your Prometheus selects both
+  namespace: monitoring # its pods may read the metrics, also without the operator
+
+# Scales workers and dispatchers from their replicas up to these. It needs monitoring, prometheus-adapter with
+# deploy/prometheus/adapter.yaml, and more database connections.
+autoscaling:
+  enabled: false
+  maxReplicas: {worker: 20, dispatcher: 10}
