@@ -193,7 +193,7 @@ mutants: ## Remove each guard in turn and check that its test fails
 	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/property/mutants -only '$(ONLY)'
 
 .PHONY: test-k8s
-test-k8s: ## Follow the deployment guide on a real Kubernetes control plane, without containers
+test-k8s: ## Follow the Helm and Kustomize guides on a real Kubernetes control plane, without containers
 	@.ci/setup.sh k8s
 	@.ci/k8s.sh go test -C deploy/test/cluster -tags k8s -count=1 -vet=off -timeout 30m -v
 

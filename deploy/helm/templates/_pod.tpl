@@ -17,7 +17,7 @@ The parts that all pods share. leasehold.pod and leasehold.container take a dict
 {{/* The value of .key, such as "database.max_conns", in the variables or the configuration. It is empty if the user has not set it. */}}
 {{- define "leasehold.setting" -}}
 {{- $value := include "leasehold.config" . | fromYaml }}
-{{- with $value.Error }}{{ fail (print "config: " .) }}{{ end }}
+{{- with $value.Error }}{{ fail (print "config must be YAML, and a file needs --set-file: " .) }}{{ end }}
 {{- range splitList "." .key }}{{ $value = get (kindIs "map" $value | ternary $value dict) . }}{{ end }}
 {{- get .Values.env (include "leasehold.variable" .key) | default $value | default "" }}
 {{- end }}
