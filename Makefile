@@ -192,6 +192,11 @@ mutants: ## Remove each guard in turn and check that its test fails
 	@.ci/setup.sh test
 	@go run ./internal/testutil/pgtest/cmd/testcluster -- go run ./test/property/mutants -only '$(ONLY)'
 
+.PHONY: test-manifests
+test-manifests: ## Check the Helm chart and the Kustomize manifests against the product, without a cluster
+	@.ci/setup.sh test
+	go test -C deploy/test -count=1 -vet=off .
+
 .PHONY: test-k8s
 test-k8s: ## Follow the Helm and Kustomize guides on a real Kubernetes control plane, without containers
 	@.ci/setup.sh k8s

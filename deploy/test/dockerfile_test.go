@@ -1,7 +1,9 @@
 package deploy_test
 
 import (
+	"path"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -36,6 +38,29 @@ func TestAllBuildsUseTheSameFlags(t *testing.T) {
 			if !strings.Contains(text, flag) {
 				t.Errorf("%s does not build with %s", file, flag)
 			}
+		}
+	}
+}
+
+func TestServeHasAHomeAndKeepsKeysOutOfItsImage(t *testing.T) {
+	t.Parallel()
+	for file, line := range map[string]string{"Dockerfile": "ENV HOME=/home/app", "leasehold.service": "Environment=HOME=/var/lib/leasehold"} {
+		if !strings.Contains(read(t, "../serve/"+file), "\n"+line+"\n") {
+			t.Errorf("%s sets no HOME", file)
+		}
+	}
+	files := map[string]bool{"shop.py": false, "requirements.txt": false, "leasehold.yaml": false, ".env": true, "shop.db": true, "db.sqlite3": true}
+	guides := read(t, rootDir+"/docs/guides/agents.md") + read(t, rootDir+"/docs/reference/models.md")
+	for _, key := range regexp.MustCompile(`_file: ([\w.-]+)`).FindAllStringSubmatch(guides, -1) {
+		files[key[1]] = true
+	}
+	for file, want := range files {
+		ignored := slices.ContainsFunc(strings.Split(read(t, "../serve/.dockerignore"), "\n"), func(pattern string) bool {
+			matches, _ := path.Match(strings.TrimPrefix(pattern, "**/"), file)
+			return matches
+		})
+		if ignored != want {
+			t.Errorf("%s is ignored: %t", file, ignored)
 		}
 	}
 }

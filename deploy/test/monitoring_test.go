@@ -3,7 +3,6 @@ package deploy_test
 import (
 	"flag"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -16,7 +15,12 @@ var update = flag.Bool("update", false, "rewrite the generated PrometheusRule")
 
 func TestEachProcessIsScrapedOnce(t *testing.T) {
 	t.Parallel()
-	m := overlay(t, "production")
+	checkScrapes(t, overlay(t, "production"))
+	checkScrapes(t, overlay(t, "chart with everything"))
+}
+
+func checkScrapes(t *testing.T, m *manifest) {
+	t.Helper()
 	monitor := m.monitors[0].Spec
 	for _, d := range m.deployments {
 		var scraped []string
@@ -52,13 +56,14 @@ func TestPrometheusRulesMatchRulesFile(t *testing.T) {
 		}
 		b.WriteString(line)
 	}
-	target := filepath.Join(k8sDir, "components", "monitoring", "rules.yaml")
-	if *update {
-		if err := os.WriteFile(target, []byte(b.String()), 0o600); err != nil {
-			t.Fatal(err)
+	for _, target := range []string{k8sDir + "/components/monitoring/rules.yaml", chartDir + "/rules.yaml"} {
+		if *update {
+			if err := os.WriteFile(target, []byte(b.String()), 0o600); err != nil {
+				t.Fatal(err)
+			}
 		}
-	}
-	if read(t, target) != b.String() {
-		t.Errorf("%s is out of date: run go test -C deploy/test -run Rules -update", target)
+		if read(t, target) != b.String() {
+			t.Errorf("%s is out of date: run go test -C deploy/test -run Rules -update", target)
+		}
 	}
 }

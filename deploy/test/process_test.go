@@ -109,12 +109,27 @@ func TestFileWitnessReplacesTheConfigMapInProduction(t *testing.T) {
 }
 
 // Existing installations apply the production overlays, so those keep edition 1.
-func TestOnlyTheDevOverlayAndTheComponentSelectEdition2(t *testing.T) {
+func TestOnlyTheChartTheDevOverlayAndTheComponentSelectEdition2(t *testing.T) {
 	t.Parallel()
 	eachDeployment(t, func(t *testing.T, _ *manifest, w workload, cfg *config.Config) {
-		want := strings.Contains(t.Name(), "/dev") || strings.HasSuffix(t.Name(), "/base_with_edition-2")
+		want := strings.Contains(t.Name(), "/chart") || strings.Contains(t.Name(), "/dev") || strings.HasSuffix(t.Name(), "/base_with_edition-2")
 		if (cfg.Edition == 2) != want {
 			t.Errorf("%s has edition %d", w.name, cfg.Edition)
+		}
+	})
+}
+
+func TestToolsHaveATemporaryFolderAndFailedJobsKeepTheirLog(t *testing.T) {
+	t.Parallel()
+	eachManifest(t, func(t *testing.T, m *manifest) {
+		for _, w := range m.processes() {
+			writable := slices.ContainsFunc(w.container().VolumeMounts, func(v corev1.VolumeMount) bool { return v.MountPath == "/tmp" && !v.ReadOnly })
+			if !writable && w.role() != config.RoleMigrator {
+				t.Errorf("%s cannot write to /tmp", w.name)
+			}
+			if w.deployment == nil && w.pod.Spec.RestartPolicy != corev1.RestartPolicyNever {
+				t.Errorf("Kubernetes deletes the pod of %s when the Job fails", w.name)
+			}
 		}
 	})
 }

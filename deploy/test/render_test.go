@@ -34,7 +34,7 @@ const (
 	rootDir = "../.."
 )
 
-// manifest is one rendered kustomization.
+// manifest is one rendered kustomization or chart.
 type manifest struct {
 	namespaces  []*corev1.Namespace
 	configMaps  []*corev1.ConfigMap
@@ -53,7 +53,7 @@ type manifest struct {
 	clusters    []*postgresCluster
 }
 
-// eachManifest runs check on the base, on each overlay, and on the base with each component.
+// eachManifest runs check on the chart, on the base, on each overlay, and on the base with each component.
 func eachManifest(t *testing.T, check func(t *testing.T, m *manifest)) {
 	t.Helper()
 	texts, err := rendered()
@@ -77,13 +77,18 @@ func overlay(t *testing.T, name string) *manifest {
 	return decode(t, texts[name])
 }
 
-// rendered returns the output of each kustomization, by name.
+// rendered returns the output of each kustomization and variant of the chart, by name.
 var rendered = sync.OnceValues(func() (map[string]string, error) {
 	texts := map[string]string{}
 	base := filepath.Join(k8sDir, "base")
 	var err error
 	if texts["base"], err = render(base); err != nil {
 		return nil, err
+	}
+	for name, flags := range chartValues {
+		if texts[name], err = renderChart(flags...); err != nil {
+			return nil, err
+		}
 	}
 	for _, folder := range []string{"overlays", "components"} {
 		files, err := filepath.Glob(filepath.Join(k8sDir, folder, "*", "kustomization.yaml"))

@@ -41,7 +41,8 @@ func TestPodsHaveOnlyTheAccessThatTheyNeed(t *testing.T) {
 			for _, v := range w.pod.Spec.Volumes {
 				switch name := hashSuffix.ReplaceAllString(secretName(v), ""); {
 				case name == "leasehold-keys":
-					decrypts := len(v.Secret.Items) == 0 || slices.ContainsFunc(v.Secret.Items, func(i corev1.KeyToPath) bool { return i.Key == "open_keyset" })
+					items := secretItems(v)
+					decrypts := len(items) == 0 || slices.ContainsFunc(items, func(i corev1.KeyToPath) bool { return i.Key == "open_keyset" })
 					if decrypts && !w.callsTools() {
 						t.Errorf("%s mounts the private keyset", w.name)
 					}

@@ -98,7 +98,15 @@ func secretName(v corev1.Volume) string {
 	case v.Secret != nil:
 		return v.Secret.SecretName
 	case v.Projected != nil:
-		return v.Projected.Sources[0].Secret.Name
+		return strings.TrimSuffix(v.Projected.Sources[0].Secret.Name, "-"+fingerprint)
 	}
 	return ""
+}
+
+// secretItems returns the keys that the volume selects from that Secret.
+func secretItems(v corev1.Volume) []corev1.KeyToPath {
+	if v.Secret != nil {
+		return v.Secret.Items
+	}
+	return v.Projected.Sources[0].Secret.Items
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"net/http"
+	"strconv"
 	"strings"
 	"testing"
 
@@ -103,5 +104,30 @@ func TestAgentUsesAModelDefinedInGo(t *testing.T) {
 	twice := config.Config{Models: []config.Model{{Name: "main", BaseURL: "http://127.0.0.1:1/v1", Model: "small"}}}
 	if _, err := agentConfig(&twice, nil, linked, telemetry.NewTokens()); err == nil || !strings.HasPrefix(err.Error(), "models[0].name") {
 		t.Errorf("a name defined twice: %v", err)
+	}
+}
+
+func TestModelReadsItsSecretsFromVariables(t *testing.T) {
+	t.Setenv("MODEL_KEY", "first-secret\n")
+	t.Setenv("GATEWAY_KEY", "second-secret")
+	server := modeltest.Start(func(r modeltest.Request) modeltest.Reply {
+		key := strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer ") + r.Header.Get("X-Api-Key")
+		return modeltest.Reply{Text: strconv.FormatBool(key == "first-secret" && r.Header.Get("X-Gateway") == "second-secret")}
+	})
+	defer server.Close()
+	for _, api := range []string{config.APIChat, config.APIAnthropic} {
+		m := config.Model{API: api, BaseURL: server.BaseURL, APIKeyEnv: "MODEL_KEY", Headers: []config.ModelHeader{{Name: "X-Gateway", ValueEnv: "GATEWAY_KEY"}}}
+		model, err := newModel(m)
+		if err != nil {
+			t.Fatal(err)
+		}
+		reply, err := model.Complete(t.Context(), agent.Request{Messages: []agent.Message{{Role: agent.RoleUser, Content: "Hello"}}})
+		if err != nil || reply.Message.Content != "true" {
+			t.Errorf("%s: %+v, %v", api, reply, err)
+		}
+		m.APIKeyEnv = "NO_SUCH_VARIABLE"
+		if _, err := newModel(m); err == nil || !strings.HasPrefix(err.Error(), "api_key_env") {
+			t.Errorf("%s: without the variable: %v", api, err)
+		}
 	}
 }

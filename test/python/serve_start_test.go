@@ -38,11 +38,11 @@ func TestServeNamesTheCureWhenItCannotStart(t *testing.T) {
 		{"LEASEHOLD_DATABASE_ROLES_WORKER_DSN=" + s.db.OwnerDSN(), 2, "database.roles.dispatcher"},
 		{"LEASEHOLD_CONSOLE_LISTEN=" + s.service.address, 1, "give --listen a free"},
 		{"LEASEHOLD_APP=", 2, "give --app"},
-		{"LEASEHOLD_APP=served_next:app", 2, "--workflow-env NAME"},
-		{"LEASEHOLD_WORKFLOW_ENV=LEASEHOLD_SECRET", 2, "never get"},
-		{"ALL=right", 1, `ALTER ROLE "shop" CREATEROLE`},
+		{"LEASEHOLD_APP=served_next:app", 2, "without the variables in --tools-only-env"},
+		{"LEASEHOLD_TOOLS_ONLY_ENV=KEY=value", 2, "takes only a name"},
+		{"ALL=right", 1, "ALTER ROLE shop CREATEROLE"},
 	} {
-		environ := append(s.variables(), "GREETING=hello", "LEASEHOLD_CONSOLE_LISTEN="+pythontest.ReserveAddress(t), c.variable)
+		environ := append(s.variables(), "GREETING=hello", "LEASEHOLD_TOOLS_ONLY_ENV=GREETING", "LEASEHOLD_CONSOLE_LISTEN="+pythontest.ReserveAddress(t), c.variable)
 		s.expectRefusal(programs.Run(t, t.TempDir(), environ, "leasehold", "serve", "--admin-listen", "127.0.0.1:0"), c.code, c.cure)
 	}
 	s.expectRefusal(programs.Run(t, t.TempDir(), append(s.variables(), "LEASEHOLD_CONFIG="), "leasehold", "failover", "audit"), 2, "serve exec")
@@ -54,7 +54,7 @@ func TestServeWaitsForItsDatabaseAndKeepsSecretsApart(t *testing.T) {
 	s.db.Administer(t, "REVOKE CONNECT ON DATABASE shop FROM PUBLIC")
 	s.must(s.db.Crash(t.Context()))
 	s.config += "  - {name: crm, kind: http, config: {url: 'http://127.0.0.1:1/', auth: {bearer: {token_env: CRM_TOKEN}}, capabilities: {class: none}}}\n"
-	s.environ = append(s.environ, "CRM_TOKEN=crm-secret", "MAIL_KEY=mail-secret", "DATABASE_URL="+s.db.OwnerDSN(), "LEASEHOLD_LOG_LEVEL=debug")
+	s.environ = append(s.environ, "CRM_TOKEN=crm-secret", "LEASEHOLD_TOOLS_ONLY_ENV=CRM_TOKEN", "LIMIT=any-setting", "PGPASSWORD="+s.db.Password(), "LEASEHOLD_LOG_LEVEL=debug")
 	r := s.start()
 	r.AwaitLog("waiting for the database")
 	if status, _ := r.request(http.MethodGet, r.admin+"/readyz", ""); status != http.StatusServiceUnavailable {
@@ -65,7 +65,7 @@ func TestServeWaitsForItsDatabaseAndKeepsSecretsApart(t *testing.T) {
 
 	holders := map[string]string{
 		s.secret: "", s.db.Password(): "", r.token: "", strings.TrimSpace(s.command("credentials", "password").Must(t)): "",
-		"crm-secret": "dispatcher reconciler tools", "mail-secret": "tools", "$argon2id$": "console",
+		"crm-secret": "dispatcher reconciler tools", "any-setting": "worker dispatcher reconciler console workflows tools", "$argon2id$": "console",
 	}
 	roles := []string{"worker", "dispatcher", "reconciler", "console"}
 	_, metrics := r.request(http.MethodGet, r.admin+"/metrics", "")
@@ -89,6 +89,10 @@ func TestServeWaitsForItsDatabaseAndKeepsSecretsApart(t *testing.T) {
 			t.Errorf("the log or the file has %s", secret)
 		}
 	}
+	s.environ = append(s.environ, "DATABASE_URL="+s.db.OwnerDSN())
+	if found := s.exec("doctor"); !strings.Contains(found, "DATABASE_URL") || strings.Contains(found, "PGPASSWORD") {
+		t.Errorf("doctor must report the variable that passes the owner's login on:\n%s", found)
+	}
 	r.token = "lsh_wrong"
 	if status, _ := r.trySubmit("order", "second", false); status != http.StatusUnauthorized {
 		t.Errorf("a wrong token gets status %d", status)
@@ -102,12 +106,7 @@ func TestServeWaitsForItsDatabaseAndKeepsSecretsApart(t *testing.T) {
 func TestServeOfAGoProgramRunsAsProcessOne(t *testing.T) {
 	t.Parallel()
 	s := newServed(t)
-	// Root needs no user namespace, which some hosts forbid.
-	command := []string{"unshare", "--pid", "--kill-child"}
-	if os.Geteuid() != 0 {
-		command = append(command, "--map-current-user")
-	}
-	r := s.start(append(command, s.Program("goworker"))...).ready()
+	r := s.start(asProcessOne(s.Program("goworker"))...).ready()
 	r.MayEnd()
 	s.expectEffects(r.submit("orphan", "job", 1, false))
 	if status, body := r.request(http.MethodPost, r.console+"/api/v1/tasks", `{"task_id": "linked", "workflow": "go", "input": {}}`); status/100 != 2 {
@@ -115,7 +114,7 @@ func TestServeOfAGoProgramRunsAsProcessOne(t *testing.T) {
 	}
 	s.expectEffects([]string{"linked"})
 	first := r.child("serve")
-	s.await("the orphan is collected", func() bool { return len(childrenOf(first)) == 1 })
+	s.await("the orphan is collected", func() bool { return len(childrenOf(first)) == 6 }) // the roles, the console and the app
 	s.must(syscall.Kill(first, syscall.SIGTERM))
 	r.expectCleanExit()
 }

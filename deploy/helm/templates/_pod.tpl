@@ -3,6 +3,7 @@ The parts that all pods share. leasehold.pod and leasehold.container take a dict
   Values  the chart's values
   role    whose service account, files and resources the pod has: worker, dispatcher, reconciler, console or migrate
   login   its database login: worker, dispatcher, reconciler, operator or migrator
+  args    the command, only for a Job
 */}}
 
 {{- define "leasehold.labels" -}}
@@ -75,8 +76,12 @@ keys:
 {{- define "leasehold.fixed" -}}
 {{- $secrets := include "leasehold.secrets" . | fromYaml }}
 config: /etc/leasehold/config.yaml
+{{- if not .args }}
 http.listen: ":9100"
+{{- end }}
+{{- if eq .role "console" }}
 console.listen: ":8080"
+{{- end }}
 database.dsn_file: /run/secrets/leasehold/database/dsn
 {{- if eq .role "migrate" }}
 secret_file: /run/secrets/leasehold/database/secret

@@ -39,13 +39,9 @@ type site struct {
 	load *load
 }
 
-// The steps build on each other, so the first failure ends the test.
-func TestDeploymentGuide(t *testing.T) {
-	s := setup(t)
-	for _, step := range []struct {
-		name string
-		run  func()
-	}{
+func TestKustomizeGuide(t *testing.T) {
+	s := setup(t, "kustomize")
+	s.runSteps([]step{
 		{"validate every overlay and component", s.validate},
 		{"development cluster", s.development},
 		{"install and first run", s.install},
@@ -58,7 +54,18 @@ func TestDeploymentGuide(t *testing.T) {
 		{"backlog metrics", s.backlog},
 		{"route tasks to a release", s.route},
 		{"run the failover audit", s.failoverAudit},
-	} {
+	})
+}
+
+type step struct {
+	name string
+	run  func()
+}
+
+// runSteps ends the test at the first failure, because the steps build on each other.
+func (s *site) runSteps(steps []step) {
+	t := s.t
+	for _, step := range steps {
 		began := time.Now()
 		step.run()
 		if t.Failed() {
@@ -73,9 +80,10 @@ func TestDeploymentGuide(t *testing.T) {
 	}
 }
 
-func setup(t *testing.T) *site {
+// setup starts a cluster for a page in docs/operations.
+func setup(t *testing.T, page string) *site {
 	t.Helper()
-	logs := filepath.Join(repository(t), "artifacts", "k8s")
+	logs := filepath.Join(repository(t), "artifacts", "k8s", page)
 	if err := errors.Join(os.RemoveAll(logs), os.MkdirAll(logs, 0o755)); err != nil {
 		t.Fatal(err)
 	}
@@ -87,7 +95,7 @@ func setup(t *testing.T) *site {
 	images := httptest.NewServer(registry.New(registry.Logger(slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo))))
 	t.Cleanup(images.Close)
 	s := &site{bank: startBank(t), db: &operator{t: t, api: api, service: service}, node: startNode(t, api, logs, "PGPORT="+port)}
-	s.shell = newShell(t, s.node, strings.NewReplacer("registry.example.com", images.Listener.Addr().String(), "../shop", "deploy/testdata/shop"))
+	s.shell = newShell(t, s.node, page, strings.NewReplacer("registry.example.com", images.Listener.Addr().String(), "../shop", "deploy/testdata/shop"))
 	return s
 }
 
@@ -159,6 +167,9 @@ func (s *site) install() {
 		s.t.Fatal(err)
 	}
 	s.follow("Set up the database", "Add console and tool credentials", "Enable encryption and callbacks", "Connect a model", "Apply")
+	if edition := s.run("lh config print | grep edition"); !strings.Contains(edition, "2") {
+		s.t.Errorf("a new installation has %s", edition)
+	}
 	s.load = startLoad(s.t, s.node)
 	s.awaitProgress()
 
@@ -203,14 +214,13 @@ func (s *site) scale() {
 	// The autoscalers, which do not run here, normally set the worker and dispatcher counts.
 	s.edit(overlay+"/kustomization.yaml", "\npatches:",
 		"\nreplicas: [{name: leasehold-reconciler, count: 3}, {name: leasehold-console, count: 3}]\npatches:")
-	s.run("kubectl apply -k " + overlay + "; kubectl -n leasehold scale deployment leasehold-worker leasehold-dispatcher --replicas 3")
+	s.run("kubectl apply -k site; kubectl -n leasehold scale deployment leasehold-worker leasehold-dispatcher --replicas 3")
 	s.awaitReady()
 }
 
 func (s *site) upgrade() {
 	// A Job is immutable, but applying the same tag from another registry must still succeed.
-	s.run(`mkdir mirror; printf 'resources: [../%s]\nimages: [{name: "%s/leasehold", newName: mirror.example/leasehold}]\n' ` +
-		overlay + ` "$registry" >mirror/kustomization.yaml
+	s.run(`mkdir mirror; printf 'resources: [../site]\nimages: [{name: "%s/leasehold", newName: mirror.example/leasehold}]\n' "$registry" >mirror/kustomization.yaml
 kubectl apply -k mirror --dry-run=server | grep 'job.batch/leasehold-migrate-.* created'`)
 	s.follow("Deploy your Go program")
 	s.awaitReady()

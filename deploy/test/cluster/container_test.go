@@ -65,7 +65,7 @@ func (n *node) prepare(p *pod, c corev1.Container) ([]string, error) {
 	for _, arg := range c.Args {
 		command = append(command, local(arg))
 	}
-	return command, errors.Join(update(root+".sh", []byte(script)), update(root+"/etc/hosts", []byte(hosts)))
+	return command, errors.Join(update(root+".sh", []byte(script)), update(root+".ip", []byte(p.ip.String())), update(root+"/etc/hosts", []byte(hosts)))
 }
 
 func (n *node) root(p *pod, c corev1.Container) string {

@@ -28,7 +28,8 @@ kubectl() {
   local pods # kubectl -n NAMESPACE exec -i deployment/NAME -c CONTAINER -- COMMAND
   pods=$(command kubectl -n "$2" get pods -l "app.kubernetes.io/name=${5#deployment/}" --field-selector status.phase=Running \
     -o go-template='{{range .items}}{{if not .metadata.deletionTimestamp}}{{.metadata.name}} {{end}}{{end}}')
-  sh "$NODE/pods/${pods%% *}/$7.sh" "${@:9}"
+  local container=$NODE/pods/${pods%% *}/$7 command=("${@:9}")
+  sh "$container.sh" "${command[@]/127.0.0.1/$(<"$container.ip")}" # pods share one loopback interface
 }
 source state.sh
 `
@@ -42,15 +43,15 @@ type shell struct {
 	blocks map[string][]string
 }
 
-func newShell(t *testing.T, n *node, replace *strings.Replacer) *shell {
+func newShell(t *testing.T, n *node, page string, replace *strings.Replacer) *shell {
 	t.Helper()
 	s := &shell{t: t, dir: t.TempDir(), blocks: map[string][]string{}}
 	s.env = slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, "LEASEHOLD_") || strings.HasPrefix(v, "MAKE") })
 	s.env = append(s.env, "REPOSITORY="+repository(t), "NODE="+n.dir, "LOGS="+n.logs, "USER=ann",
 		"KUBECONFIG="+n.api.kubeconfig, "KUBECACHEDIR="+t.TempDir(), "DOCKER_CONFIG="+t.TempDir())
 	s.write("state.sh", "")
-	s.run(`mkdir deploy examples; cp -r "$REPOSITORY/deploy/k8s" deploy; cp -r "$REPOSITORY/examples/plans" examples`)
-	for section := range strings.SplitSeq(doctest.Read(t, repository(t)+"/docs/operations/deploy.md"), "\n#") {
+	s.run(`mkdir deploy examples; cp -r "$REPOSITORY"/deploy/{helm,k8s} deploy; cp -r "$REPOSITORY/examples/plans" examples`)
+	for section := range strings.SplitSeq(doctest.Read(t, repository(t)+"/docs/operations/"+page+".md"), "\n#") {
 		heading, text, _ := strings.Cut(section, "\n")
 		s.blocks[strings.TrimLeft(heading, "# ")] = doctest.Blocks(replace.Replace(text), "sh")
 	}

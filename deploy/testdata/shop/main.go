@@ -16,7 +16,11 @@ import (
 func main() {
 	p := runner.Builtins()
 	p.Tools = append(p.Tools, functool.New("greet", functool.Options{Timeout: 5 * time.Second}, func(_ context.Context, name string) (string, error) {
-		return "hello, " + name, nil
+		folder, err := os.MkdirTemp("", "greeting") // a pod needs a writable /tmp
+		if err != nil {
+			return "", err
+		}
+		return "hello, " + name, os.Remove(folder)
 	}))
 	p.Workflows = append(p.Workflows, workflow.Define("welcome", func(ctx context.Context, run *workflow.Run, _ struct{}) (json.RawMessage, error) {
 		return workflow.Tool[string, json.RawMessage]{Name: "greet"}.Call(ctx, run, "greet", "shop")

@@ -1,16 +1,23 @@
-"""The app of the tests of `leasehold serve`. Only its tools get the variable SERVICE."""
+"""The app of the tests of `leasehold serve`."""
 
+import os
 import subprocess
+import sys
 
 import leasehold
 import service
 
 app = leasehold.App()
 
+LIMIT = os.environ.get("LIMIT", "default")
+
 
 @app.tool
 def mail(task: str) -> str:
-    return service.call("post", task, "mail")
+    receipt = service.call("post", task, "mail")
+    print("sent")
+    print("sent", file=sys.stderr)
+    return receipt
 
 
 @app.tool
@@ -38,3 +45,30 @@ async def order(run: leasehold.Run, held: bool) -> None:
 @app.workflow
 async def orphan(run: leasehold.Run, held: bool) -> int:
     return await run.call("abandon", abandon)
+
+
+@app.tool
+def limit() -> str:
+    return LIMIT
+
+
+@app.workflow
+async def settings(run: leasehold.Run, held: bool) -> str:
+    return f"{LIMIT} {await run.call('limit', limit)}"
+
+
+@app.tool
+def reserve(card: str) -> None:
+    pass
+
+
+@reserve.undo
+@app.tool
+def free(card: str) -> None:
+    pass
+
+
+@app.workflow
+async def undone(run: leasehold.Run, held: bool) -> None:
+    await run.call("reserve", reserve, "secret-card")
+    raise leasehold.PermanentError("sold out")

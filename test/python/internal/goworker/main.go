@@ -18,7 +18,8 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, workflow.Define("go", interpret))
+	p.Workflows = append(p.Workflows, workflow.Define("go", interpret), settings)
+	p.Tools = append(p.Tools, readLimit.Factory(), outliveOrphan.Factory())
 	if file := os.Getenv("RELEASE"); file != "" {
 		workflows, err := loadRelease(file)
 		if err != nil {

@@ -101,7 +101,9 @@ def listen(address: str) -> socket.socket:
     return listener
 
 
-async def _live(role: Role, app: App, tokens: Tokens, open_port: Callable[[], socket.socket], stop_pipe: int | None) -> None:
+async def _live(
+    role: Role, app: App, tokens: Tokens, open_port: Callable[[], socket.socket], stop_pipe: int | None
+) -> None:
     loops = Loops()
     if role == "workflows":
         bypass_proxies()  # again, because the module may have loaded a .env file
@@ -110,7 +112,9 @@ async def _live(role: Role, app: App, tokens: Tokens, open_port: Callable[[], so
         await _serve(role, app, tokens, open_port(), loops, stop_pipe)
 
 
-async def _serve(role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops, stop_pipe: int | None) -> None:
+async def _serve(
+    role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops, stop_pipe: int | None
+) -> None:
     ports = [listener.getsockname()[1]]
     server: WorkflowServer | ToolServer
     if role == "workflows":

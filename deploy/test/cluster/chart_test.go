@@ -1,0 +1,98 @@
+//go:build k8s
+
+package cluster_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/doctest"
+)
+
+func TestHelmGuide(t *testing.T) {
+	s := setup(t, "deploy")
+	s.runSteps([]step{
+		{"three commands reach an authenticated task", s.installChart},
+		{"configure a tool", s.configureChart},
+		{"upgrade and roll back", s.upgradeChart},
+		{"change the secret", s.changeSecret},
+		{"each order was charged once", s.audit},
+		{"run the failover audit", func() { s.follow("Restore") }},
+		{"uninstall and install again", s.reinstallChart},
+	})
+}
+
+func (s *site) installChart() {
+	server := startServer(s.t, map[string]string{"max_connections": "100"})
+	statements := doctest.Blocks(doctest.Read(s.t, repository(s.t)+"/docs/operations/production.md"), "sql")[0]
+	sql(s.t, server, "postgres", strings.Split(strings.TrimSpace(strings.ReplaceAll(statements, "DATABASE shop", "DATABASE leasehold")), "\n")...)
+	s.db.servers = append(s.db.servers, server)
+	image, _, _ := strings.Cut(s.run(strings.TrimSpace(s.next("Prepare an image and a database"))+" | grep /leasehold:"), "@")
+	cli, _, err := s.node.pull(image)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.run(fmt.Sprintf("PATH='%s':$PATH; DSN=postgres://shop:choose%%20one@%s/leasehold", cli, address(server)))
+	commands := s.next("Install")
+	if out := s.run(commands); strings.Count(commands, "\n\n") != 2 || !strings.Contains(out, "hello, shop") || strings.Contains(out, "PodSecurity") {
+		s.t.Fatalf("want three commands, the task's result and no warning:\n%s", out)
+	}
+	s.follow("Install")
+}
+
+func (s *site) configureChart() {
+	s.write("leasehold.yaml", fmt.Sprintf(`tools:
+  - name: charge
+    kind: http
+    data: {request: {/card: encrypt}}
+    config:
+      url: %s/v1/charges
+      auth: {bearer: {token_file: /run/secrets/leasehold/tools/token}}
+      key: {header: Idempotency-Key}
+      capabilities: {class: idempotency_key, retention: 24h, max_request: 1m}
+`, s.bank.URL))
+	s.run(`leasehold keys new --dir keys
+kubectl -n leasehold create secret generic keys --from-file keys
+kubectl -n leasehold create secret generic bank --from-literal token=payments-token
+helm upgrade leasehold deploy/helm -n leasehold --reset-then-reuse-values --wait --set-file config=leasehold.yaml \
+  --set secrets.tools=bank,secrets.keys=keys,ingress.enabled=true,ingress.host=shop.example.com,autoscaling.enabled=true`)
+	until(s.t, "the consoles without keys have gone", func() error { return equal(len(s.node.find("leasehold-console")), 2) })
+	s.load = startLoad(s.t, s.node)
+	s.awaitProgress()
+	// The reconcilers would write their own key again if Helm emptied the witness.
+	s.run(`kubectl -n leasehold patch configmap leasehold-witness -p 'data: {marker: kept}'`)
+}
+
+func (s *site) upgradeChart() {
+	for _, version := range []string{"v2", "v1"} {
+		s.run(s.next("Upgrade and roll back"))
+		s.awaitProgress()
+		if out := s.run("lh version"); !strings.Contains(out, version) {
+			s.t.Errorf("want %s, got %s", version, out)
+		}
+	}
+}
+
+func (s *site) changeSecret() {
+	const logins = "SELECT string_agg(rolname, ' ') FROM pg_roles WHERE starts_with(rolname, 'lh_')"
+	old := strings.Fields(s.db.query(logins))
+	s.follow("Change the secret or the DSN")
+	s.awaitProgress()
+	if now := s.db.query(logins); len(strings.Fields(now)) != len(old) || strings.Contains(now, old[0]) {
+		s.t.Errorf("the logins %s have become %s", old, now)
+	}
+	if secrets := s.run("kubectl -n leasehold get secrets -o name"); strings.Count(secrets, "leasehold-migrator") != 1 || !strings.Contains(secrets, "secret/bank") {
+		s.t.Errorf("want only the new Secrets and the user's own:\n%s", secrets)
+	}
+}
+
+func (s *site) reinstallChart() {
+	s.run("helm get values leasehold -n leasehold -o yaml >values.yaml")
+	s.follow("Uninstall")
+	s.run(`helm install leasehold deploy/helm -n leasehold -f values.yaml --wait
+echo '{"task_id": "again", "workflow": "welcome"}' | lh task create -f - --wait`)
+	if witness := s.run("kubectl -n leasehold get configmap leasehold-witness -o yaml"); !strings.Contains(witness, "marker: kept") || !strings.Contains(witness, "beat.json") {
+		s.t.Errorf("the witness has lost its content:\n%s", witness)
+	}
+}
