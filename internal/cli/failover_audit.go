@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"os"
 	"strings"
 	"time"
 
@@ -88,6 +89,10 @@ Exits with code 1 if a listing or a query fails.`,
 
 // remotes builds the configured tools, with their credentials.
 func (e *env) remotes() (*tools.Registry, error) {
+	// The chart sets this in the console's pod. Without its variables, a Go tool could ask another service and find nothing.
+	if os.Getenv("_LEASEHOLD_AUDIT_IN_JOB") != "" {
+		return nil, usageError{errors.New("this pod lacks the tools' credentials: run deploy/k8s/audit.sh with the flags of failover audit")}
+	}
 	cfg, err := e.load("")
 	if err != nil {
 		return nil, err

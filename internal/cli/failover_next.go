@@ -55,6 +55,8 @@ func nextFailoverStep(s failoverState, p dbquery.Progress, afterAudit bool) fail
 	case s.Loss != nil && s.Loss.Verdict != contract.LossNone && c.Live.System != c.Known.System:
 		return failoverStep{"restart the processes that ran before the restore, make sure that none uses the original database, " +
 			"and wait until their calls in flight have ended", nextRestore}
+	case s.Water != nil && s.Water.Incarnation > c.Incarnation && c.Difference == "":
+		return failoverStep{"point every DSN at the database that has replaced this one. Acknowledge here only if there is none", nextStatus}
 	case c.State == "closed" && c.Difference == "":
 		return failoverStep{`let the standby catch up, fence this server and promote the standby; "failover open" calls that off`, nextStatus}
 	case s.Loss != nil && s.Loss.Verdict == contract.LossNone:

@@ -8,7 +8,9 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func TestErrorsSuggestNextStep(t *testing.T) {
@@ -63,5 +65,15 @@ func TestAdviceFitsTheCommand(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+func TestReplacedDatabaseAdvisesAnotherDSN(t *testing.T) {
+	t.Parallel()
+	s := failoverState{Water: &store.Beat{Incarnation: 2}}
+	s.Contract.Incarnation = 1
+	s.Contract.State = "closed"
+	if step := nextFailoverStep(s, dbquery.Progress{}, false); !strings.Contains(step.first, "DSN") || step.command != nextStatus {
+		t.Errorf("the advice is %+v", step)
 	}
 }

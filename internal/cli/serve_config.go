@@ -90,12 +90,12 @@ func (s *installation) derive() (err error) {
 	}
 	s.environment.Variables, s.withheld = s.database.Withhold(os.Environ(), s.secret)
 	s.environment.ToolsOnly = s.options.toolsOnly
-	for _, name := range s.options.toolsOnly {
+	for i, name := range s.options.toolsOnly {
 		if variable, _, hasValue := strings.Cut(name, "="); hasValue {
 			return fmt.Errorf("--tools-only-env takes only a name: set %s in the environment", variable)
 		}
-		if _, set := os.LookupEnv(name); !set {
-			s.say("warning: --tools-only-env names a variable that is not set; check the spelling")
+		if _, set := os.LookupEnv(name); !set { // the name may be a secret that the shell has expanded
+			s.say("warning: variable number %d of --tools-only-env is not set; check its spelling", i+1)
 		}
 	}
 	return nil

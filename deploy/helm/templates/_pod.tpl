@@ -15,6 +15,10 @@ The parts that all pods share. leasehold.pod and leasehold.container take a dict
 {{ kindIs "string" .Values.config | ternary .Values.config (.Values.config | default dict | toYaml) }}
 {{- end }}
 
+{{- define "leasehold.configName" -}}
+leasehold-config-{{ include "leasehold.config" . | sha256sum | trunc 10 }}
+{{- end }}
+
 {{/* The value of .key, such as "database.max_conns", in the variables or the configuration. It is empty if the user has not set it. */}}
 {{- define "leasehold.setting" -}}
 {{- $value := include "leasehold.config" . | fromYaml }}
@@ -124,7 +128,7 @@ imagePullSecrets: {{ toJson .Values.imagePullSecrets }}
 {{ toYaml . }}
 {{- end }}
 volumes:
-  - {name: config, configMap: {name: leasehold-config}}
+  - {name: config, configMap: {name: {{ include "leasehold.configName" . }}}}
   - {name: tmp, emptyDir: {}}
   {{- range $name, $sources := include "leasehold.secrets" . | fromYaml }}
   - {name: {{ $name }}, projected: {defaultMode: 0440, sources: {{ toJson $sources }}}}
@@ -149,6 +153,9 @@ resources: {{ toJson (get .Values .role | default .Values.console).resources }}
 env:
   {{- range $name, $value := $env }}
   - {name: {{ quote $name }}, value: {{ quote $value }}}
+  {{- end }}
+  {{- if eq .role "console" }}
+  - {name: _LEASEHOLD_AUDIT_IN_JOB, value: "true"}
   {{- end }}
   {{- if not $env.GOMEMLIMIT }}
   - {name: GOMEMLIMIT, valueFrom: {resourceFieldRef: {resource: limits.memory}}}

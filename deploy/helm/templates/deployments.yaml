@@ -1,9 +1,3 @@
-apiVersion: v1
-kind: ConfigMap
-metadata: {name: leasehold-config, namespace: {{ quote .Release.Namespace }}}
-data:
-  config.yaml: {{ include "leasehold.config" . | toJson }}
-
 {{- /* A process exits as soon as it has drained. A dispatcher or a reconciler waits for its calls, which can take an hour. */}}
 {{- range $role, $grace := dict "worker" 60 "dispatcher" 3700 "reconciler" 3700 "console" 30 }}
 {{- $console := eq $role "console" }}
@@ -34,7 +28,6 @@ spec:
     metadata:
       labels: {{ $labels }}
       annotations:
-        checksum/config: {{ include "leasehold.config" $ | sha256sum | quote }}
         kubectl.kubernetes.io/default-container: {{ $role }}
         cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes: tmp
     spec:

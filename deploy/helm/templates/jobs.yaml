@@ -19,7 +19,7 @@ automountServiceAccountToken: false
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: leasehold-migrate-{{ .Release.Revision }}-{{ print $setup (include "leasehold.config" .) | sha256sum | trunc 8 }}
+  name: leasehold-migrate-{{ .Release.Revision }}-{{ sha256sum $setup | trunc 8 }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{ include "leasehold.labels" "migrate" }}
 spec:

@@ -18,8 +18,9 @@ func TestHelmGuide(t *testing.T) {
 		{"upgrade and roll back", s.upgradeChart},
 		{"change the secret", s.changeSecret},
 		{"each order was charged once", s.audit},
-		{"run the failover audit", func() { s.follow("Restore") }},
-		{"uninstall and install again", s.reinstallChart},
+		{"old pods outlast a bad configuration", s.breakConfiguration},
+		{"move the database", s.moveDatabase},
+		{"uninstall", s.uninstallChart},
 	})
 }
 
@@ -87,11 +88,32 @@ func (s *site) changeSecret() {
 	}
 }
 
-func (s *site) reinstallChart() {
-	s.run("helm get values leasehold -n leasehold -o yaml >values.yaml")
-	s.follow("Uninstall")
-	s.run(`helm install leasehold deploy/helm -n leasehold -f values.yaml --wait
+func (s *site) breakConfiguration() {
+	s.run(`helm upgrade leasehold deploy/helm -n leasehold --reset-then-reuse-values --set-literal 'config=worker: {slotz: 3}'
+until grep -q slotz "$LOGS"/leasehold-console-*.log; do sleep 0.5; done
+lh run list
+helm rollback leasehold -n leasehold --wait`)
+}
+
+func (s *site) moveDatabase() {
+	const heading = "Restore or move the database"
+	s.run("lh failover close --reason move")
+	s.run(s.next(heading))
+	sql(s.t, s.db.servers[0], "postgres", "ALTER DATABASE leasehold RENAME TO backup", "CREATE DATABASE leasehold TEMPLATE backup OWNER shop")
+	status := s.run(strings.TrimSpace(s.next(heading)) + " -o json || (($? == 4))")
+	if !strings.Contains(status, `"verdict": "none"`) {
+		s.t.Errorf("the copy must be noticed, and found complete:\n%s", status)
+	}
+	s.follow(heading)
+	if out := s.run("lh failover audit || true"); !strings.Contains(out, "audit.sh") {
+		s.t.Errorf("the console's pod must refuse an audit:\n%s", out)
+	}
+	s.run(`lh failover acknowledge --fenced --reason move
 echo '{"task_id": "again", "workflow": "welcome"}' | lh task create -f - --wait`)
+}
+
+func (s *site) uninstallChart() {
+	s.follow("Uninstall")
 	if witness := s.run("kubectl -n leasehold get configmap leasehold-witness -o yaml"); !strings.Contains(witness, "marker: kept") || !strings.Contains(witness, "beat.json") {
 		s.t.Errorf("the witness has lost its content:\n%s", witness)
 	}
