@@ -4,10 +4,10 @@ FROM python:3.13-slim
 WORKDIR /app
 COPY leasehold-*.whl requirements.txt ./
 RUN pip install --no-cache-dir "$(echo leasehold-*.whl)[app]" -r requirements.txt
-RUN install -d -o 65532 -g 65532 /home/app
+RUN install -d -o 65532 -g 65532 /var/lib/leasehold
 COPY . .
 ENV LEASEHOLD_APP=shop:app
-ENV HOME=/home/app
+ENV HOME=/var/lib/leasehold
 USER 65532:65532
 EXPOSE 8088 9110
 HEALTHCHECK --start-period=2m CMD ["python3", "-c", "import urllib.request as r; r.urlopen('http://127.0.0.1:9110/readyz', timeout=5)"]

@@ -44,7 +44,7 @@ func TestAllBuildsUseTheSameFlags(t *testing.T) {
 
 func TestServeHasAHomeAndKeepsKeysOutOfItsImage(t *testing.T) {
 	t.Parallel()
-	for file, line := range map[string]string{"Dockerfile": "ENV HOME=/home/app", "leasehold.service": "Environment=HOME=/var/lib/leasehold"} {
+	for file, line := range map[string]string{"Dockerfile": "ENV HOME=/var/lib/leasehold", "leasehold.service": "Environment=HOME=/var/lib/leasehold"} {
 		if !strings.Contains(read(t, "../serve/"+file), "\n"+line+"\n") {
 			t.Errorf("%s sets no HOME", file)
 		}
