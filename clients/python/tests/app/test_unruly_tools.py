@@ -161,7 +161,7 @@ def test_idle_threads_end(tools: Unruly) -> None:
     for mark, call in zip(marks, calls, strict=True):
         tools.release(mark)
         assert outcome(call) == "succeeded"
-    until(lambda: tools.call("query", "count").json() == 3)  # with those of the two loops
+    until(lambda: tools.call("query", "count").json() == 4)  # with those of the two loops and of the signals
 
 
 def test_forked_child_shares_neither_signals_nor_sockets(tmp_path: Path) -> None:
