@@ -78,7 +78,10 @@ func (s *site) upgradeChart() {
 func (s *site) changeSecret() {
 	const logins = "SELECT string_agg(rolname, ' ') FROM pg_roles WHERE starts_with(rolname, 'lh_')"
 	old := strings.Fields(s.db.query(logins))
-	s.follow("Change the secret or the DSN")
+	const heading = "Change the secret or the DSN"
+	s.run(s.next(heading))
+	s.write("fingerprint.yaml", "fingerprint: f00000000\n") // after a rollback, the file does not name the Secrets in use
+	s.follow(heading)
 	s.awaitProgress()
 	if now := s.db.query(logins); len(strings.Fields(now)) != len(old) || strings.Contains(now, old[0]) {
 		s.t.Errorf("the logins %s have become %s", old, now)
