@@ -183,7 +183,7 @@ func TestDocsListEveryFigure(t *testing.T) {
 	if doc, err = os.ReadFile("RESULTS.md"); err != nil {
 		t.Fatal(err)
 	}
-	for _, mark := range []string{reportBegin, reportEnd, pythonBegin, pythonEnd} {
+	for _, mark := range []string{fleetBegin, fleetEnd, reportBegin, reportEnd, pythonBegin, pythonEnd} {
 		if strings.Count(string(doc), mark) != 1 {
 			t.Errorf("bench/RESULTS.md must have %q once", mark)
 		}

@@ -18,14 +18,6 @@ func callerExperiment() experiment {
 				What: "the same call at `/mcp`, with `once_within`",
 			},
 			{
-				Name: "poll_50ms_vs_release", Unit: "x direct", Baseline: previousName, Goal: ratioAtMost(1),
-				What: "`poll_50ms`, judged against the release",
-			},
-			{
-				Name: "mcp_50ms_vs_release", Unit: "x direct", Baseline: previousName, Goal: ratioAtMost(1),
-				What: "`mcp_50ms`, judged against the release",
-			},
-			{
 				Name: "poll_2s", Unit: "x direct", Baseline: previousName, Goal: valueAtMost(1.03),
 				What: "the long poll with a 2 s tool",
 			},
@@ -49,8 +41,6 @@ func measureCaller(ctx context.Context, f *fleet) (measures, error) {
 		}
 		m["poll_"+delay.String()], m["mcp_"+delay.String()] = poll/direct, mcp/direct
 	}
-	m["poll_50ms_vs_release"] = m["poll_50ms"]
-	m["mcp_50ms_vs_release"] = m["mcp_50ms"]
 	return m, nil
 }
 

@@ -79,16 +79,29 @@ type experiment struct {
 
 // experiments returns all experiments in the order of the run and of the report.
 func experiments() []experiment {
-	return slices.Concat([]experiment{
+	return slices.Concat(fleetExperiments(), []experiment{
 		callerExperiment(), clientExperiment(), configuredExperiment(), bystanderExperiment(), rateLimitExperiment(),
 		stallExperiment(), smallChatExperiment(), evictedChatExperiment(),
 		idleExperiment(500), idleExperiment(5000), wakeExperiment(100), wakeExperiment(1000),
 	}, growthExperiments(), []experiment{
-		stepExperiment(), plainExperiment(), latencyExperiment(), replicaExperiment(), childExperiment(),
+		stepExperiment(), plainExperiment(), latencyExperiment(), childExperiment(),
 		takeoverExperiment(), claimExperiment(), commitExperiment(), renewalExperiment(), sustainedExperiment(),
 		networkExperiment(), longRunExperiment(), historyExperiment(), storageExperiment(), retentionExperiment(), soakExperiment(),
 		pythonExperiment(),
 	})
+}
+
+// fleetExperiments measure what users deploy, at several sizes. The name fleetName selects all of them.
+func fleetExperiments() []experiment {
+	return []experiment{
+		binariesExperiment(), replicaExperiment(), lightLoadExperiment(), lostReplicaExperiment(), parkedExperiment(), executingExperiment(),
+	}
+}
+
+const fleetName = "fleet"
+
+func isFleetExperiment(name string) bool {
+	return slices.ContainsFunc(fleetExperiments(), func(e experiment) bool { return e.Name == name })
 }
 
 // runRecovering turns a panic into an error, so that the other experiments still run.

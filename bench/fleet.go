@@ -29,6 +29,9 @@ tools:
     input_schema: {type: object}
     expose: true
     config: {url: "%[1]s/tool", capabilities: {intent_key: /key, once_within: 1h}}
+  - name: keyed
+    kind: http
+    config: {url: "%[1]s/tool", capabilities: {class: idempotency_key, retention: 24h, max_request: 1m}}
 `
 
 // moreSettings returns text that continues fleetSettings. It may use the CLI and the fleet's folder.
@@ -37,7 +40,7 @@ type moreSettings func(context.Context, *fleet) (string, error)
 // fleetTokens is the number of API tokens. One cannot open all streams.
 const fleetTokens = 4
 
-// fleet is a worker, a dispatcher, a reconciler and a console of one release, with their own database.
+// fleet is at first one worker, a dispatcher, a reconciler and a console of one release, with their own database.
 type fleet struct {
 	*database
 

@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// callRequest has 200 bytes, and so has the tool's response to it.
+var callRequest = `{"bytes":189,"text":"` + strings.Repeat("x", 177) + `"}`
+
 // remote is a fleet's HTTP tool and model.
 type remote struct {
 	*httptest.Server

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"slices"
-	"time"
 
 	"golang.org/x/sync/errgroup"
 )
@@ -31,7 +30,7 @@ func runHistory(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	defer old.close()
-	if err := b.fill(ctx, old, b.opts.size(100_000, 200)); err != nil {
+	if err := old.fill(ctx, historyRows, b.opts.size(100_000, 200)); err != nil {
 		return err
 	}
 	// measure returns the sample of the Call steps, with the rate of the empty runs as "plain".
@@ -81,17 +80,16 @@ var historyRows = []string{
 const historyRunSQL = `CREATE FUNCTION bench_run(i bigint) RETURNS uuid LANGUAGE sql IMMUTABLE AS
   $$ SELECT ('01900000-0000-7000-8000-' || lpad(to_hex(i), 12, '0'))::uuid $$`
 
-// fill seeds a database with n finished runs.
-func (b *bench) fill(ctx context.Context, d *database, n int) error {
+// fill seeds n runs with statements such as historyRows.
+func (d *database) fill(ctx context.Context, statements []string, n int) error {
 	if err := d.exec(ctx, historyRunSQL); err != nil {
 		return err
 	}
 	const slice = 20_000
-	from := time.Now()
 	// The tables are filled two at a time, each in its own order.
 	var group errgroup.Group
 	group.SetLimit(2)
-	for _, sql := range slices.Backward(historyRows) {
+	for _, sql := range slices.Backward(statements) {
 		group.Go(func() error {
 			for first := 1; first <= n; first += slice {
 				if err := d.behindGuards(ctx, sql, first, min(first+slice-1, n)); err != nil {
@@ -104,6 +102,5 @@ func (b *bench) fill(ctx context.Context, d *database, n int) error {
 	if err := group.Wait(); err != nil {
 		return err
 	}
-	b.note("  filled with %d finished runs in %s", n, time.Since(from).Round(time.Second))
 	return d.settle(ctx)
 }

@@ -162,7 +162,7 @@ func (b *bench) build(ctx context.Context, chosen []experiment) {
 }
 
 // experimentLimit limits one experiment, so that a hang loses only its figures.
-const experimentLimit = 10 * time.Minute
+const experimentLimit = 15 * time.Minute
 
 func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error) {
 	whole := ctx

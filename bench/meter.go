@@ -133,3 +133,23 @@ func (s *server) cpu() (time.Duration, error) {
 	}
 	return time.Duration(sum) * time.Second / ticks, nil
 }
+
+// processMiB returns a size from /proc/PID/status.
+func processMiB(pid int, field string) (float64, error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	_, value, _ := strings.Cut(string(status), field+":")
+	var kB float64
+	_, scanErr := fmt.Sscan(value, &kB)
+	return kB / 1024, firstOf(err, scanErr)
+}
+
+// sessions returns the number of the roles' sessions, and the sum of their memory without the shared buffers.
+func (d *database) sessions(ctx context.Context) (count, mib float64, err error) {
+	pids, err := query[[]int](ctx, d, `SELECT array_agg(pid) FROM pg_stat_activity WHERE datname = current_database() AND usename <> current_user`)
+	for _, pid := range pids {
+		if private, err := processMiB(pid, "RssAnon"); err == nil { // otherwise it has just ended
+			count, mib = count+1, mib+private
+		}
+	}
+	return count, mib, err
+}

@@ -94,7 +94,7 @@ func (o options) time(full, small time.Duration) time.Duration {
 // needs -all, -report or a pattern that contains "temporal", because of its long build.
 func (o options) selected() ([]experiment, error) {
 	table := experiments()
-	var names []string
+	names := []string{fleetName}
 	for _, e := range table {
 		names = append(names, e.Name)
 		for _, f := range e.Figures {
@@ -122,8 +122,9 @@ func (o options) selected() ([]experiment, error) {
 	}
 	temporal := o.all || o.report != "" || strings.Contains(o.only, "temporal")
 	for i, e := range table {
+		whole := matches(e.Name) || isFleetExperiment(e.Name) && matches(fleetName)
 		table[i].Figures = slices.DeleteFunc(e.Figures, func(f figure) bool {
-			return f.Name == temporalFigure && !temporal || !matches(e.Name) && !matches(f.Name)
+			return f.Name == temporalFigure && !temporal || !whole && !matches(f.Name)
 		})
 	}
 	table = slices.DeleteFunc(table, func(e experiment) bool { return len(e.Figures) == 0 })

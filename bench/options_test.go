@@ -19,6 +19,7 @@ func TestOptionsSelectFigures(t *testing.T) {
 		{"Temporal by name", options{only: "temporal"}, temporalFigure, "do_steps_vs_dbos"},
 		{"figure", options{only: "plain_runs_vs_river"}, "plain_runs_vs_river", "plain_runs_wal"},
 		{"exact name", options{only: "steps"}, "do_steps_wal", "network_call_steps"},
+		{"group", options{only: "fleet"}, "task_polls", "fleet_takeover"},
 		{"list", options{only: "commits, claims,"}, "claim_wal", "do_steps_vs_dbos"},
 		{"regexp", options{only: "^(do|call)_steps"}, "call_steps_vs_dbos", temporalFigure},
 	} {

@@ -67,23 +67,9 @@ type measures map[string]float64
 func withPrograms(e experiment, measure func(context.Context, *fleet) (measures, error)) experiment {
 	e.Programs = true
 	e.Run = func(ctx context.Context, b *bench, r *recorder) error {
-		if b.releasesErr != nil {
-			return b.releasesErr
-		}
-		sideOf := func(release string) side {
-			return side{release, func(ctx context.Context) (sample, error) {
-				f := &fleet{opts: b.opts, release: release, bin: filepath.Join(b.releases, release)}
-				defer f.close()
-				if err := f.open(ctx, b.server, e.Configure); err != nil {
-					return sample{}, err
-				}
-				values, err := measure(ctx, f)
-				return sample{Extra: values}, err
-			}}
-		}
-		sides := []side{sideOf("current"), {}}
+		sides := []side{b.programSide("current", e.Configure, measure), {}}
 		if r.exp.Figures[0].Baseline != "" {
-			sides[1] = sideOf(previousRelease)
+			sides[1] = b.programSide(previousRelease, e.Configure, measure)
 		}
 		got, err := b.compare(ctx, sides...)
 		if err != nil {
@@ -95,4 +81,20 @@ func withPrograms(e experiment, measure func(context.Context, *fleet) (measures,
 		return nil
 	}
 	return e
+}
+
+// programSide measures a new fleet of a release in each turn.
+func (b *bench) programSide(release string, more moreSettings, measure func(context.Context, *fleet) (measures, error)) side {
+	return side{release, func(ctx context.Context) (sample, error) {
+		if b.releasesErr != nil {
+			return sample{}, b.releasesErr
+		}
+		f := &fleet{opts: b.opts, release: release, bin: filepath.Join(b.releases, release)}
+		defer f.close()
+		if err := f.open(ctx, b.server, more); err != nil {
+			return sample{}, err
+		}
+		values, err := measure(ctx, f)
+		return sample{Extra: values}, err
+	}}
 }

@@ -3,102 +3,104 @@ package main
 import (
 	"context"
 	"fmt"
-	"strconv"
-	"sync/atomic"
 	"time"
-
-	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func replicaExperiment() experiment {
+// slowCommit is about what a network disk with a synchronous standby takes.
+const slowCommit = 5 * time.Millisecond
+
+func binariesExperiment() experiment {
 	return experiment{
-		Name: "replicas", Row: "a backlog of Call steps on many replicas and on one",
+		Name: "binaries", Row: "one worker, dispatcher and reconciler against Temporal", Programs: true,
 		Figures: []figure{
 			{
-				Name: "replicas_server_cpu", Unit: "us/step", Baseline: "1 worker + 1 dispatcher", Goal: ratioAtMost(1.3),
-				What: "PostgreSQL CPU per `Call` step with 8 workers and 4 dispatchers; the same backlog and total slots",
+				Name: temporalFigure, Unit: "calls/s", Baseline: "Temporal, fastest of three settings", Goal: ratioAtLeast(12),
+				What: "256 clients that each submit a Go workflow of 5 HTTP calls and wait for it, with 256 worker and tool slots, against activities that make the same request",
 			},
-			{
-				Name: "call_steps_vs_pgbench", Unit: "steps/s", Baseline: "pgbench, 32 clients",
-				What: "one worker and one dispatcher draining that backlog",
-			},
+			{Name: "http_calls_vs_pgbench", Unit: "calls/s", Baseline: "pgbench, 32 clients", What: "the same calls, against single-row updates"},
 		},
-		Run: runReplicas,
+		Run: runBinaries,
 	}
 }
 
-func runReplicas(ctx context.Context, b *bench, r *recorder) error {
+// withSlotForEachClient raises the slots of the worker and of the tool that fleetSettings ends with. Temporal's worker has 1,000.
+func withSlotForEachClient(context.Context, *fleet) (string, error) {
+	return fmt.Sprintf("    slots: %[1]d\nworker: {slots: %[1]d}\n", stepClients), nil
+}
+
+func runBinaries(ctx context.Context, b *bench, r *recorder) error {
 	limit, err := b.limit(ctx)
 	if err != nil {
 		return err
 	}
 	defer limit.close()
-	got, err := b.compare(ctx,
-		b.fleetSide(replicaSet{workers: b.opts.size(8, 2), dispatchers: b.opts.size(4, 2)}),
-		b.fleetSide(replicaSet{workers: 1, dispatchers: 1}),
-		limit.side(b, b.opts.size(32, 4)))
+	var temporal side
+	if r.exp.has(temporalFigure) {
+		temporal = b.fastest(ctx, b.temporalSides())
+	}
+	got, err := b.compare(ctx, b.programSide("current", withSlotForEachClient, func(ctx context.Context, f *fleet) (measures, error) {
+		rate, err := f.callRate(ctx)
+		return measures{"calls": rate}, err
+	}), temporal, limit.side(b, b.opts.size(32, 4)))
 	if err != nil {
 		return err
 	}
-	r.ratio("replicas_server_cpu", got[0].extra("server_cpu_us"), got[1].extra("server_cpu_us"))
-	r.ratio("call_steps_vs_pgbench", got[1].rates(), got[2].rates())
+	r.ratioWithSetting(temporalFigure, got[0].extra("calls"), got[1].rates(), temporal.name)
+	r.ratio("http_calls_vs_pgbench", got[0].extra("calls"), got[2].rates())
 	return nil
 }
 
-// replicaSet is a number of replicas, each with its own store. The workers share
-// stepClients slots equally, and so do the dispatchers.
-type replicaSet struct{ workers, dispatchers int }
-
-// fleetSide drains a backlog of runs of Call steps. The sample's items are steps.
-func (b *bench) fleetSide(f replicaSet) side {
-	return b.inNewDatabase(fmt.Sprintf("Call steps, backlog, %d + %d", f.workers, f.dispatchers), func(ctx context.Context, d *database) (_ sample, err error) {
-		// Every connection compiles the SQL functions once. With 12 pools, a short
-		// warm-up would count that as the cost of steps.
-		warm, runs := b.opts.size(4*stepClients, 10), b.opts.size(10*stepClients, 40)
-		if err := firstOf(createRuns(ctx, d, benchFlow, runs), createRuns(ctx, d, warmFlow, warm), d.settle(ctx)); err != nil {
-			return sample{}, err
-		}
-		stores := make([]*store.Store, f.workers)
-		for i := range stores {
-			if stores[i], err = d.store(ctx, "worker", workerConns); err != nil {
-				return sample{}, err
-			}
-		}
-		loops, life := newRoles(ctx)
-		defer func() { err = firstOf(err, loops.stop()) }()
-		for range f.dispatchers {
-			if err := startDispatcher(life, loops, d, stepClients/f.dispatchers); err != nil {
-				return sample{}, err
-			}
-		}
-		if _, err := drain(ctx, d, stores, warmFlow, warm); err != nil {
-			return sample{}, err
-		}
-		return d.metered(ctx, func() (sample, error) { return drain(ctx, d, stores, benchFlow, runs) })
-	})
+// runCalls submits a Go workflow that makes n HTTP calls in sequence, and waits for it.
+func (f *fleet) runCalls(ctx context.Context, n int) error {
+	return f.finish(ctx, "calls", fmt.Sprintf(`{"Times":%d,"Request":%s}`, n, callRequest))
 }
 
-// drain starts a worker on each store and measures time and server CPU until a
-// workflow's runs have finished.
-func drain(ctx context.Context, d *database, stores []*store.Store, name string, runs int) (_ sample, err error) {
-	before, err := d.server.cpu()
-	if err != nil {
-		return sample{}, err
+// callRate saturates the fleet, and returns its calls per second.
+func (f *fleet) callRate(ctx context.Context) (float64, error) {
+	got, err := closedLoop(ctx, f.opts.size(stepClients, 8), f.opts.load(), func(ctx context.Context, _ int) (int, error) {
+		return stepsEach, f.runCalls(ctx, stepsEach)
+	})
+	return got.rate(), err
+}
+
+func replicaExperiment() experiment {
+	e := experiment{Name: "replicas", Row: "saturated fleets of three sizes"}
+	for _, size := range fleetSizes {
+		e.Figures = append(e.Figures, figure{
+			Name: "calls_" + size.suffix(), Unit: "calls/s", Baseline: previousName, Goal: ratioAtLeast(1),
+			What: fmt.Sprintf("that load on %d+%d workers and dispatchers with default slots", size.workers, size.dispatchers),
+		}, figure{
+			Name: "calls_" + size.suffix() + "_5ms", Unit: "calls/s", Baseline: previousName, Goal: ratioAtLeast(1),
+			What: "the same with commits of 5 ms",
+		})
 	}
-	began := time.Now()
-	loops, life := newRoles(ctx)
-	defer func() { err = firstOf(err, loops.stop()) }()
-	var done atomic.Int64
-	for i, st := range stores {
-		if err := runWorker(life, loops, st, stepClients/len(stores), "bench-"+strconv.Itoa(i), stepsFlow(name, &done)); err != nil {
-			return sample{}, err
+	e.Figures = append(e.Figures, figure{
+		Name: "session_memory", Unit: "MiB", Baseline: previousName, Goal: valueAtMost(12),
+		What: "mean private memory of a PostgreSQL session after that load on 20+10",
+	})
+	return withPrograms(e, measureReplicas)
+}
+
+func measureReplicas(ctx context.Context, f *fleet) (measures, error) {
+	m := measures{}
+	for _, size := range fleetSizes {
+		if err := f.scale(ctx, size); err != nil {
+			return nil, err
+		}
+		for _, disk := range []struct {
+			suffix string
+			commit time.Duration
+		}{{"", 0}, {"_5ms", slowCommit}} {
+			err := f.server.withCommitDelay(ctx, disk.commit, func() (err error) {
+				m["calls_"+size.suffix()+disk.suffix], err = f.callRate(ctx)
+				return err
+			})
+			if err != nil {
+				return nil, err
+			}
 		}
 	}
-	if err := finished(ctx, d, name, runs, &done, 2*time.Minute); err != nil {
-		return sample{}, err
-	}
-	s := sample{Items: runs * stepsEach, Elapsed: time.Since(began)}
-	after, err := d.server.cpu()
-	s.Extra = map[string]float64{"server_cpu_us": us(after-before) / float64(s.Items)}
-	return s, err
+	sessions, mib, err := f.sessions(ctx)
+	m["session_memory"], m["sessions"] = mib/sessions, sessions
+	return m, err
 }

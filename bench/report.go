@@ -12,22 +12,28 @@ import (
 const (
 	reportBegin = "<!-- results: written by `make bench REPORT=1`, not by hand -->"
 	reportEnd   = "<!-- end of results -->"
+	fleetBegin  = "<!-- fleet results: written by `make bench ONLY=fleet REPORT=1`, not by hand -->"
+	fleetEnd    = "<!-- end of fleet results -->"
 	pythonBegin = "<!-- Python results: written by `make bench ONLY=python REPORT=1`, not by hand -->"
 	pythonEnd   = "<!-- end of Python results -->"
 )
 
-// updateReport writes the results of this run to a Markdown file. The Python figures have a block of their own, so
+// updateReport writes the results of this run to a Markdown file. The fleet and Python figures have blocks of their own, so
 // that they can be measured alone.
 func updateReport(path string, h header, all []result) error {
-	var ofPython, others []result
+	var ofFleet, ofPython, others []result
 	for _, r := range all {
-		if r.Experiment == pythonName {
+		switch {
+		case isFleetExperiment(r.Experiment):
+			ofFleet = append(ofFleet, r)
+		case r.Experiment == pythonName:
 			ofPython = append(ofPython, r)
-		} else {
+		default:
 			others = append(others, r)
 		}
 	}
-	return firstOf(replaceBlock(path, reportBegin, reportEnd, h, others), replaceBlock(path, pythonBegin, pythonEnd, h, ofPython))
+	return firstOf(replaceBlock(path, fleetBegin, fleetEnd, h, ofFleet), replaceBlock(path, reportBegin, reportEnd, h, others),
+		replaceBlock(path, pythonBegin, pythonEnd, h, ofPython))
 }
 
 // replaceBlock replaces the text between two marks, unless there are no results.
@@ -57,7 +63,9 @@ func reportBlock(h header, all []result) string {
 	titles, last := map[string]string{}, ""
 	for _, e := range experiments() {
 		titles[e.Name] = "Roles in one process"
-		if e.Programs {
+		if isFleetExperiment(e.Name) {
+			titles[e.Name] = "The three binaries as a fleet"
+		} else if e.Programs {
 			titles[e.Name] = "Built programs with default settings"
 		}
 	}

@@ -27,7 +27,7 @@ func serverSettings() map[string]string {
 		"max_wal_size":                "4GB",
 		"min_wal_size":                "1GB",
 		"checkpoint_timeout":          "15min",
-		"max_connections":             "400",
+		"max_connections":             "600",
 		"autovacuum":                  "on",
 		"track_io_timing":             "on",
 		"jit":                         "off",
@@ -97,6 +97,14 @@ func (s *server) admin(ctx context.Context, statements ...string) error {
 		}
 	}
 	return nil
+}
+
+// withCommitDelay makes the server sleep before each WAL flush while do runs, in place of a slower disk.
+func (s *server) withCommitDelay(ctx context.Context, delay time.Duration, do func() error) error {
+	set := func(ctx context.Context, d time.Duration) error {
+		return s.admin(ctx, "ALTER SYSTEM SET commit_siblings = 0", fmt.Sprint("ALTER SYSTEM SET commit_delay = ", d.Microseconds()), "SELECT pg_reload_conf()")
+	}
+	return firstOf(set(ctx, delay), do(), set(context.WithoutCancel(ctx), 0))
 }
 
 // database belongs to one experiment, so that others cannot affect its tables, plans or statistics.

@@ -18,7 +18,7 @@ import (
 func stepExperiment() experiment {
 	const dbos = "DBOS, fastest of three settings"
 	return experiment{
-		Name: "steps", Row: "steps against DBOS and Temporal, task creation included",
+		Name: "steps", Row: "steps against DBOS, task creation included",
 		Figures: []figure{
 			{
 				Name: "do_steps_vs_dbos", Unit: "steps/s", Baseline: dbos, Goal: ratioAtLeast(7),
@@ -27,10 +27,6 @@ func stepExperiment() experiment {
 			{
 				Name: "call_steps_vs_dbos", Unit: "steps/s", Baseline: dbos, Goal: ratioAtLeast(2.4),
 				What: "the same with 5 `Call` steps to an in-process echo tool, against local steps",
-			},
-			{
-				Name: temporalFigure, Unit: "steps/s", Baseline: "Temporal, fastest of three settings", Goal: ratioAtLeast(10),
-				What: "the same `Call` steps, against workflows of 5 activities",
 			},
 			{
 				Name: doReleaseFigure, Unit: "steps/s", Baseline: previousName, Goal: ratioAtLeast(1),
@@ -59,18 +55,15 @@ const (
 // runSteps measures each side that a selected figure needs, once for all figures.
 func runSteps(ctx context.Context, b *bench, r *recorder) error {
 	needed := func(figures ...string) bool { return slices.ContainsFunc(figures, r.exp.has) }
-	var do, call, dbos, temporal, releasedDo, releasedCall side
+	var do, call, dbos, releasedDo, releasedCall side
 	if needed("do_steps_vs_dbos", "do_steps_wal", doReleaseFigure) {
 		do = b.clientSide(doSteps)
 	}
-	if needed("call_steps_vs_dbos", temporalFigure, "call_steps_wal", "call_steps_commits", callReleaseFigure) {
+	if needed("call_steps_vs_dbos", "call_steps_wal", "call_steps_commits", callReleaseFigure) {
 		call = b.clientSide(callSteps)
 	}
 	if needed("do_steps_vs_dbos", "do_steps_wal", "call_steps_vs_dbos") {
 		dbos = b.fastest(ctx, b.dbosSides())
-	}
-	if needed(temporalFigure) {
-		temporal = b.fastest(ctx, b.temporalSides())
 	}
 	if needed(doReleaseFigure) {
 		releasedDo = b.releaseSide(doSteps)
@@ -78,7 +71,7 @@ func runSteps(ctx context.Context, b *bench, r *recorder) error {
 	if needed(callReleaseFigure) {
 		releasedCall = b.releaseSide(callSteps)
 	}
-	got, err := b.compare(ctx, releasedDo, do, dbos, call, releasedCall, temporal)
+	got, err := b.compare(ctx, releasedDo, do, dbos, call, releasedCall)
 	if err != nil {
 		return err
 	}
@@ -87,7 +80,6 @@ func runSteps(ctx context.Context, b *bench, r *recorder) error {
 	ofCall := got[3]
 	r.ratioWithSetting("do_steps_vs_dbos", ofDo.rates(), ofDBOS.rates(), dbos.name)
 	r.ratioWithSetting("call_steps_vs_dbos", ofCall.rates(), ofDBOS.rates(), dbos.name)
-	r.ratioWithSetting(temporalFigure, ofCall.rates(), got[5].rates(), temporal.name)
 	r.ratio(doReleaseFigure, ofDo.rates(), got[0].rates())
 	r.ratio(callReleaseFigure, ofCall.rates(), got[4].rates())
 	r.ratioWithSetting("do_steps_wal", ofDo.extra("wal"), ofDBOS.extra("wal"), dbos.name)

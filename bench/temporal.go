@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-const temporalFigure = "call_steps_vs_temporal"
+const temporalFigure = "http_calls_vs_temporal"
 
 // buildTemporal builds the program in bench/temporal into the repository's bin folder, and returns
 // its path.
@@ -39,13 +39,15 @@ func (b *bench) temporalSides() []side {
 	return []side{b.temporalSide(4, 32), b.temporalSide(32, 100), b.temporalSide(512, stepClients)}
 }
 
-// temporalSide is a closed loop, like clientSide. The sample's items are activities.
+// temporalSide is a closed loop, like fleet.callRate. The sample's items are activities.
 func (b *bench) temporalSide(shards, clients int) side {
 	return side{fmt.Sprintf("Temporal, %d clients, %d shards", clients, shards), func(ctx context.Context) (sample, error) {
 		if b.temporalErr != nil {
 			return sample{}, b.temporalErr
 		}
+		service := startRemote()
+		defer service.Close()
 		return b.sampleOf(ctx, exec.CommandContext(ctx, b.temporal, "-shards", strconv.Itoa(shards), "-clients", strconv.Itoa(clients),
-			"-length", b.opts.time(6*time.Second, time.Second).String()))
+			"-url", service.URL+"/tool", "-request", callRequest, "-length", b.opts.time(6*time.Second, time.Second).String()))
 	}}
 }

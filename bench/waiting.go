@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"os"
-	"strings"
 	"sync"
 	"time"
 )
@@ -75,11 +73,8 @@ func wakeExperiment(n int) experiment {
 		if err := f.wakeConversations(ctx, f.opts.size(n, 2)); err != nil {
 			return nil, err
 		}
-		status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", f.processes["worker"].Process.Pid))
-		_, peak, _ := strings.Cut(string(status), "VmHWM:")
-		var kB float64
-		_, scanErr := fmt.Sscan(peak, &kB)
-		return measures{name: kB / 1024}, firstOf(err, scanErr)
+		peak, err := processMiB(f.processes["worker"].Process.Pid, "VmHWM")
+		return measures{name: peak}, err
 	})
 }
 

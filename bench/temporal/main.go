@@ -2,7 +2,8 @@
 //
 // It runs a Temporal server, a worker and clients in one process, on the empty PostgreSQL database
 // that BENCH_DSN names. Each client starts a workflow of five activities, waits for its result and
-// repeats. The program prints the number of activities and the elapsed nanoseconds.
+// repeats. An activity posts a request to an HTTP service.
+// The program prints the number of activities and the elapsed nanoseconds.
 //
 // It is a separate module because the server has over a thousand packages. CI does not build it.
 package main
@@ -11,9 +12,12 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"io"
 	"log/slog"
+	"net/http"
 	"os"
 	"strconv"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -36,15 +40,18 @@ func main() {
 	shards := flag.Int("shards", 4, "history shards")
 	clients := flag.Int("clients", 32, "concurrent workflows")
 	length := flag.Duration("length", 6*time.Second, "how long the clients start workflows")
+	url := flag.String("url", "", "address of the HTTP service")
+	request := flag.String("request", "{}", "body of each request")
 	flag.Parse()
+	s := service{url: *url, request: *request, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: *clients}}}
 	// The server is not stopped, because its database is dropped afterwards.
-	if err := run(*shards, *clients, *length); err != nil {
+	if err := run(s, *shards, *clients, *length); err != nil {
 		fmt.Fprintln(os.Stderr, "temporal:", err)
 		os.Exit(1)
 	}
 }
 
-func run(shards, clients int, length time.Duration) error {
+func run(s service, shards, clients int, length time.Duration) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
 	frontend, err := startServer(ctx, os.Getenv("BENCH_DSN"), shards)
@@ -65,8 +72,8 @@ func run(shards, clients int, length time.Duration) error {
 	}
 	pollers := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{InitialNumberOfPollers: 16})
 	w := worker.New(c, taskQueue, worker.Options{WorkflowTaskPollerBehavior: pollers, ActivityTaskPollerBehavior: pollers})
-	w.RegisterWorkflow(steps)
-	w.RegisterActivity(echo)
+	w.RegisterWorkflowWithOptions(s.steps, workflow.RegisterOptions{Name: "steps"})
+	w.RegisterActivity(s.post)
 	if err := w.Start(); err != nil {
 		return fmt.Errorf("start the worker: %w", err)
 	}
@@ -93,7 +100,7 @@ func load(ctx context.Context, c client.Client, prefix string, clients int, leng
 		group.Go(func() error {
 			for time.Now().Before(end) {
 				id := prefix + strconv.FormatInt(started.Add(1), 10)
-				run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: id, TaskQueue: taskQueue, EnableEagerStart: true}, steps)
+				run, err := c.ExecuteWorkflow(ctx, client.StartWorkflowOptions{ID: id, TaskQueue: taskQueue, EnableEagerStart: true}, "steps")
 				if err == nil {
 					err = run.Get(ctx, nil)
 				}
@@ -108,17 +115,37 @@ func load(ctx context.Context, c client.Client, prefix string, clients int, leng
 	return started.Load(), err
 }
 
-// steps is the counterpart of Leasehold's run of five Call steps, with a request of 200 bytes.
-func steps(ctx workflow.Context) error {
+// service is the HTTP service that the activities call.
+type service struct {
+	url, request string
+	http         *http.Client
+}
+
+// steps is the counterpart of Leasehold's run of five Call steps.
+func (s service) steps(ctx workflow.Context) error {
 	ctx = workflow.WithStartToCloseTimeout(ctx, time.Minute)
-	request := fmt.Sprintf("%198s", "")
 	for range activitiesEach {
 		var response string
-		if err := workflow.ExecuteActivity(ctx, echo, request).Get(ctx, &response); err != nil {
+		if err := workflow.ExecuteActivity(ctx, s.post, s.request).Get(ctx, &response); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func echo(_ context.Context, request string) (string, error) { return request, nil }
+func (s service) post(ctx context.Context, request string) (string, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, s.url, strings.NewReader(request))
+	if err != nil {
+		return "", err
+	}
+	resp, err := s.http.Do(req)
+	if err != nil {
+		return "", err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return "", fmt.Errorf("post to %s: %s", s.url, resp.Status)
+	}
+	body, err := io.ReadAll(resp.Body)
+	return string(body), err
+}
