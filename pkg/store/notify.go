@@ -62,20 +62,11 @@ func hintName(subject string) string {
 	return base64.RawStdEncoding.EncodeToString(sum.Sum(make([]byte, 0, 8)))
 }
 
-// The commit is asynchronous, because a crash can lose only a notification.
-//
-// -- name: Notify
-const notifySQL = `SELECT set_config('synchronous_commit', 'off', true), pg_notify(h.channel, h.named)
-  FROM unnest($1::text[], $2::text[]) AS h(channel, named)`
-
-// notifier sends NOTIFY in transactions of its own, because NOTIFY holds a cluster-wide lock through
-// the commit. A lone notification is sent at once. Under load, many are merged into one. A lost
-// notification costs one poll interval.
+// notifier sends notifications after the writes that they announce. A lone notification is sent at once.
+// Under load, many are merged into one. A lost notification costs one poll interval.
 type notifier struct {
 	batcher *batch.Batcher[notification]
 	stop    context.CancelFunc
-	// activity has the recent events of each channel, for queryAndNotify.
-	activity map[string]*batch.Activity
 }
 
 // notification is one request to notify a channel.
@@ -87,8 +78,7 @@ type notification struct {
 
 func newNotifier(s *Store) *notifier {
 	ctx, stop := context.WithCancel(context.Background())
-	activity := map[string]*batch.Activity{ChannelRuns: {}, ChannelOperations: {}, ChannelResults: {}, dbconn.ChannelProgress: {}}
-	return &notifier{stop: stop, activity: activity, batcher: batch.New(batch.Config[notification]{
+	return &notifier{stop: stop, batcher: batch.New(batch.Config[notification]{
 		Flush: func(_ context.Context, list []notification, _ bool) { s.flushNotifications(ctx, list) },
 		Size:  func(notification) (items, bytes int) { return 0, 0 }, // merging bounds the payload
 		// The long pauses of progress must not delay the notifications that start work.
@@ -96,33 +86,28 @@ func newNotifier(s *Store) *notifier {
 	})}
 }
 
-func (n *notifier) add(item notification) {
-	n.activity[item.channel].Record(item.count)
-	n.batcher.Add(item)
-}
-
 // send queues a notification about the given operations, or about any subject if there are none.
 // It never blocks and never fails.
 func (n *notifier) send(channel string, ids ...protocol.OperationID) {
-	n.add(notification{channel, mapSlice(ids, HintName), max(1, len(ids))})
+	n.batcher.Add(notification{channel, mapSlice(ids, HintName), max(1, len(ids))})
 }
 
 // sendEvents announces that the runs with the given ids have new events.
 func (n *notifier) sendEvents(runs ...string) {
-	n.add(notification{ChannelResults, mapSlice(runs, hintName), len(runs)})
+	n.batcher.Add(notification{ChannelResults, mapSlice(runs, hintName), len(runs)})
 }
 
 // sendTools announces count new operations of the given tools. Without tools, it wakes
 // all dispatchers.
 func (n *notifier) sendTools(count int, tools []string) {
-	n.add(notification{ChannelOperations, mapSlice(tools, ToolHintName), count})
+	n.batcher.Add(notification{ChannelOperations, mapSlice(tools, ToolHintName), count})
 }
 
 // sendProgress tells consoles that the clients of the runs have something to read, after count events.
 func (n *notifier) sendProgress(count int, runs ...protocol.RunID) {
 	if len(runs) > 0 {
 		names := mapSlice(runs, func(id protocol.RunID) string { return hintName(id.String()) })
-		n.add(notification{dbconn.ChannelProgress, names, count})
+		n.batcher.Add(notification{dbconn.ChannelProgress, names, count})
 	}
 }
 
@@ -135,9 +120,13 @@ func pacing(channel string) batch.Policy {
 	return batch.Notifications
 }
 
-// close drops the notifications that have not been sent.
+// closeTimeout bounds how long an unreachable database delays Store.Close.
+const closeTimeout = 250 * time.Millisecond
+
+// close sends the queued notifications, so that the task of a command that exits at once still wakes a worker.
 func (n *notifier) close() {
-	n.stop()
+	defer n.stop()
+	defer time.AfterFunc(closeTimeout, n.stop).Stop()
 	n.batcher.Close()
 }
 
@@ -148,7 +137,7 @@ func (s *Store) flushNotifications(ctx context.Context, list []notification) {
 	channels, payloads, count := mergeNotifications(list)
 	limited, stop := context.WithTimeout(ctx, time.Second)
 	defer stop()
-	if err := dbconn.Exec(limited, s.pool, notifySQL, channels, payloads); err != nil && ctx.Err() == nil {
+	if err := dbconn.Notify(limited, s.pool, channels, payloads); err != nil && ctx.Err() == nil {
 		s.logger.DebugContext(ctx, "failed to send notification", "channels", channels, "error", err)
 	}
 	batch.Linger(ctx, pacing(list[0].channel).Linger(count), nil, nil)

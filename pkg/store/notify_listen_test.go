@@ -178,15 +178,3 @@ func TestListenersShareOneConnection(t *testing.T) {
 	stopResults()
 	connections("0")
 }
-
-func TestLoneCreationNotifiesInItsOwnTransactionUnlessTheQueueIsFull(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	b.asSuperuser(`CREATE SEQUENCE public.refusals; GRANT ALL ON public.refusals TO PUBLIC;
-	  CREATE FUNCTION public.full() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
-	    IF current_query() ~ 'pg_notify' THEN PERFORM nextval('public.refusals'); RAISE program_limit_exceeded; END IF; RETURN NULL; END $$;
-	  CREATE TRIGGER full_queue AFTER INSERT ON leasehold.agent_tasks EXECUTE FUNCTION public.full()`)
-	if run := b.task(nil); !b.queued(run) || b.text(`SELECT is_called::text FROM public.refusals`) != "true" {
-		t.Error("want a refused creation with NOTIFY, and then one without")
-	}
-}

@@ -35,7 +35,7 @@ func (s *Store) CompleteAndClaim(ctx context.Context, results []OperationResult,
 	if err := s.commitBatch(ctx, &batch); err != nil {
 		return nil, nil, fmt.Errorf("complete and claim operations: %w", err)
 	}
-	outcomes := s.completed(results, completed, false)
+	outcomes := s.completed(results, completed)
 	list, err := s.claimed(ctx, r, claimed)
 	return outcomes, list, err
 }

@@ -14,9 +14,6 @@ import (
 const completeOperationsSQL = `SELECT item, outcome, revision, woke
   FROM leasehold.complete_operations($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 
-// -- name: CompleteOperationAndNotify
-const completeAndNotifySQL = completeOperationsSQL + `, pg_notify($14, $15)`
-
 type completedRow struct {
 	outcomeRow
 
@@ -35,16 +32,11 @@ type outcomeRow struct {
 //
 // If the call as a whole fails, retry it with the same call ids until it returns outcomes.
 func (s *Store) CompleteOperations(ctx context.Context, results []OperationResult) ([]OperationOutcome, error) {
-	var inline inlineNotify
-	if len(results) == 1 && results[0].Status.Final() {
-		inline = inlineNotify{completeAndNotifySQL, ChannelResults, HintName(results[0].Claim.OperationID)}
-	}
-	c := retried("complete operations", completeOperationsSQL, completeArgs(results)...)
-	rows, notified, err := queryAndNotify(ctx, s, c, inline, scanCompletedRow)
+	rows, err := query(ctx, s, retried("complete operations", completeOperationsSQL, completeArgs(results)...), scanCompletedRow)
 	if err != nil {
 		return nil, err
 	}
-	return s.completed(results, rows, notified), nil
+	return s.completed(results, rows), nil
 }
 
 func completeArgs(results []OperationResult) []any {
@@ -60,18 +52,15 @@ func scanCompletedRow(row pgx.CollectableRow) (r completedRow, err error) {
 	return r, err
 }
 
-// completed returns the outcomes of committed results, and notifies workers. If notified is set, the commit has
-// announced the results, but not the runs that they woke.
-func (s *Store) completed(results []OperationResult, rows []completedRow, notified bool) []OperationOutcome {
+// completed returns the outcomes of committed results, and notifies workers.
+func (s *Store) completed(results []OperationResult, rows []completedRow) []OperationOutcome {
 	out := make([]OperationOutcome, len(results))
 	woke := false
 	for _, r := range rows {
 		out[r.Item-1] = operationOutcome("complete", results[r.Item-1].Claim.OperationID, r.outcomeRow)
 		woke = woke || r.Woke
 	}
-	if !notified {
-		s.notifyFinished(out, func(i int) bool { return results[i].Status.Final() })
-	}
+	s.notifyFinished(out, func(i int) bool { return results[i].Status.Final() })
 	if woke {
 		s.notifier.send(ChannelRuns)
 	}

@@ -25,7 +25,8 @@ const writeChunksSQL = `SELECT unnest(leasehold.write_chunks($1, $2, $3, $4, $5,
 
 // WriteChunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. It
 // refuses a chunk if its lease or revision is not current, or if its task has hidden fields. A chunk
-// may be sent again. WriteChunks also deletes the outdated chunks of the ended runs.
+// may be sent again. WriteChunks also deletes the outdated chunks of the ended runs. A chunk with Start 0
+// for one of those runs replaces all its text.
 func (s *Store) WriteChunks(ctx context.Context, chunks []Chunk, ended []protocol.RunID) ([]protocol.RunID, error) {
 	accepted, err := query(ctx, s, once("write chunks", writeChunksSQL,
 		mapSlice(chunks, func(c Chunk) string { return c.Lease.RunID.String() }),

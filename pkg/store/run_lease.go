@@ -231,25 +231,6 @@ func renewError(outcome string) error {
 	}
 }
 
-// -- name: ReleaseLeases
-const releaseLeasesSQL = `SELECT outcome FROM leasehold.release_leases($1, $2, $3)`
-
-// ReleaseLease gives up a run whose work has stopped. It refunds the attempt and queues the run at
-// once. A failure needs no handling, because the lease expires anyway. The error wraps
-// ErrLeaseLost, or ErrBusy if the row was locked.
-func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
-	c := columnsOf([]protocol.Lease{lease})
-	out, err := query(ctx, s, once("release lease of "+lease.String(), releaseLeasesSQL, c.runs, c.owners, c.epochs), pgx.RowTo[string])
-	if err != nil {
-		return err
-	}
-	if cause := renewError(out[0]); cause != nil {
-		return fmt.Errorf("release lease of %s: %w", lease, cause)
-	}
-	s.notifier.send(ChannelRuns)
-	return nil
-}
-
 // -- name: RequeueExpired
 const requeueExpiredSQL = `SELECT run_id, owner, epoch, since_expiry_ms FROM leasehold.requeue_expired($1, $2)`
 

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -22,10 +21,6 @@ const commitStepSQL = `SELECT leasehold.commit_step($1, $2, $3, $4, $5, $6, $7, 
 // -- name: CommitSteps
 const commitStepsSQL = `SELECT leasehold.commit_steps(
   $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)`
-
-// -- name: CommitStepsAndNotify
-const commitStepsAndNotifySQL = `SELECT c.written FROM (` + commitStepsSQL + `) c(written)
-  LEFT JOIN LATERAL (SELECT pg_notify($18, $19) WHERE c.written) n ON true`
 
 // writeColumns holds the array arguments of commit_runs and commit_steps.
 type writeColumns struct {
@@ -156,18 +151,6 @@ func scanWriteRow(row pgx.CollectableRow) (r writeRow, err error) {
 	return r, err
 }
 
-// inlineNotifyOf returns what notifyWrites would send for a lone registration or completion on the fast path.
-func inlineNotifyOf(list []*Write) inlineNotify {
-	switch w := list[0]; {
-	case len(list) > 1:
-	case w.Kind == WritePlan && len(w.Operations) == 1:
-		return inlineNotify{commitStepsAndNotifySQL, ChannelOperations, ToolHintName(w.Operations[0].Tool)}
-	case w.Kind == WriteComplete && len(w.Operations) == 0:
-		return inlineNotify{commitStepsAndNotifySQL, dbconn.ChannelProgress, hintName(w.Lease.RunID.String())}
-	}
-	return inlineNotify{}
-}
-
 // notifyWrites notifies dispatchers of the new operations, workers of the new runs, and consoles of
 // progress. It queues one notification for the whole list, because each NOTIFY costs a transaction.
 func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
@@ -212,7 +195,7 @@ func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
 	c := writeColumnsOf(list)
 	if lockTimeoutMS == 0 {
-		written, notified, err := s.tryFastPath(ctx, list, c, unconfirmed)
+		written, err := s.tryFastPath(ctx, list, c, unconfirmed)
 		if isUnknown(err) {
 			return nil, err
 		}
@@ -221,9 +204,7 @@ func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutM
 			for i, w := range list {
 				rows[i] = writeRow{Item: i + 1, Outcome: "ok", Revision: int64(w.Expected) + 1}
 			}
-			if !notified {
-				s.notifyWrites(list, rows)
-			}
+			s.notifyWrites(list, rows)
 			return rows, nil
 		}
 	}
@@ -266,13 +247,13 @@ func fastPathCall(list []*Write, c *writeColumns) (sql string, args []any) {
 // tryFastPath commits all writes or none, and reports which. After false, commit_runs determines the
 // reason. A retry after a lost reply also returns false, and commit_runs then recognises the call
 // ids.
-func (s *Store) tryFastPath(ctx context.Context, list []*Write, c *writeColumns, unconfirmed *bool) (written, notified bool, err error) {
+func (s *Store) tryFastPath(ctx context.Context, list []*Write, c *writeColumns, unconfirmed *bool) (written bool, err error) {
 	sql, args := fastPathCall(list, c)
 	if sql == "" {
-		return false, false, nil
+		return false, nil
 	}
-	rows, notified, err := queryAndNotify(ctx, s, commitCall(sql, args, unconfirmed), inlineNotifyOf(list), pgx.RowTo[bool])
-	return err == nil && rows[0], notified, err
+	rows, err := query(ctx, s, commitCall(sql, args, unconfirmed), pgx.RowTo[bool])
+	return err == nil && rows[0], err
 }
 
 func writeResult(w *Write, r writeRow) WriteResult {

@@ -49,6 +49,7 @@ type Store struct {
 	renewals      *pgxpool.Pool // one connection, for RenewLeases
 	confirmations *pgxpool.Pool // one connection, for ConfirmLease
 	writes        *batch.Batcher[*pendingWrite]
+	releases      *batch.Batcher[*pendingRelease]
 	notifier      *notifier
 	listener      *listener
 	channels      *channelStatus
@@ -103,6 +104,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	s.SetSenders(func(context.Context, []string) *string { return nil })
 	s.writes = s.newWriteBatcher(cfg.Flushed)
 	s.creations = s.newCreationBatcher(groupOverlap)
+	s.releases = s.newReleaseBatcher()
 	s.notifier = newNotifier(s)
 	s.listener = new(listener)
 	s.channels = newChannelStatus(cfg.HintsHeard)
@@ -146,6 +148,7 @@ func (s *Store) warmRenewalPools() {
 func (s *Store) Close() {
 	s.writes.Close()
 	s.creations.Close()
+	s.releases.Close()
 	s.notifier.close()
 	s.work.Wait()
 	s.renewals.Close()

@@ -77,14 +77,9 @@ type createdRow struct {
 	run     uuid.UUID
 }
 
-const callCreateTasks = `SELECT outcome, run_id
-  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16)`
-
 // -- name: CreateTasks
-const createTasksSQL = callCreateTasks + ` ORDER BY item`
-
-// -- name: CreateTaskAndNotify
-const createAndNotifySQL = callCreateTasks + `, pg_notify($17, $18)`
+const createTasksSQL = `SELECT outcome, run_id
+  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ORDER BY item`
 
 // insertTasks returns one row for each task, in order. A lockTimeout of 0 sets none.
 func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, lockTimeout time.Duration) ([]createdRow, error) {
@@ -114,12 +109,8 @@ func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, 
 		err = row.Scan(&r.outcome, (*[16]byte)(&r.run))
 		return r, err
 	}
-	var inline inlineNotify
-	if len(tasks) == 1 {
-		inline = inlineNotify{sql: createAndNotifySQL, channel: ChannelRuns}
-	}
-	rows, notified, err := queryAndNotify(ctx, s, retried("create tasks", createTasksSQL, args...), inline, scan)
-	if err == nil && !notified {
+	rows, err := query(ctx, s, retried("create tasks", createTasksSQL, args...), scan)
+	if err == nil {
 		s.notifier.send(ChannelRuns)
 	}
 	return rows, err

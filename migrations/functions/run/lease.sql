@@ -189,12 +189,12 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_leases TO leasehold_worker;
 
--- first_expiry returns the earliest expiry of an owned lease, or null. A sequential scan is ten
--- times cheaper than fetching each lease by key, and expires_at cannot have an index, because
--- renewals must stay heap-only.
+-- first_expiry returns the earliest expiry of an owned lease, or null. expires_at cannot have an index,
+-- because renewals must stay heap-only. It reads the index of owned leases, which leaves out parked runs.
+-- Unlike a bitmap scan, an index scan marks dead entries, so that the next call skips them.
 CREATE OR REPLACE FUNCTION leasehold.first_expiry() RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET enable_seqscan = on SET enable_indexscan = off SET enable_bitmapscan = off AS $$
+SET enable_seqscan = off SET enable_bitmapscan = off AS $$
 BEGIN
   RETURN (SELECT min(l.expires_at) FROM worker_leases l WHERE l.owner IS NOT NULL);
 END $$;

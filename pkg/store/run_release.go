@@ -1,0 +1,61 @@
+package store
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/internal/batch"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// pendingRelease is a lease in the batcher, with its outcome.
+type pendingRelease struct {
+	lease protocol.Lease
+	err   error
+}
+
+// newReleaseBatcher lets the releases of a draining worker share transactions.
+func (s *Store) newReleaseBatcher() *batch.Batcher[*pendingRelease] {
+	return batch.New(batch.Config[*pendingRelease]{
+		Flush: s.flushReleases,
+		Key:   func(p *pendingRelease) string { return string(p.lease.RunID[:]) },
+	})
+}
+
+// ReleaseLease gives up a run whose work has stopped. It refunds the attempt and queues the run at
+// once. A failure needs no handling, because the lease expires anyway. The error wraps
+// ErrLeaseLost, or ErrBusy if the row was locked.
+func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
+	p := &pendingRelease{lease: lease}
+	err := s.releases.Do(ctx, p)
+	if err == nil {
+		err = p.err
+	}
+	if err != nil {
+		return fmt.Errorf("release lease of %s: %w", lease, err)
+	}
+	s.notifier.send(ChannelRuns)
+	return nil
+}
+
+// -- name: ReleaseLeases
+const releaseLeasesSQL = `SELECT outcome FROM leasehold.release_leases($1, $2, $3) ORDER BY item`
+
+// flushReleases has the time limit of a worker's release, so that an unreachable database does not delay Store.Close for longer.
+func (s *Store) flushReleases(ctx context.Context, pending []*pendingRelease, shared bool) {
+	if shared {
+		var stop context.CancelFunc
+		ctx, stop = context.WithTimeout(ctx, callTimeout/2)
+		defer stop()
+	}
+	c := columnsOf(mapSlice(pending, func(p *pendingRelease) protocol.Lease { return p.lease }))
+	outcomes, err := query(ctx, s, once("release leases", releaseLeasesSQL, c.runs, c.owners, c.epochs), pgx.RowTo[string])
+	for i, p := range pending {
+		p.err = err
+		if err == nil {
+			p.err = renewError(outcomes[i])
+		}
+	}
+}
