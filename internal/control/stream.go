@@ -334,6 +334,10 @@ func (st *Stream) addText(chunks []store.JournalEntry) error {
 		if err := json.Unmarshal(r.Payload, &chunk); err != nil {
 			return err
 		}
+		if chunk.Start == 0 && d.Bytes > 0 { // newer progress has replaced the text
+			st.discard()
+			d.Bytes = 0
+		}
 		if chunk.Start == int(d.Bytes)+len(text) {
 			text = append(text, chunk.Data...)
 		}

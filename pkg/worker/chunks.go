@@ -1,6 +1,7 @@
 package worker
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"slices"
@@ -19,6 +20,8 @@ const (
 	chunkInterval = 250 * time.Millisecond
 	// maxStreamBytes is how much of one reply is streamed. The table run_chunks has the same limit.
 	maxStreamBytes = 256 << 10
+	// newestProgressBytes is how much of the newest progress each write stores, once a step has exceeded maxStreamBytes.
+	newestProgressBytes = 4 << 10
 	// lastChunkTimeout limits the write that deletes chunks at shutdown.
 	lastChunkTimeout = time.Second
 )
@@ -46,6 +49,8 @@ type textStream struct {
 	listed     bool
 	stopped    bool
 	isProgress bool
+	// overflowed is set when the progress has exceeded maxStreamBytes.
+	overflowed bool
 }
 
 // openText implements stepctx.TextStreamOpener.
@@ -111,19 +116,44 @@ func (w *chunkWriter) add(t *textStream, piece string) {
 	if t.stopped || piece == "" {
 		return
 	}
-	t.pending = append(t.pending, piece[:min(len(piece), maxStreamBytes-len(t.pending))]...)
+	if t.isProgress {
+		t.addProgress(piece)
+	} else {
+		t.pending = append(t.pending, piece[:min(len(piece), maxStreamBytes-len(t.pending))]...)
+	}
 	if !t.listed {
 		t.listed, w.streams = true, append(w.streams, t)
 		signal(w.wake)
 	}
 }
 
+// addProgress drops the oldest pending lines of a step that reports too many. A reply instead loses its end,
+// which appears when it is stored.
+func (t *textStream) addProgress(lines string) {
+	t.pending = append(t.pending, lines...)
+	t.overflowed = t.overflowed || t.isFull()
+	if excess := len(t.pending) - newestProgressBytes; t.overflowed && excess > 0 {
+		t.pending = t.pending[excess:]
+		if _, whole, _ := bytes.Cut(t.pending, []byte("\n")); len(whole) > 0 {
+			t.pending = whole
+		}
+	}
+}
+
+func (t *textStream) isFull() bool {
+	return t.next.Start+len(t.next.Text)+len(t.pending) > maxStreamBytes
+}
+
 func (t *textStream) stop() { t.stopped, t.pending, t.next.Text = true, nil, "" }
 
-// fill moves whole characters from pending to next, unless next has text already.
+// fill moves whole characters from pending to next, unless next has text already. Progress that does not
+// fit starts again at 0, and replaces the stored text.
 func (t *textStream) fill() {
 	if t.next.Text != "" {
 		return
+	}
+	if t.isProgress && t.isFull() {
+		t.next.Start = 0
 	}
 	var text []byte
 	for utf8.FullRune(t.pending) {
@@ -176,7 +206,7 @@ func (w *chunkWriter) flush(ctx context.Context) error {
 	return nil
 }
 
-// collect returns the next chunks with their streams, and the runs whose streams are outdated.
+// collect returns the next chunks with their streams, and the runs whose stored text is outdated or is being replaced.
 func (w *chunkWriter) collect() (sent []*textStream, chunks []store.Chunk, ended []protocol.RunID) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -193,6 +223,9 @@ func (w *chunkWriter) collect() (sent []*textStream, chunks []store.Chunk, ended
 		t.fill()
 		if t.next.Text != "" && size+len(t.next.Text) <= batch.MaxBytes {
 			sent, chunks, size = append(sent, t), append(chunks, t.next), size+len(t.next.Text)
+			if t.overflowed && t.next.Start == 0 {
+				ended = append(ended, t.next.Lease.RunID)
+			}
 		} else {
 			waiting = append(waiting, t)
 		}

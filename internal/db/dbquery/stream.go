@@ -3,7 +3,7 @@ package dbquery
 // StreamRecordsSQL reads the next 64 journal entries of run $2 of task $1 after revision $3. It
 // returns the replies, messages and values among them, then one row of the kind "run" with the last revision
 // that it has read, and then the current chunks if that is the run's last revision. For the attempt
-// with epoch $4 and step $5, chunks begin at byte $6.
+// with epoch $4 and step $5, chunks begin at byte $6. If no chunk ends there, the text has been replaced, and they begin at 0.
 //
 // -- name: StreamRecords
 const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRuns + ` WHERE x.run_id = $2 AND x.task_id = $1),
@@ -36,7 +36,10 @@ const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRu
     CROSS JOIN LATERAL (
       SELECT x.start, x.data FROM leasehold.run_chunks x
       WHERE x.run_id = r.run_id AND x.owner = h.owner AND x.step_id = h.step_id
-        AND x.start >= CASE WHEN (r.run_id, h.epoch, h.step_id) = ($2, $4::bigint, $5::text) THEN $6::integer ELSE 0 END
+        AND x.start >= CASE WHEN (r.run_id, h.epoch, h.step_id) = ($2, $4::bigint, $5::text) AND $6::integer = (
+          SELECT y.start + octet_length(y.data) FROM leasehold.run_chunks y
+          WHERE y.run_id = r.run_id AND y.start < $6 AND y.owner = h.owner AND y.step_id = h.step_id ORDER BY y.start DESC LIMIT 1)
+          THEN $6 ELSE 0 END
       -- This row shows that the attempt is current, even if it has no new text.
       UNION ALL SELECT -1, ''::bytea OFFSET 0) c
     OFFSET 0) e

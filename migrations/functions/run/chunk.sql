@@ -16,7 +16,8 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.chunk_is_current TO leasehold_operator, leasehold_auditor;
 
 -- write_chunks stores at most one chunk for each run, and returns the runs whose chunk it accepted.
--- A chunk may be repeated. It also deletes the outdated chunks of the runs p_ended.
+-- A chunk may be repeated. It also deletes the outdated chunks of the runs p_ended. A first chunk for one of
+-- those runs replaces all its text.
 CREATE OR REPLACE FUNCTION leasehold.write_chunks(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_revision bigint[], p_step text[], p_start integer[], p_data bytea[], p_ended uuid[]
 ) RETURNS uuid[]
@@ -42,7 +43,8 @@ BEGIN
   PERFORM drop_chunks(p_ended || ARRAY(SELECT n.run_id FROM unnest(v_chunks) n WHERE n.start = 0));
   -- A step that returns an error writes no entry, so the next step may have the same revision.
   DELETE FROM run_chunks c USING unnest(v_chunks) n
-  WHERE n.start = 0 AND c.run_id = ANY (ARRAY[n.run_id]) AND c.owner = n.owner AND c.revision = n.revision AND c.step_id <> n.step_id;
+  WHERE n.start = 0 AND c.run_id = ANY (ARRAY[n.run_id]) AND c.owner = n.owner AND c.revision = n.revision
+    AND (c.step_id <> n.step_id OR n.run_id = ANY (p_ended));
   INSERT INTO run_chunks SELECT * FROM unnest(v_chunks) ON CONFLICT DO NOTHING;
   RETURN ARRAY(SELECT n.run_id FROM unnest(v_chunks) n);
 END $$;

@@ -49,7 +49,7 @@ BEGIN
     SELECT t.active_run_id, coalesce(t.tenant_id, ''), coalesce(t.workflow, ''),
       coalesce(CASE WHEN q.kind <> 'call' THEN coalesce(r.status, t.purged_status) WHEN k.waits THEN 'pending' ELSE v.call ->> 'status' END, ''),
       CASE WHEN q.kind NOT IN ('stream','progress') THEN '' ELSE concat_ws(' ', r.revision, l.epoch, (
-        SELECT c.step_id || ' ' || c.start FROM run_chunks c
+        SELECT c.step_id || ' ' || c.start + octet_length(c.data) FROM run_chunks c
         WHERE l.held AND c.run_id = t.active_run_id AND c.owner = l.owner AND c.revision = r.revision ORDER BY c.start DESC LIMIT 1), l.held) END,
       coalesce(CASE q.kind WHEN 'value' THEN r.revision::text WHEN 'progress' THEN concat_ws(' ', r.revision, l.epoch, (
         -- An approval lifts a hold without a new revision.

@@ -14,7 +14,7 @@ from . import errors, wire
 from .model_calls import ModelCalls
 from .notices import warn_once
 from .reaction import ModelClient, let_code_run
-from .reporting import reporter
+from .reporting import Throttle, reporter
 from .request import Origin, Request
 from .values import Codec, MisfitError
 
@@ -300,7 +300,10 @@ class Execution:
         attempt = order.get("attempt", 0)
         _inside.set(request.origin)
         if "attempt" in order:  # an older worker would take progress for an invalid request
-            reporter.set(lambda text: self._send({"op": "progress", "ref": ref, "attempt": attempt, "text": text}))
+            throttle = Throttle(
+                self.loop, lambda text: self._send({"op": "progress", "ref": ref, "attempt": attempt, "text": text})
+            )
+            reporter.set(throttle.add)
         what = f"the result of {request.origin.what}"
         try:
             assert request.function
