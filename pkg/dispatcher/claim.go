@@ -30,6 +30,7 @@ func (d *Dispatcher) intake(calls *sending.CallGroup) sending.Intake {
 		Find:     d.finder(),
 		Pacing:   batch.Operations,
 		Notified: d.notified,
+		Waits:    d.election.SetReady,
 		Beat:     func() { d.hooks.Beat("claim") },
 		Logger:   d.log,
 		ClaimMu:  new(sync.Mutex),
@@ -104,6 +105,7 @@ func (d *Dispatcher) claimFor(
 	if err != nil {
 		return nil, fmt.Errorf("claim operations for owner %s: %w", request.Owner, err)
 	}
+	d.election.Took(len(claimed))
 	got := make(map[string]int, len(offer))
 	for _, op := range claimed {
 		got[op.Tool]++

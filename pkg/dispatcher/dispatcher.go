@@ -11,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/leader"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -28,6 +29,7 @@ type Dispatcher struct {
 	slots    *sending.Slots
 	pauser   *sending.Pauser
 	writer   *ledgerwriter.Writer[result]
+	election *leader.Election
 	notified chan struct{}
 	fleet    map[string]store.FleetLimits
 	// exchange is set by Run.
@@ -60,6 +62,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		Timeout:  cfg.StoreTimeout,
 		Logger:   log,
 	})
+	d.election = leader.New(fmt.Sprintf("tools %q", reg.Names()), d.wake)
 	d.writer = ledgerwriter.New(d.writerConfig())
 	d.store.warnMissing(log)
 	return d, nil
@@ -85,7 +88,8 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 			d.log.DebugContext(background, "result writer ended early", "error", err)
 		}
 	})
-	helpers.Go(func() { d.listen(ctx) })
+	helpers.Go(func() { d.listen(ctx, store.ChannelOperations, d.operationListener()) })
+	helpers.Go(func() { d.election.Run(ctx, d.store.db, d.listen) })
 	helpers.Go(func() { d.reportBottlenecks(ctx) })
 	if d.store.annotations != nil {
 		for pattern, server := range d.trustedServers() {
@@ -110,36 +114,45 @@ func (d *Dispatcher) wake() {
 	}
 }
 
-// listen wakes the claim loop on notifications. They only reduce latency: polling finds the same
-// work, for example behind a pooler that does not support LISTEN.
-func (d *Dispatcher) listen(ctx context.Context) {
+// operationListener returns the function that wakes the claim loop for the tools in a notification.
+func (d *Dispatcher) operationListener() func(store.Hint) {
 	byName := make(map[string][]string) // two tools may share a name in notifications
 	for _, tool := range d.tools.Names() {
 		name := store.ToolHintName(tool)
 		byName[name] = append(byName[name], tool)
 	}
 	patterns := sending.Patterns(d.tools)
-	for failures := 1; ctx.Err() == nil; failures++ {
-		err := d.store.Listen(ctx, store.ChannelOperations, func(h store.Hint) {
-			failures = 0
-			if h.Any() {
-				d.wake()
+	return func(h store.Hint) {
+		if h.Any() && d.election.Notified() {
+			d.wake()
+		}
+		for name := range h.Names() {
+			woken := byName[name]
+			if woken == nil {
+				woken = patterns // the name is a hash, so it may belong to any of them
 			}
-			for name := range h.Names() {
-				woken := byName[name]
-				if woken == nil {
-					woken = patterns // the name is a hash, so it may belong to any of them
-				}
-				for _, tool := range woken {
+			for _, tool := range woken {
+				if d.election.Notified() {
 					d.slots.Wake(tool)
 				}
 			}
+		}
+	}
+}
+
+// listen passes notifications to f, and reconnects until ctx ends. They only reduce latency: polling
+// finds the same work, for example behind a pooler that does not support LISTEN.
+func (d *Dispatcher) listen(ctx context.Context, channel string, f func(store.Hint)) {
+	for failures := 1; ctx.Err() == nil; failures++ {
+		err := d.store.Listen(ctx, channel, func(h store.Hint) {
+			failures = 0
+			f(h)
 		})
 		pause := backoff.Delay(d.cfg.Poll, time.Minute, failures)
 		if errors.Is(err, store.ErrNoHints) { // the store has logged it
 			pause = backoff.Spread(time.Minute)
 		} else if err != nil && ctx.Err() == nil {
-			d.log.DebugContext(ctx, "operation notifications are unavailable", "error", err)
+			d.log.DebugContext(ctx, "listening interrupted", "channel", channel, "error", err)
 		}
 		loops.Sleep(ctx, pause)
 	}

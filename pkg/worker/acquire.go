@@ -38,6 +38,7 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 				began := time.Now()
 				got = w.acquire(ctx, o)
 				pacer.Record(began, got)
+				w.election.Took(got)
 				w.parkPolicy.backlog.Store(got == o.runs || o.narrow)
 				done(got < o.runs)
 			}
@@ -48,7 +49,9 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 		// A full result suggests that more runs are queued, so the next free slot triggers a call.
 		// Otherwise a free slot triggers none: with an empty queue, each finished run would cost a
 		// call.
-		w.awaitRuns(ctx, got == o.runs || o.narrow, &pacer)
+		more := got == o.runs || o.narrow
+		w.election.SetReady(!more)
+		w.awaitRuns(ctx, more, &pacer)
 	}
 }
 

@@ -30,6 +30,8 @@ type cache struct {
 	size    int64
 	hosted  int64
 	closed  bool
+	// awaited has the names of all entries.
+	awaited map[string]bool
 }
 
 // cached is an execution that is blocked in a park.
@@ -39,6 +41,8 @@ type cached struct {
 	// lease and revision are those of the park.
 	lease    protocol.Lease
 	revision protocol.Revision
+	// names are those of the notifications that may wake the run.
+	names []string
 	// clock and budget pass to the session that resumes the execution.
 	clock  runClock
 	budget *store.ResponseBudget
@@ -49,16 +53,19 @@ type cached struct {
 }
 
 func newCache(limit int) *cache {
-	return &cache{limit: int64(limit), entries: map[protocol.RunID]*list.Element{}}
+	return &cache{limit: int64(limit), entries: map[protocol.RunID]*list.Element{}, awaited: map[string]bool{}}
 }
 
 // add stores the execution of s, or returns nil if it does not fit. Call it before the park is
 // written, because the run can be acquired again before that write returns.
-func (c *cache) add(s *session, e *execution) *cached {
+func (c *cache) add(s *session, e *execution, awaited []protocol.OperationID) *cached {
 	entry := &cached{
 		execution: e, size: e.size.Load(), lease: s.lease.Lease, revision: s.journal.revision() + 1,
-		clock: s.clock, budget: s.acquired.Budget,
+		clock: s.clock, budget: s.acquired.Budget, names: []string{mailboxName(s.lease.RunID)},
 		resume: make(chan *session), evicted: make(chan struct{}), gone: make(chan struct{}),
+	}
+	for _, id := range awaited {
+		entry.names = append(entry.names, store.HintName(id))
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -79,7 +86,22 @@ func (c *cache) add(s *session, e *execution) *cached {
 	}
 	c.entries[s.lease.RunID] = c.order.PushBack(entry)
 	c.size += entry.charge()
+	for _, name := range entry.names {
+		c.awaited[name] = true
+	}
 	return entry
+}
+
+// awaits reports whether a notification on store.ChannelResults may concern a cached run.
+func (c *cache) awaits(h store.Hint) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for name := range h.Names() {
+		if c.awaited[name] {
+			return true
+		}
+	}
+	return h.Any() && len(c.awaited) > 0
 }
 
 // maxHosted bounds the number of an app's executions. Their fixed overhead has an allowance of its own, as large as
@@ -110,6 +132,9 @@ func (c *cache) unlink(el *list.Element) *cached {
 	entry, _ := c.order.Remove(el).(*cached)
 	delete(c.entries, entry.lease.RunID)
 	c.size -= entry.charge()
+	for _, name := range entry.names {
+		delete(c.awaited, name)
+	}
 	if entry.execution.hosted {
 		c.hosted--
 	}

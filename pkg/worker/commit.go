@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tracing"
@@ -83,7 +84,7 @@ const unclassifiedTries = 4
 // its outcome is unknown.
 func isUndecided(err error) bool {
 	return errors.Is(err, protocol.ErrOutcomeUnknown) || errors.Is(err, protocol.ErrBusy) || errors.Is(err, protocol.ErrGateClosed) ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) || dbcall.Classify(err) == dbcall.Retryable
 }
 
 // endsLease reports whether an accepted write of this kind ends the lease.

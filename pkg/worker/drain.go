@@ -2,6 +2,8 @@ package worker
 
 import (
 	"time"
+
+	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
 // stopGrace is how long a drain waits for workflow code to return after cancelling its context.
@@ -22,10 +24,13 @@ func (w *Worker) drain() {
 	for _, s := range w.snapshot() {
 		s.cancel(errDrained)
 	}
-	grace := time.NewTimer(stopGrace)
-	defer grace.Stop()
-	if w.awaitSessions(grace.C) {
-		return
+	// Releasing thousands of runs takes longer than stopGrace, so it is repeated while whole batches end.
+	for ended := batch.MaxItems; ended >= batch.MaxItems; {
+		before := w.inUse()
+		if w.awaitSessions(time.After(stopGrace)) {
+			return
+		}
+		ended = before - w.inUse()
 	}
 	for _, s := range w.snapshot() {
 		s.log.Warn("run abandoned: its code did not stop", "revision", s.journal.revision())

@@ -32,13 +32,30 @@ func (s *session) heartbeat() {
 	err := protocol.Heartbeat(s.ctx, s.cancel, protocol.HeartbeatConfig{
 		LeaseTiming: s.worker.cfg.timing(),
 		Trust:       s.lease.trust,
-		Renew: func(ctx context.Context) error {
-			return s.recordRenewal(s.worker.renewer.renew(ctx, s.lease.Lease))
-		},
-		Confirm: s.confirmLease,
+		Renew:       s.renewLease,
+		Confirm:     s.retryRenewal,
 	})
 	if err != nil {
 		s.log.Warn("execution cancelled", "revision", s.journal.revision(), "error", err)
+	}
+}
+
+func (s *session) renewLease(ctx context.Context) error {
+	return s.recordRenewal(s.worker.renewer.renew(ctx, s.lease.Lease))
+}
+
+// maxConfirmations is about how many commits one connection makes on a slow disk before a heartbeat times out.
+const maxConfirmations = 100
+
+// retryRenewal follows a failed renewal. After an outage all leases need that at once, and confirming thousands
+// one by one would take longer than they last. So those beyond maxConfirmations join the next batch instead.
+func (s *session) retryRenewal(ctx context.Context) error {
+	select {
+	case s.worker.confirming <- struct{}{}:
+		defer func() { <-s.worker.confirming }()
+		return s.confirmLease(ctx)
+	default:
+		return s.renewLease(ctx)
 	}
 }
 
@@ -66,7 +83,9 @@ func (s *session) recordRenewal(err error) error {
 		s.log.Warn("lease renewal refused", "revision", s.journal.revision(), "reason", reasonOf(err), "error", err)
 	default:
 		s.worker.metrics.LeaseRenewed("unknown")
-		s.log.WarnContext(s.ctx, "lease renewal is unconfirmed", "revision", s.journal.revision(), "error", err)
+		if !s.lease.trust.Unconfirmed() { // once for each outage
+			s.log.WarnContext(s.ctx, "lease renewal is unconfirmed", "revision", s.journal.revision(), "error", err)
+		}
 	}
 	return err
 }

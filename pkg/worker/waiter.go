@@ -94,6 +94,11 @@ type waitItem struct {
 	id        protocol.OperationID // unset for a mailbox
 }
 
+// mailboxName is a run's name in the notifications of its signals and of its children's ends.
+func mailboxName(run protocol.RunID) string {
+	return store.HintName(protocol.OperationID(run.String()))
+}
+
 func newWaiter(st adaptedStore, log *slog.Logger, observe func([]store.Operation)) *waiter {
 	return &waiter{
 		store: st, log: log, observe: observe, woken: make(chan struct{}, 1),
@@ -114,7 +119,7 @@ func (w *waiter) add(lease protocol.Lease, awaited workflow.Awaited, budget *sto
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if len(wt.events) > 0 || interruptible {
-		wt.mailbox = store.HintName(protocol.OperationID(lease.RunID.String()))
+		wt.mailbox = mailboxName(lease.RunID)
 		w.byName[wt.mailbox] = waitItem{wait: wt, isMailbox: true}
 	}
 	for _, id := range awaited.Operations {

@@ -37,6 +37,7 @@ import (
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/contexts"
+	"github.com/leasehold/leasehold/pkg/internal/leader"
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -63,6 +64,7 @@ type Worker struct {
 	chunks     *chunkWriter
 	cache      *cache
 	parkPolicy *parkPolicy
+	election   *leader.Election
 	// alive ends when Run returns, and draining when the drain begins. Run sets both.
 	alive, draining context.Context
 
@@ -70,6 +72,8 @@ type Worker struct {
 	runsQueued chan struct{}
 	// freed is signalled when a slot becomes free.
 	freed chan struct{}
+	// confirming has an element for each heartbeat that is confirming its lease.
+	confirming chan struct{}
 	// childUpdates is signalled when there may be child updates to relay.
 	childUpdates chan struct{}
 	intents      *intentRules
@@ -102,6 +106,7 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		metrics:      metrics.withDefaults(),
 		runsQueued:   make(chan struct{}, 1),
 		freed:        make(chan struct{}, 1),
+		confirming:   make(chan struct{}, maxConfirmations),
 		childUpdates: make(chan struct{}, 1),
 		intents:      newIntentRules(cfg.Tools),
 		tools:        make(map[string]*toolSnapshot, len(cfg.Tools)),
@@ -121,6 +126,8 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	if err := w.register(workflows); err != nil {
 		return nil, err
 	}
+	work := fmt.Sprintf("workflows %q in %q", w.names, slices.Sorted(slices.Values(cfg.Queues)))
+	w.election = leader.New(work, func() { signal(w.runsQueued) })
 	w.renewer = newRenewer(st, cfg.timing(), w.metrics)
 	w.cache, w.parkPolicy = newCache(cfg.CacheBytes), newParkPolicy(cfg)
 	w.waiter = newWaiter(w.store, log, w.parkPolicy.observe)
@@ -159,8 +166,9 @@ func (w *Worker) Run(ctx context.Context) error {
 	var services sync.WaitGroup
 	services.Go(func() { w.renewer.run(alive) })
 	services.Go(func() { w.waiter.run(alive) })
-	services.Go(func() { w.listen(alive, store.ChannelResults, w.waiter.notify) })
-	services.Go(func() { w.listen(ctx, store.ChannelRuns, func(store.Hint) { signal(w.runsQueued) }) })
+	services.Go(func() { w.listen(alive, store.ChannelResults, w.onResults) })
+	services.Go(func() { w.listen(ctx, store.ChannelRuns, w.onRuns) })
+	services.Go(func() { w.election.Run(ctx, w.store.load, w.listen) })
 	services.Go(func() { w.chunks.run(alive) })
 	services.Go(func() { w.relay(alive) })
 	services.Go(func() { w.decideRepeats(alive) })
@@ -179,6 +187,20 @@ func (w *Worker) Run(ctx context.Context) error {
 	end(errDrained)
 	services.Wait()
 	return nil
+}
+
+func (w *Worker) onRuns(store.Hint) {
+	if w.election.Notified() {
+		signal(w.runsQueued)
+	}
+}
+
+func (w *Worker) onResults(h store.Hint) {
+	w.waiter.notify(h)
+	// The leader cannot acquire a run that is reserved for this worker, and would have to replay any other cached run.
+	if w.election.Following() && w.cache.awaits(h) {
+		signal(w.runsQueued)
+	}
 }
 
 // listen passes notifications to f, and reconnects until ctx ends. Notifications only reduce

@@ -36,6 +36,8 @@ type Intake struct {
 	Pacing batch.Policy
 	// Notified receives when any tool may have work. It may be nil. For one tool, use Slots.Wake.
 	Notified <-chan struct{}
+	// Waits, if not nil, is called before the loop waits. ready is false if a limit or an error may have left work unclaimed.
+	Waits func(ready bool)
 	// Beat is called in each iteration, even if the database is down.
 	Beat   func()
 	Logger *slog.Logger
@@ -68,6 +70,9 @@ func (in Intake) Run(ctx context.Context) {
 			in.ClaimMu.Lock()
 			claimed, got, err = in.once(ctx)
 			in.ClaimMu.Unlock()
+		}
+		if in.Waits != nil && (err != nil || !claimed) {
+			in.Waits(err == nil && in.Slots.allIdle() && !in.isFull())
 		}
 		if err != nil {
 			failures++
@@ -148,9 +153,11 @@ func (in Intake) TryWith(ctx context.Context, released []string, claim ClaimFunc
 	}
 }
 
+func (in Intake) isFull() bool { return in.Full != nil && in.Full() }
+
 // once makes one pass. It reports whether it called Claim, and how many operations that returned.
 func (in Intake) once(ctx context.Context) (claimed bool, total int, err error) {
-	if in.Full != nil && in.Full() {
+	if in.isFull() {
 		return false, 0, nil
 	}
 	offer := in.Slots.Offer(in.Batch, in.Limit)

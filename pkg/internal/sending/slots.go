@@ -211,6 +211,13 @@ func (s *Slots) Truncated() bool {
 	return s.truncated
 }
 
+// allIdle reports whether the last claim of each tool came back short.
+func (s *Slots) allIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.active) == 0
+}
+
 // fitsOneOffer reports whether an offer that is limited to most calls can include every tool.
 func (s *Slots) fitsOneOffer(most int) bool {
 	s.mu.Lock()

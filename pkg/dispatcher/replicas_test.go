@@ -1,0 +1,27 @@
+//go:build ci
+
+package dispatcher_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+)
+
+func TestIdleDispatchersLeaveANotificationToOne(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	const dispatchers, calls = 6, 10
+	for range dispatchers {
+		st := &countedClaims{Store: b.small()}
+		ledgertest.Run(t, b.dispatcher(t, neverPolls(), st, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+		b.Until("the listener", st.listening.Load)
+	}
+	b.Until("few empty claims for each call", func() bool {
+		b.events.emptyClaims.Store(0)
+		for range calls {
+			b.allSucceed(b.Plan("pay", keyed(), `{}`))
+		}
+		return b.events.emptyClaims.Load() <= 2*calls
+	})
+}
