@@ -58,6 +58,9 @@ func (s *Service) WorkerWarnings(ctx context.Context, tasks ...store.NewTask) []
 	ctx, hideShared := unlimited(ctx), callerOf(ctx).hideShared
 	s.workers.mu.Lock()
 	workers, fresh := s.workers.workers, time.Since(s.workers.readAt) < workerCacheTTL
+	if !fresh {
+		s.workers.readAt = time.Now() // concurrent callers use the old list, instead of all reading a new one
+	}
 	s.workers.mu.Unlock()
 	// The cache is trusted only if it warns of nothing, since a worker may just have started.
 	if warnings := warningsOf(workers, tasks, hideShared); fresh && cmp.Or(warnings...) == "" {

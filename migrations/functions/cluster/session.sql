@@ -27,11 +27,12 @@ CREATE OR REPLACE FUNCTION leasehold.fleet_sessions() RETURNS TABLE (
 )
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT g.role, regexp_replace(a.application_name, ' (beats|doubts)$', ''),
-         coalesce(host(a.client_addr), 'local'), count(*), count(*) FILTER (WHERE a.state = 'active'),
-         min(a.backend_start), max(a.state_change)
-  FROM pg_stat_activity a
+         coalesce(host(a.client_addr), 'local'), sum(a.connections)::bigint, sum(a.busy)::bigint, min(a.since), max(a.last_active)
+  -- Grouping comes first, because runtime_roles is slow and a fleet has hundreds of connections.
+  FROM (SELECT x.usesysid, x.application_name, x.client_addr, count(*) AS connections, count(*) FILTER (WHERE x.state = 'active') AS busy,
+               min(x.backend_start) AS since, max(x.state_change) AS last_active
+        FROM pg_stat_activity x WHERE x.datname = current_database() AND x.pid <> pg_backend_pid() GROUP BY 1, 2, 3) a
   CROSS JOIN LATERAL runtime_roles(a.usesysid, a.application_name) AS g(role)
-  WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
   GROUP BY 1, 2, 3 ORDER BY 1, 2, 3
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.fleet_sessions TO leasehold_operator, leasehold_auditor;
