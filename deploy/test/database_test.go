@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/yaml"
+
+	"github.com/leasehold/leasehold/internal/config/sizing"
 )
 
 // postgresCluster is the part of a CloudNativePG Cluster that the tests read.
@@ -90,6 +92,16 @@ func TestCloudNativePGAllowsEnoughConnections(t *testing.T) {
 	}
 }
 
+func TestCloudNativePGHasMemoryForAllItsConnections(t *testing.T) {
+	t.Parallel()
+	spec := overlay(t, "production-cnpg").clusters[0].Spec
+	connections, err := strconv.ParseInt(spec.PostgreSQL.Parameters["max_connections"], 10, 64)
+	buffers := resource.MustParse(strings.Replace(spec.PostgreSQL.Parameters["shared_buffers"], "B", "i", 1))
+	if need := buffers.Value() + connections*sizing.SessionBytes; err != nil || spec.Resources.Limits.Memory().Value() < need {
+		t.Errorf("the memory limit is %s, but the server may need %d MiB (%v)", spec.Resources.Limits.Memory(), need>>20, err)
+	}
+}
+
 func TestCloudNativePGSettingsFitItsResources(t *testing.T) {
 	t.Parallel()
 	spec := overlay(t, "production-cnpg").clusters[0].Spec
@@ -98,7 +110,7 @@ func TestCloudNativePGSettingsFitItsResources(t *testing.T) {
 		of        *resource.Quantity
 		low, high float64
 	}{
-		{"shared_buffers", spec.Resources.Limits.Memory(), 0.2, 0.4},
+		{"shared_buffers", spec.Resources.Requests.Memory(), 0.2, 0.4},
 		// PostgreSQL applies the cap only at checkpoints, so the volume needs room beyond it.
 		{"max_slot_wal_keep_size", &spec.WALStorage.Size, 0.25, 0.6},
 	} {

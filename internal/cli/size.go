@@ -42,6 +42,7 @@ docs/operations/scaling.md explains how to measure the inputs.`,
 				}
 				p.Disk = &disk
 			}
+			e.warnOfManyWorkers(l, p)
 			return e.printPlan(p)
 		},
 	}
@@ -66,6 +67,15 @@ docs/operations/scaling.md explains how to measure the inputs.`,
 	return cmd
 }
 
+func (e *env) warnOfManyWorkers(l sizing.Load, p sizing.Plan) {
+	larger, better := l.WithLargerWorkers()
+	if fewer, err := sizing.Compute(larger); better && err == nil {
+		e.say("warning: %d workers need %d connections, which can take %s of the database's memory. "+
+			"Prefer fewer, larger workers: with --slots %d, %d workers need %d connections. See docs/operations/scaling.md",
+			p.Workers, p.Connections, decimalBytes(float64(p.SessionMemory)), larger.Slots, fewer.Workers, fewer.Connections)
+	}
+}
+
 func (e *env) printPlan(p sizing.Plan) error {
 	var rows [][]string
 	for _, s := range p.Settings.List() {
@@ -88,6 +98,7 @@ func (e *env) printPlan(p sizing.Plan) error {
 			[]string{"disk growth/day", decimalBytes(d.Growth), "data without an age limit"},
 		)
 	}
+	rows = append(rows, []string{"session memory", decimalBytes(float64(p.SessionMemory)), "of all connections on the database server, beside shared_buffers"})
 	return e.print(p, []string{"what", "value", "why"}, rows)
 }
 

@@ -56,6 +56,8 @@ type Plan struct {
 	Reconcilers int `json:"reconcilers"`
 	// Connections is the total number of connections that the database must allow.
 	Connections int `json:"connections"`
+	// SessionMemory is the bytes that those connections take on the database server, beside its shared buffers.
+	SessionMemory int64 `json:"session_memory_bytes"`
 	// InFlight is the mean number of concurrent tool calls at peak load.
 	InFlight float64 `json:"calls_in_flight"`
 	// Renewals is the maximum number of lease renewals per second. Busy runs need fewer, because a
@@ -114,6 +116,11 @@ const (
 	// ExtraConns counts a process's connections outside its pool: one for renewals, one for
 	// confirmations and two for LISTEN, of which one is used only while the other is replaced.
 	ExtraConns = 4
+	// SessionBytes is the server's memory for a connection that has compiled the SQL functions of its role.
+	SessionBytes = 12 << 20
+	// manyWorkers is the maximum of the shipped autoscaler.
+	manyWorkers = 20
+	maxSlots    = 10_000
 	// timeoutFactor is a call's timeout as a multiple of the p99. The call may wait for a
 	// connection and be retried.
 	timeoutFactor = 10
@@ -137,9 +144,18 @@ func Compute(l Load) (Plan, error) {
 	// Allow for twice the mean, so that a slow minute does not build a backlog.
 	p.Dispatchers = max(1, ceil(2*p.InFlight/float64(l.InFlight))) + 1
 	p.Connections = (p.Workers + p.Dispatchers + p.Reconcilers) * (l.Connections + ExtraConns)
+	p.SessionMemory = int64(p.Connections) * SessionBytes
 	p.Renewals = float64(l.Runs) / s.HeartbeatInterval.Seconds()
 	p.RenewalBytes = p.Renewals * renewalBytes
 	return p, nil
+}
+
+// WithLargerWorkers returns l with enough slots that three workers hold its runs, or with the most that a worker can have.
+// It returns false if l needs few workers already, or if they cannot be larger.
+func (l Load) WithLargerWorkers() (Load, bool) {
+	better := l.Runs > manyWorkers*l.Slots && l.Slots < maxSlots
+	l.Slots = min(100*ceil(float64(l.Runs)/3/100), maxSlots)
+	return l, better
 }
 
 // leases computes the worker's timing. A lease must survive this worst case: after a renewal,
@@ -190,7 +206,7 @@ func (l Load) check() error {
 	refuse(l.Takeover <= 0 || l.Takeover > time.Hour, "takeover must be more than 0 and at most 1h, got %s", l.Takeover)
 	refuse(l.Missed < 0 || l.Missed > 10, "missed must be 0 to 10, got %d", l.Missed)
 	refuse(l.Runs < 1 || l.Runs > 10_000_000, "runs must be 1 to 10000000, got %d", l.Runs)
-	refuse(l.Slots < 1 || l.Slots > 10_000, "slots must be 1 to 10000, got %d", l.Slots)
+	refuse(l.Slots < 1 || l.Slots > maxSlots, "slots must be 1 to 10000, got %d", l.Slots)
 	refuse(!(l.Operations >= 0 && l.Operations <= 1_000_000), "operations must be 0 to 1000000 a second, got %g", l.Operations)
 	refuse(l.ToolLatency <= 0 || l.ToolLatency > 30*time.Minute, "tool-latency must be more than 0 and at most 30m, got %s", l.ToolLatency)
 	refuse(l.ToolTimeout < l.ToolLatency || l.ToolTimeout > 30*time.Minute, "tool-timeout must be at least tool-latency and at most 30m, got %s", l.ToolTimeout)

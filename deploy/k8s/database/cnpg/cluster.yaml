@@ -26,7 +26,7 @@ spec:
       synchronous_commit: "on"
       # This allows 14 connections per process at the autoscalers' maximum.
       max_connections: "600"
-      # A quarter of the pod's memory.
+      # A quarter of the pod's memory request.
       shared_buffers: 512MB
       # Half of walStorage. Without a cap, the slot of a standby that is down fills the primary's volume.
       # A standby that falls further behind needs the WAL archive, or must be rebuilt.
@@ -61,7 +61,8 @@ spec:
       cpu: "1"
       memory: 2Gi
     limits:
-      memory: 2Gi
+      # shared_buffers, and 12 MiB for each of max_connections. Raise the request too if your fleet is usually large.
+      memory: 8Gi
 
   # The component ../cnpg-backup adds backups.
   storage:
