@@ -5,9 +5,9 @@
 // they agree that the last announcement wins.
 //
 //   - Within 375 ms of skipping a notification, a follower polls and takes the lead, unless another has done so.
-//     That replaces a dead or frozen leader, and spreads the work.
-//   - A leader resigns when it is full, has taken its share of work, or shuts down. All replicas then poll,
-//     and the first other one that gets work takes the lead.
+//     That replaces a dead or frozen leader, and makes the replicas known to each other.
+//   - A leader that has taken its share of work appoints the replica that has waited longest.
+//   - A leader resigns when it is full or knows no other replica, and any replica when it shuts down.
 //   - A replica that knows of no leader polls after each notification, as those of older releases do.
 //
 // The lead affects only load and latency. It grants no right: two leaders cost some empty polls, and all replicas
@@ -27,8 +27,8 @@ import (
 const (
 	// meanTerm is the mean time from a notification until a follower takes the lead.
 	meanTerm = 250 * time.Millisecond
-	// share is how many items a leader takes before it resigns. Without it, one replica would get a whole burst.
-	share = 32
+	// share is how many items a leader takes before it passes the lead on. Without it, one replica would get a whole burst.
+	share = 4
 )
 
 // state says who leads, as far as a replica knows.
@@ -36,15 +36,14 @@ type state int
 
 const (
 	unknown   state = iota
-	vacant          // another replica has resigned
 	following       // another replica leads
 	leading
 )
 
 // Election is one replica's part in the election. Its methods do not block, except for Run.
 type Election struct {
-	// group and self are names in notifications. An announcement has the group and its new leader.
-	// A resignation has the group, the old leader, and the group again.
+	// group and self are names in notifications. An announcement has the names of the group, the sender and
+	// the new leader. A resignation has only the first two.
 	group, self string
 	poll        func()
 	// outbox holds the newest message that has not been sent.
@@ -55,7 +54,10 @@ type Election struct {
 	ready bool
 	// taken counts the items since the last announcement.
 	taken int
-	// takeover is not nil from a notification until the next announcement.
+	// peers are the replicas that can be appointed, this one included, longest silent first. An appointment
+	// removes its replica until that makes an announcement, so a dead one is appointed only once.
+	peers []string
+	// takeover is not nil from a notification until some replica takes the lead.
 	takeover *time.Timer
 }
 
@@ -70,11 +72,7 @@ func (e *Election) Notified() bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if e.state != leading && e.takeover == nil {
-		e.takeover = time.AfterFunc(backoff.Spread(meanTerm), func() {
-			e.mu.Lock()
-			defer e.mu.Unlock()
-			e.takeLead()
-		})
+		e.takeover = time.AfterFunc(backoff.Spread(meanTerm), e.takeLead)
 	}
 	return e.state != following
 }
@@ -91,8 +89,12 @@ func (e *Election) Took(n int) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.taken += n
-	if e.taken >= share {
-		e.resign()
+	if e.state == leading && e.taken >= share {
+		var next string
+		if i := slices.IndexFunc(e.peers, func(peer string) bool { return peer != e.self }); i >= 0 {
+			next = e.peers[i]
+		}
+		e.announce(next)
 	}
 }
 
@@ -102,10 +104,20 @@ func (e *Election) SetReady(ready bool) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.ready = ready
-	if !ready {
-		e.resign()
-	} else if e.state == vacant && e.taken > 0 && e.taken < share {
-		e.takeLead()
+	if e.state == leading && !ready {
+		e.announce("")
+	}
+}
+
+// takeLead polls before it announces, so that the other followers can forget what they have skipped.
+// A replica that is not ready only stops following.
+func (e *Election) takeLead() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.takeover = nil
+	e.become(unknown)
+	if e.ready {
+		e.announce(e.self)
 	}
 }
 
@@ -113,38 +125,28 @@ func (e *Election) SetReady(ready bool) {
 func (e *Election) receive(names []string) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if len(names) > 0 && names[0] != e.group {
+		return
+	}
+	e.peers = slices.DeleteFunc(e.peers, func(peer string) bool { return slices.Contains(names, peer) })
+	if len(names) < 3 { // a resignation, or the listener has reconnected and may have missed messages
+		e.become(unknown)
+		return
+	}
+	sender, leader := names[1], names[2]
+	e.peers = append(e.peers, sender)
+	// A replica that is not among the peers keeps its timer, so that the others hear of it again.
+	if sender == leader && e.takeover != nil && slices.Contains(e.peers, e.self) {
+		e.takeover.Stop()
+		e.takeover = nil
+	}
 	switch {
-	case len(names) == 0: // the listener has reconnected, and may have missed messages
-		e.become(unknown)
-	case len(names) == 1 || names[0] != e.group:
-	case slices.Equal(names[1:], []string{e.self}):
-		e.become(leading)
-		if !e.ready {
-			e.resign()
-		}
-	case len(names) == 2:
+	case leader != e.self:
 		e.become(following)
-	case names[1] == e.self:
-		e.become(unknown)
+	case e.ready:
+		e.become(leading)
 	default:
-		e.become(vacant)
-	}
-}
-
-// takeLead polls before it announces, so that the other followers can forget what they have skipped.
-// A replica that is not ready only stops following. The caller holds e.mu.
-func (e *Election) takeLead() {
-	e.become(unknown)
-	if e.ready {
-		e.send(e.group + e.self)
-	}
-}
-
-// resign does nothing unless this replica leads. The caller holds e.mu.
-func (e *Election) resign() {
-	if e.state == leading {
-		e.become(unknown)
-		e.send(e.group + e.self + e.group)
+		e.announce("")
 	}
 }
 
@@ -153,33 +155,29 @@ func (e *Election) become(next state) {
 	if e.state == following && next != following {
 		e.poll()
 	}
-	if e.takeover != nil {
-		e.takeover.Stop()
-	}
-	e.state, e.taken, e.takeover = next, 0, nil
+	e.state, e.taken = next, 0
 }
 
-// send replaces the message in the outbox. The caller holds e.mu.
-func (e *Election) send(message string) {
+// announce names the next leader, or resigns if that is empty. Until the message comes back, this replica polls after
+// each notification. The caller holds e.mu.
+func (e *Election) announce(leader string) {
+	e.become(unknown)
 	select {
 	case <-e.outbox:
 	default:
 	}
-	e.outbox <- message
+	e.outbox <- e.group + e.self + leader
 }
 
-// run passes the messages to notify until ctx ends, and then resigns.
+// run passes the messages to notify until ctx ends. It then resigns, unless no other replica has heard of it.
 func (e *Election) run(ctx context.Context, notify func(message string)) {
-	for {
+	for known := false; ; known = true {
 		select {
 		case message := <-e.outbox:
 			notify(message)
 		case <-ctx.Done():
-			e.SetReady(false)
-			select {
-			case message := <-e.outbox:
-				notify(message)
-			default:
+			if known {
+				notify(e.group + e.self)
 			}
 			return
 		}

@@ -131,8 +131,13 @@ func TestOneReplicaPollsAtOnceAndAllGetWork(t *testing.T) {
 func TestBurstIsShared(t *testing.T) {
 	t.Parallel()
 	run(t, 4, func(t *testing.T, f *fixture) {
-		if left := f.add(share, 0); left > 0 || slices.ContainsFunc(f.replicas, (*replica).Following) {
-			t.Fatalf("%d items are left, or the leader has not resigned", left)
+		for _, r := range f.replicas {
+			r.taken = 0
+		}
+		f.polls = 0
+		left := f.add(16, time.Millisecond)
+		if left > 0 || f.polls > 20 || slices.ContainsFunc(f.replicas, func(r *replica) bool { return r.taken != 4 }) {
+			t.Errorf("%d items are left after %d polls, or the shares differ", left, f.polls)
 		}
 	})
 }
@@ -150,14 +155,20 @@ func TestLostLeaderIsReplaced(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			run(t, 3, func(t *testing.T, f *fixture) {
-				lost := f.leader()
-				c.lose(lost)
+				c.lose(f.leader())
 				synctest.Wait()
 				if f.add(1, c.within) > 0 || f.add(1, 0) > 0 {
 					t.Error("work waits for the lost leader")
 				}
-				if !slices.ContainsFunc(f.replicas, func(r *replica) bool { return r != lost && r.Following() }) {
-					t.Error("no replica has taken the lead")
+				delays := 0
+				for range 100 {
+					if f.add(1, time.Millisecond) > 0 {
+						delays++
+						f.add(1, c.within)
+					}
+				}
+				if delays > 1 {
+					t.Errorf("the lost leader has delayed work %d more times", delays)
 				}
 			})
 		})
@@ -168,7 +179,7 @@ func TestReplicaWithOtherWorkDoesNotFollow(t *testing.T) {
 	t.Parallel()
 	run(t, 1, func(t *testing.T, f *fixture) {
 		f.start("reports")
-		f.add(10, time.Second)
+		f.add(2, time.Second)
 		if slices.ContainsFunc(f.replicas, (*replica).Following) || f.messages != 1 {
 			t.Errorf("a replica follows, or %d messages were sent instead of 1", f.messages)
 		}
@@ -183,7 +194,7 @@ func TestWorkNeverWaitsLongWhileAReplicaHasRoom(t *testing.T) {
 			r := f.replicas[1+random.IntN(4)]
 			r.full, r.frozen = random.IntN(3) == 0, random.IntN(3) == 0
 			r.poll() // the periodic poll
-			f.add(random.IntN(2*share), time.Duration(random.IntN(20))*time.Millisecond)
+			f.add(random.IntN(10*share), time.Duration(random.IntN(20))*time.Millisecond)
 			if f.add(1, 375*time.Millisecond) > 0 {
 				t.Fatalf("an item waits in round %d", round)
 			}
