@@ -71,7 +71,7 @@ func (e *env) warnOfManyWorkers(l sizing.Load, p sizing.Plan) {
 	larger, better := l.WithLargerWorkers()
 	if fewer, err := sizing.Compute(larger); better && err == nil {
 		e.say("warning: %d workers need %d connections, which can take %s of the database's memory. "+
-			"Prefer fewer, larger workers: with --slots %d, %d workers need %d connections. See docs/operations/scaling.md",
+			"If your steps' CPU and memory allow it, use fewer, larger workers: with --slots %d, %d workers need %d connections. See docs/operations/scaling.md",
 			p.Workers, p.Connections, decimalBytes(float64(p.SessionMemory)), larger.Slots, fewer.Workers, fewer.Connections)
 	}
 }

@@ -98,7 +98,7 @@ func (s Settings) List() []Setting {
 	return []Setting{
 		{"worker.lease_ttl", s.LeaseTTL, "takeover, less the time to notice and to take up"},
 		{"worker.heartbeat_interval", s.HeartbeatInterval, "what pause, missed renewals and margins leave of it"},
-		{"worker.heartbeat_timeout", s.HeartbeatTimeout, "ten times the database's p99"},
+		{"worker.heartbeat_timeout", s.HeartbeatTimeout, "ten times the database's p99, or more with over 1500 slots"},
 		{"worker.trust_margin", s.TrustMargin, "ten times the database's p99, at least 500ms"},
 		{"dispatcher.claim_ttl", s.ClaimTTL, "the longest tool timeout up to 1m, and the margin twice"},
 		{"dispatcher.send_margin", s.SendMargin, "time to store the answer under its claim"},
@@ -113,6 +113,8 @@ const (
 	sweep = 2 * time.Second
 	// renewalBytes is the most WAL that one batched renewal writes.
 	renewalBytes = 130
+	// renewBatch is the number of leases that a worker renews in one call.
+	renewBatch = 300
 	// ExtraConns counts a process's connections outside its pool: one for renewals, one for
 	// confirmations and two for LISTEN, of which one is used only while the other is replaced.
 	ExtraConns = 4
@@ -163,7 +165,9 @@ func (l Load) WithLargerWorkers() (Load, bool) {
 // timeout.
 func leases(l Load) (Settings, error) {
 	var s Settings
-	s.HeartbeatTimeout = up(max(timeoutFactor*l.DatabaseP99, 100*time.Millisecond))
+	// A heartbeat may wait for two rounds of its worker's renewals, which are made one batch at a time.
+	calls := max(timeoutFactor, 2*ceil(float64(l.Slots)/renewBatch))
+	s.HeartbeatTimeout = up(max(time.Duration(calls)*l.DatabaseP99, 100*time.Millisecond))
 	s.TrustMargin = up(max(timeoutFactor*l.DatabaseP99, 500*time.Millisecond))
 	// After a worker dies, its lease expires and a sweep finds it. Another worker then acquires the
 	// run, reads it and writes.
