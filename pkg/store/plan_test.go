@@ -223,31 +223,6 @@ func TestRenewalsAreHeapOnly(t *testing.T) {
 	}
 }
 
-// Fetching 300,000 live leases by key took 0.6 s. An idle reconciler polls once a second, and
-// workers sweep too.
-func TestIdleSweepScansLeasesSequentially(t *testing.T) {
-	t.Parallel()
-	pgtest.UseFresh(t)
-	b := setup(t)
-	for range 20 {
-		b.running()
-	}
-	sweep := func(tx pgx.Tx) {
-		for _, sql := range []string{
-			`SELECT count(*) FROM leasehold.look_for_work('{}') WHERE NOT leases`,
-			`SELECT count(*) + 1 FROM leasehold.requeue_expired(100, '00000000-0000-0000-0000-000000000000')`,
-		} {
-			var n int
-			if err := tx.QueryRow(b.ctx, sql).Scan(&n); err != nil || n != 1 {
-				t.Errorf("%s: %d, %v", sql, n, err)
-			}
-		}
-	}
-	if rows, index := b.reads("reconciler", "worker_leases", sweep); index != 0 || rows < 40 {
-		t.Errorf("%d rows were read in the order in which they lie, and %d scans of an index were made", rows, index)
-	}
-}
-
 func TestMassTakeoverReadsLeasesInKeyOrder(t *testing.T) {
 	t.Parallel()
 	pgtest.UseFresh(t)

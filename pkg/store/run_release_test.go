@@ -34,10 +34,10 @@ func TestConcurrentReleasesShareTransactionsButNotOutcomes(t *testing.T) {
 func TestSweepReadsNoLeaseWithoutAnOwner(t *testing.T) {
 	t.Parallel()
 	pgtest.UseFresh(t)
-	wantGrowth(t, 300, 2, func(runs int) int {
+	wantGrowth(t, 1000, 2, func(runs int) int {
 		b := setup(t)
 		b.running()
 		b.queue(runs)
-		return b.buffers(`SELECT leasehold.first_expiry()`)
+		return b.buffers(`SELECT leasehold.look_for_work('{}'), leasehold.requeue_expired(100, '00000000-0000-0000-0000-000000000000')`)
 	})
 }
