@@ -9,7 +9,7 @@ import (
 )
 
 // A result notification names its operation. The runs channel is notified only if a run was woken,
-// because each such notification makes every worker poll.
+// because each such notification costs a poll.
 func TestResultNotificationNamesOperationAndWakesOnlyParkedRuns(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
