@@ -81,7 +81,7 @@ type experiment struct {
 func experiments() []experiment {
 	return slices.Concat(fleetExperiments(), []experiment{
 		callerExperiment(), clientExperiment(), configuredExperiment(), bystanderExperiment(), rateLimitExperiment(),
-		stallExperiment(), smallChatExperiment(), evictedChatExperiment(),
+		stallExperiment(), lostReplicaExperiment(), smallChatExperiment(), evictedChatExperiment(),
 		idleExperiment(500), idleExperiment(5000), wakeExperiment(100), wakeExperiment(1000),
 	}, growthExperiments(), []experiment{
 		stepExperiment(), plainExperiment(), latencyExperiment(), childExperiment(),
@@ -94,7 +94,7 @@ func experiments() []experiment {
 // fleetExperiments measure what users deploy, at several sizes. The name fleetName selects all of them.
 func fleetExperiments() []experiment {
 	return []experiment{
-		binariesExperiment(), replicaExperiment(), lightLoadExperiment(), lostReplicaExperiment(), parkedExperiment(), executingExperiment(),
+		binariesExperiment(), replicaExperiment(), lightLoadExperiment(), parkedExperiment(), executingExperiment(),
 	}
 }
 

@@ -2,17 +2,18 @@ package main
 
 import (
 	"context"
+	"slices"
 	"syscall"
 	"time"
 )
 
 func lostReplicaExperiment() experiment {
 	return withPrograms(experiment{
-		Name: "lost_replica", Row: "new work after the loss of the replica that took the last",
+		Name: "lost_replica", Row: "new work after the loss of the leading replica",
 		Figures: []figure{
 			{
 				Name: "after_lost_worker", Unit: "ms", Baseline: previousName, Goal: valueAtMost(1000),
-				What: "the slowest one-call task on two workers, when the one that took the last tasks is frozen four times and then killed",
+				What: "the slowest one-call task on two workers, when they are frozen in turn and one is then killed",
 			},
 			{Name: "after_lost_dispatcher", Unit: "ms", Baseline: previousName, Goal: valueAtMost(1000), What: "the same for dispatchers"},
 		},
@@ -23,14 +24,16 @@ func lostReplicaExperiment() experiment {
 	})
 }
 
-// slowestAfterLoss stops two replicas in turn. While one is stopped, the other takes all work, and it is the next to be stopped.
+// slowestAfterLoss stops two replicas in turn. Each is stopped twice in a row, because the leader after a thaw can be
+// either the replica that took the last work or the thawed one.
 func (f *fleet) slowestAfterLoss(ctx context.Context, role string) (slowest float64, err error) {
-	const pause = 500 * time.Millisecond // a replica that is stopped while it polls could hold the task until its lease or claim expires
+	const pause = 500 * time.Millisecond // longer than a change of leader
 	if err := f.startReplicas(ctx, role, 2); err != nil {
 		return 0, err
 	}
-	for i, signal := range []syscall.Signal{syscall.SIGSTOP, syscall.SIGSTOP, syscall.SIGSTOP, syscall.SIGSTOP, syscall.SIGKILL} {
-		lost := f.processes[replicaName(role, i%2)].Process
+	for i, signal := range append(slices.Repeat([]syscall.Signal{syscall.SIGSTOP}, 7), syscall.SIGKILL) {
+		lost := f.processes[replicaName(role, i/2%2)].Process
+		// A poll that is in flight must end first, or the stopped replica could get the task.
 		if err := firstOf(lost.Signal(signal), wait(ctx, pause/10)); err != nil {
 			return 0, err
 		}
