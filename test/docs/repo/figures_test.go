@@ -13,11 +13,11 @@ func TestReadmeFiguresMatchThePerformancePage(t *testing.T) {
 	readme := strings.ReplaceAll(doctest.Read(t, "README.md"), ",", "")
 	page := doctest.Read(t, "bench/RESULTS.md")
 	for figure, words := range map[string]string{
-		"python_call_vs_dbos": "tool calls",
-		"poll_50ms":           "times as long",
-		"do_steps_vs_dbos":    "local steps",
-		"call_steps_vs_dbos":  "steps with a tool call",
-		"plain_runs_vs_river": "empty runs",
+		"python_call_vs_dbos":    "tool calls",
+		"poll_50ms":              "times as long",
+		"do_steps_vs_dbos":       "local steps",
+		"http_calls_vs_temporal": "HTTP calls",
+		"plain_runs_vs_river":    "empty runs",
 	} {
 		median := regexp.MustCompile("`" + figure + "` \\| ([0-9.]+) ").FindStringSubmatch(page)
 		if median == nil {
