@@ -145,6 +145,21 @@ func TestSenderOfALongCallEndsItsWindow(t *testing.T) {
 	}
 }
 
+// After a clock jump, the reconciler waits for SinceSend + SettleLeft on its own clock before it takes absence as proof.
+func TestClockSetBackDuringALongCallDoesNotShortenItsWindow(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.running().plan("s", "long", `{"class":"none","max_request_ms":600000}`)
+	r := result(b.claim("long", 1, 30*time.Minute)[0], protocol.OperationUnknown)
+	r.Evidence = json.RawMessage(`{"window":{"left_ms":900000,"max_request_ms":600000}}`)
+	b.noError(b.complete(r).Err)
+	b.asSuperuser(`BEGIN; SET LOCAL session_replication_role = replica;
+	  UPDATE leasehold.operation_journal SET created_at = created_at - interval '14 minutes' WHERE kind = 'result'; COMMIT`)
+	if d := b.take("long"); min(d.SinceSend+d.SettleLeft, d.ResendAfter) < 14*time.Minute {
+		t.Errorf("absence is proof %s after the send, and a resend waits %s; want 15 minutes", d.SinceSend+d.SettleLeft, d.ResendAfter)
+	}
+}
+
 func TestOutageEndsWithASuccessOrWithoutNewPauses(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -116,16 +116,20 @@ END $$;
 --
 -- A sender of protocol 6 records too short a time after a function's error. So an attempt that may
 -- have been executed gets at least its sender's max_request.
+--
+-- If the clock was set back during the call, the result is dated before its claim. The time then counts from the claim.
+-- Otherwise it could be over as soon as the clock is corrected, while the service is still working.
 CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_max_request interval := greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms'));
 BEGIN
   RETURN least(coalesce(p.last_send_until, p.created_at) + v_max_request, (
-    SELECT max(e.created_at + greatest(
+    SELECT max(greatest(e.created_at, a.created_at) + greatest(
              capability_ms(e.evidence -> 'window', 'left_ms'),
              CASE WHEN e.basis NOT IN ('not_sent','not_executed') THEN capability_ms(e.evidence -> 'window', 'max_request_ms') END))
     FROM last_attempt_results(p.operation_id) e
+    JOIN operation_journal a ON a.operation_id = p.operation_id AND a.revision = e.claim_revision AND a.entry = 0
     WHERE e.evidence ? 'window' AND capability_ms(e.evidence -> 'window', 'max_request_ms') >= v_max_request));
 END $$;
 
