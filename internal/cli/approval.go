@@ -91,6 +91,10 @@ func (e *env) judgeApproval(
 	if err := judge(ctx, a); err != nil {
 		return err
 	}
+	// The decision has succeeded, so a failure to read its effect is not reported.
+	if o, err := st.GetOperation(ctx, a.OperationID); err == nil && o.Hold == "failover" {
+		e.say("the call may have happened before a restore or failover, so it still waits for the recovery")
+	}
 	return e.print(map[string]any{"operation_id": a.OperationID, "verdict": verdict, "digest": a.Digest}, nil,
 		[][]string{{id, verdict}})
 }

@@ -224,7 +224,9 @@ var costCases = []string{
 	"failover open --reason test",
 	// Without a drain or a witness, commits may be lost, so the acknowledgement holds operations.
 	`PUT /api/v1/gate {"state":"closed","reason":"test"}`,
-	"failover acknowledge --fenced --reason test => next: leasehold failover audit",
+	"failover acknowledge --fenced --reason test => next: leasehold failover recover",
+	"failover recover --fenced --wait 0 --reason test",
+	"failover questions",
 	"failover release --all --reason test",
 }
 

@@ -65,7 +65,7 @@ func TestDoctorExitCodeReflectsWorstFinding(t *testing.T) {
 
 	x.exec(`UPDATE leasehold.database_gate SET state = 'no_dispatch', reason = 'drill'`)
 	if code, out, err := x.doctor("auditor", "--ledger"); code != cli.ExitOK ||
-		!strings.HasPrefix(out, "database_gate\tgate-not-open\twarning\tno_dispatch since ") || !strings.Contains(err, "leasehold failover open") {
+		!strings.HasPrefix(out, "database_gate\tgate-not-open\twarning\tno_dispatch since ") || !strings.Contains(err, "leasehold failover status") {
 		t.Fatalf("a warning: %d %q %q", code, out, err)
 	}
 

@@ -19,7 +19,8 @@ import (
 
 func (e *env) failoverCommand() *cobra.Command {
 	return group("failover", "Manage database switchovers, failovers and restores",
-		e.failoverStatus(), e.failoverClose(), e.failoverOpen(), e.failoverAcknowledge(), e.failoverAudit(), e.failoverRelease(), e.failoverDurability())
+		e.failoverStatus(), e.failoverRecover(), e.failoverQuestions(), e.failoverAnswer(),
+		e.failoverClose(), e.failoverOpen(), e.failoverAcknowledge(), e.failoverAudit(), e.failoverRelease(), e.failoverDurability())
 }
 
 // failoverState is the state of the database and its witness.
@@ -70,7 +71,7 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 	switch {
 	case c.Standby:
 		s.Broken = "this server is a standby"
-	case water.Incarnation > c.Incarnation && c.Difference == "":
+	case s.superseded():
 		s.Broken = fmt.Sprintf("the witness has incarnation %d, but this database has %d: this is an old primary, or an acknowledgement was not finished",
 			water.Incarnation, c.Incarnation)
 	case c.Difference != "":
@@ -95,6 +96,14 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 // start.
 func (s failoverState) acknowledgeable() bool {
 	return !s.Contract.Standby && (s.Contract.Difference != "" || s.Contract.State == "closed")
+}
+
+// lost reports whether an acknowledgement is pending, and commits may be missing.
+func (s failoverState) lost() bool { return s.Loss != nil && s.Loss.Verdict != contract.LossNone }
+
+// superseded reports whether this is an old primary, or its acknowledgement has reached only the witness.
+func (s failoverState) superseded() bool {
+	return s.Water != nil && s.Water.Incarnation > s.Contract.Incarnation && s.Contract.Difference == ""
 }
 
 func (e *env) failoverStatus() *cobra.Command {
@@ -220,6 +229,7 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 			return err
 		}
 		e.say("the gate is closed and all writes have finished; WAL position %s", c.LSN)
+		e.say("for a move or a major upgrade, keep the number of the last heartbeat: %d", c.Beat.Number)
 		defer e.sayNextStep(ctx, st)
 		return e.printPairs(c, []pair{{"gate", "closed, drained"}, {e.label("WAL position", "log"), c.LSN}, {e.label("heartbeat", "beat"), strconv.FormatInt(c.Beat.Number, 10)}})
 	})
@@ -283,7 +293,7 @@ failover acknowledge".`,
 			if err != nil {
 				return err
 			}
-			if s.Contract.Difference != "" || (s.Water != nil && s.Water.Incarnation > s.Contract.Incarnation) {
+			if s.Contract.Difference != "" || s.superseded() {
 				return fmt.Errorf("%w: %s; see `leasehold failover status`, and acknowledge it", protocol.ErrConflict, s.Broken)
 			}
 			if err := st.SetGate(ctx, "open", e.by()); err != nil {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,17 +11,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/failover/audit"
 	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func (e *env) failoverAcknowledge() *cobra.Command {
-	var fenced, despite, noDispatch bool
+	var a acknowledgement
+	var closedAt int64
 	cmd := &cobra.Command{
 		Use: "acknowledge --fenced --reason REASON", Short: "Accept this server as the primary and resume writes", Example: `  leasehold failover status
-  leasehold failover acknowledge --fenced --no-dispatch --reason "db-1 has no power"`,
+  leasehold failover acknowledge --fenced --reason "db-1 has no power"`,
 		Args: noArgs,
 		Long: `Accept this server as the primary after a failover, a restore or an unrecognized
 restart.
@@ -33,61 +34,45 @@ The command runs doctor, increments the incarnation (in the witness first),
 marks dispatching operations as unknown, ends all leases and raises their
 epochs.
 
-If committed data may be lost, it holds the calls that may have been sent and
-that no idempotency key protects, and prints what waits. Then also give
---no-dispatch, so that nothing is sent until "leasehold failover open".
+If committed data may be lost, use "leasehold failover recover", which includes
+this step. Either holds the calls that may have been sent.
+
+After a planned move, --closed-at takes the heartbeat that "leasehold failover
+close" has printed. It states that nothing has run on any copy of the database
+since, so nothing is held even without a witness.
 
 Exits with code 4 if there is nothing to acknowledge, doctor finds an error, or
 commits are waiting for a missing standby.`,
 	}
 	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
-		switch {
-		case e.reason == "":
-			return usageError{errors.New("--reason must be given")}
-		case !fenced:
-			return usageError{errors.New("--fenced must be given: first make sure that the old primary cannot accept writes")}
+		if err := a.check(e.reason); err != nil {
+			return err
 		}
 		s, w, err := e.failoverState(ctx, st)
 		if err != nil {
 			return err
 		}
+		if s.acknowledgeable() && cmd.Flags().Changed("closed-at") {
+			if *s.Loss, err = contract.AfterPlannedMove(s.Contract, *cmp.Or(s.Water, &store.Beat{}), closedAt); err != nil {
+				return conflictError{fmt.Errorf("--closed-at: %w", err)}
+			}
+		}
 		if err := e.printFailoverState(s); err != nil {
 			return err
 		}
-		if !s.acknowledgeable() {
-			return fmt.Errorf("%w: there is nothing to acknowledge", protocol.ErrConflict)
-		}
-		if s.Contract.Stuck {
-			// The commit would block until it is cancelled, and then be visible only on this
-			// server, with none of the later steps done.
-			return fmt.Errorf("%w: %s", protocol.ErrGateClosed, contract.Stuck)
-		}
-		if err := e.checkLedger(ctx, st); err != nil && !despite {
-			return fmt.Errorf("%w (use --despite-doctor to continue)", err)
-		}
-		lost := s.Loss.Verdict != contract.LossNone
-		if lost {
-			e.nameUnauditable(ctx, st)
-		}
-		next, water, err := contract.Reserve(w, s.Contract.Incarnation)
-		if err != nil {
-			return err
-		}
-		done, err := st.AcknowledgeFailover(ctx, store.Acknowledgement{
-			Seen: s.Contract.Incarnation, Next: next, Lost: lost, Water: water, NoDispatch: noDispatch, By: e.by(),
-		})
+		done, err := e.acknowledge(ctx, st, s, w, a)
 		if err != nil {
 			return err
 		}
 		e.say("started incarnation %d: %d operations marked unknown, %d lease epochs raised, %d operations held", done.Incarnation,
 			done.Doubts, done.Raised, done.Held)
-		if lost {
+		if s.lost() {
 			e.nameHeld(ctx, st)
-			e.say("until the release, these also wait: further calls and undos of unfinished or retried tasks, except plan steps " +
+			e.say("until the recovery releases them, these also wait: further calls and undos of unfinished or retried tasks, except plan steps " +
 				"that an idempotency key protects, and new calls of tools with once_within in every task")
 		}
-		if noDispatch {
-			e.say("nothing is sent until: failover open")
+		if a.noDispatch {
+			e.say("nothing is sent until the gate is opened")
 		}
 		defer e.sayNextStep(ctx, st)
 		return e.printPairs(done, []pair{
@@ -97,10 +82,51 @@ commits are waiting for a missing standby.`,
 			{"held", strconv.FormatInt(done.Held, 10)},
 		})
 	})
-	cmd.Flags().BoolVar(&fenced, "fenced", false, "confirm that the old primary cannot accept writes")
-	cmd.Flags().BoolVar(&despite, "despite-doctor", false, "continue even if doctor finds errors")
-	cmd.Flags().BoolVar(&noDispatch, "no-dispatch", false, `let runs and operators continue, but send nothing until "failover open"`)
+	a.addFlags(cmd)
+	cmd.Flags().BoolVar(&a.noDispatch, "no-dispatch", false, `let runs and operators continue, but send nothing until "failover open"`)
+	cmd.Flags().Int64Var(&closedAt, "closed-at", 0, "confirm that nothing has run since the gate was closed at this heartbeat")
 	return cmd
+}
+
+// acknowledgement has an operator's choices for "failover acknowledge" or "failover recover".
+type acknowledgement struct{ fenced, despiteDoctor, noDispatch, deferSuccess bool }
+
+func (a *acknowledgement) addFlags(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&a.fenced, "fenced", false, "confirm that the old primary cannot accept writes")
+	cmd.Flags().BoolVar(&a.despiteDoctor, "despite-doctor", false, "continue even if doctor finds errors")
+}
+
+func (a *acknowledgement) check(reason string) error {
+	switch {
+	case reason == "":
+		return usageError{errors.New("--reason must be given")}
+	case !a.fenced:
+		return usageError{errors.New("--fenced must be given: first make sure that the old primary cannot accept writes")}
+	}
+	return nil
+}
+
+// acknowledge starts the next incarnation, first in the witness w and then in the database.
+func (e *env) acknowledge(ctx context.Context, st *control.Service, s failoverState, w contract.Witness, a acknowledgement) (store.Acknowledged, error) {
+	if !s.acknowledgeable() {
+		return store.Acknowledged{}, fmt.Errorf("%w: there is nothing to acknowledge", protocol.ErrConflict)
+	}
+	if s.Contract.Stuck {
+		// The commit would block until it is cancelled, and then be visible only on this
+		// server, with none of the later steps done.
+		return store.Acknowledged{}, fmt.Errorf("%w: %s", protocol.ErrGateClosed, contract.Stuck)
+	}
+	if err := e.checkLedger(ctx, st); err != nil && !a.despiteDoctor {
+		return store.Acknowledged{}, fmt.Errorf("%w (use --despite-doctor to continue)", err)
+	}
+	next, water, err := contract.Reserve(w, s.Contract.Incarnation)
+	if err != nil {
+		return store.Acknowledged{}, err
+	}
+	return st.AcknowledgeFailover(ctx, store.Acknowledgement{
+		Seen: s.Contract.Incarnation, Next: next, Lost: s.lost(), Water: water, By: e.by(),
+		NoDispatch: a.noDispatch, LookUp: true, DeferSuccess: a.deferSuccess,
+	})
 }
 
 // nameHeld prints how many operations of each tool wait because of lost history. It follows an action
@@ -117,25 +143,6 @@ func (e *env) nameHeld(ctx context.Context, st *control.Service) {
 	}
 	if failed != nil {
 		e.say("cannot list the held operations: %v", failed)
-	}
-}
-
-// nameUnauditable prints the tools that need a manual comparison with the ledger. This machine may
-// lack their credentials, which must not keep the gate closed.
-func (e *env) nameUnauditable(ctx context.Context, st *control.Service) {
-	reg, err := e.remotes()
-	if err != nil {
-		e.say("cannot audit any tool with this configuration: %v", err)
-		return
-	}
-	found, err := audit.Unauditable(ctx, st, reg)
-	if err := errors.Join(err, reg.Close()); err != nil {
-		e.say("cannot determine which tools support an audit: %v", err)
-	}
-	for _, d := range found {
-		if tool, _ := reg.Get(d.Tool); !tool.Capabilities.Query && tool.Capabilities.RetentionMS == 0 {
-			e.say("%s cannot be audited and needs a manual comparison: it %s", d.Tool, d.Detail)
-		}
 	}
 }
 

@@ -17,6 +17,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
+const defaultAuditPeriod = 24 * time.Hour
+
 func (e *env) failoverAudit() *cobra.Command {
 	var since, wait time.Duration
 	var apply bool
@@ -77,21 +79,23 @@ Exits with code 1 if a listing or a query fails.`,
 			err = e.runAudit(ctx, a, wait)
 		}
 		if err == nil {
-			e.sayStepAfter(ctx, st, apply)
+			e.sayNextStep(ctx, st)
 		}
 		return errors.Join(err, reg.Close())
 	})
-	cmd.Flags().DurationVar(&since, "since", 24*time.Hour, "how far back to list remote records; the default grows to cover an acknowledged loss")
+	cmd.Flags().DurationVar(&since, "since", defaultAuditPeriod, "how far back to list remote records; the default grows to cover an acknowledged loss")
 	cmd.Flags().DurationVar(&wait, "wait", 3*time.Second, "with --apply, how long to wait for runs that make no progress in catching up")
 	cmd.Flags().BoolVar(&apply, "apply", false, "record what the lists and queries prove")
 	return cmd
 }
 
+// auditsInJob is true in the console's pod of the chart. Without its variables, a Go tool could ask another service and find nothing.
+func auditsInJob() bool { return os.Getenv("_LEASEHOLD_AUDIT_IN_JOB") != "" }
+
 // remotes builds the configured tools, with their credentials.
 func (e *env) remotes() (*tools.Registry, error) {
-	// The chart sets this in the console's pod. Without its variables, a Go tool could ask another service and find nothing.
-	if os.Getenv("_LEASEHOLD_AUDIT_IN_JOB") != "" {
-		return nil, usageError{errors.New("this pod lacks the tools' credentials: run deploy/k8s/audit.sh with the flags of failover audit")}
+	if auditsInJob() {
+		return nil, usageError{errors.New("this pod lacks the tools' credentials: give the same flags to deploy/k8s/recover.sh or deploy/k8s/audit.sh")}
 	}
 	cfg, err := e.load("")
 	if err != nil {
@@ -124,6 +128,9 @@ func (e *env) runAudit(ctx context.Context, a *audit.Auditor, wait time.Duration
 	found, err := a.Run(ctx, wait)
 	var rows [][]string
 	for _, d := range found {
+		if e.table() && d.IsWait() {
+			continue // Remedies counts them
+		}
 		rows = append(rows, []string{cmp.Or(string(d.Operation), "-"), d.Tool, d.Verdict, d.Status, d.RemoteID, d.At, d.Detail, string(d.Task), strings.Join(d.Apply, ", ")})
 	}
 	header := []string{"operation", "tool", "verdict", "ledger", "remote id", "at", "detail", "task", "apply"}

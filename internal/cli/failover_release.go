@@ -15,16 +15,15 @@ func (e *env) failoverRelease() *cobra.Command {
 	var tool string
 	var all, despite bool
 	cmd := &cobra.Command{
-		Use: "release (--tool TOOL | --all) --reason REASON", Short: "Release operations held after a failover", Example: `  leasehold failover release --tool payments --reason "compared with their statement"
-  leasehold failover release --all --reason "compared with all remotes"`,
+		Use: "release (--tool TOOL | --all) --reason REASON", Short: "Release operations held after a failover", Example: `  leasehold failover release --tool TOOL --reason "compared with their statement"`,
 		Args: noArgs,
-		Long: `State that the lost history has sent none of the held operations. First apply
-"leasehold failover audit", and resolve the other calls that have happened.
+		Long: `State that the lost history has sent none of the held operations. Unlike
+"leasehold failover answer", this does not show them first. A call whose tool has
+a lookup is still looked up before it is sent, unless --despite-audit is given.
 
 --tool covers one tool's present and future calls, and --all every tool's. An
 operation that needs approval still needs it. A task with an audited effect that
-no operation accounts for stays held: decide its calls with "leasehold
-operation resolve", "approve" or "deny".
+no operation accounts for stays held: see "leasehold failover questions".
 
 It leaves out, and lists, the tasks that are still catching up: those that are
 runnable, have an open call that is not held, or have a held call that is newer
@@ -56,6 +55,6 @@ than the last applied audit. Audit and release again for those.`,
 	})
 	cmd.Flags().StringVar(&tool, "tool", "", "release only this tool's operations")
 	cmd.Flags().BoolVar(&all, "all", false, "release all held operations and stop holding new ones")
-	cmd.Flags().BoolVar(&despite, "despite-audit", false, "also drop audited effects that no operation accounts for, and cover calls that the audit could not look up or that may still be running; these may be repeated")
+	cmd.Flags().BoolVar(&despite, "despite-audit", false, "also drop audited effects that no operation accounts for, cover calls that the audit could not look up or that may still be running, and end the lookups; calls may be repeated")
 	return cmd
 }

@@ -94,6 +94,8 @@ func inspectAdvice(err error, noun string) string {
 		return show + " shows the outcome"
 	case refused && noun == "task":
 		return "" // the refusal of a retry names the flags that work
+	case refused && noun == "failover":
+		return "`leasehold failover questions` shows the current questions"
 	case refused && noun == "operation":
 		return "`leasehold operation show OPERATION` lists the available actions"
 	case refused, errors.Is(err, protocol.ErrConflict):

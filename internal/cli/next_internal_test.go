@@ -73,7 +73,7 @@ func TestReplacedDatabaseAdvisesAnotherDSN(t *testing.T) {
 	s := failoverState{Water: &store.Beat{Incarnation: 2}}
 	s.Contract.Incarnation = 1
 	s.Contract.State = "closed"
-	if step := nextFailoverStep(s, dbquery.Progress{}, false); !strings.Contains(step.first, "DSN") || step.command != nextStatus {
+	if step := nextFailoverStep(s, dbquery.Progress{}); !strings.Contains(step.first, "DSN") || step.command != nextStatus {
 		t.Errorf("the advice is %+v", step)
 	}
 }

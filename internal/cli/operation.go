@@ -12,6 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/failover/audit"
+	"github.com/leasehold/leasehold/internal/tool/resultuse"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -253,7 +254,7 @@ func resultWarning(ctx context.Context, st ledger, d store.Decision) (string, er
 	case direct:
 		return service.CheckResult(ctx, d.OperationID, d.Result)
 	case d.Result == nil:
-		return control.NoResultWarning, nil
+		return resultuse.NoResultWarning, nil
 	}
 	return "", nil
 }

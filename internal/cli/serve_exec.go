@@ -68,7 +68,7 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 	if err := s.configure(ctx); err != nil {
 		return err
 	}
-	if name == "failover audit" { // it calls the tools' lookups
+	if name == "failover audit" || name == "failover recover" { // they call the tools' lookups
 		group := supervisor.NewGroup()
 		defer func() { err = errors.Join(err, stopGroups(ctx, func() {}, group)) }()
 		children := slices.DeleteFunc(s.appChildren(s.Err), func(c supervisor.Child) bool { return c.Name != appTools })
@@ -86,7 +86,7 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 // worksWithoutApp matches the commands that neither call or describe a tool, nor store a new request under its rules.
 var worksWithoutApp = regexp.MustCompile(`^(doctor|top|version|size|(queue|migrate|rollout|archive|console) .*|` +
 	`tool (pause|resume|dismiss)|task (cancel|list|retry|show)|schedule (delete|list|pause|resume|show|trigger)|` +
-	`run (blocked|cancel|continue|list|questions|show|signal|watch)|failover (close|durability|open|status)|` +
+	`run (blocked|cancel|continue|list|questions|show|signal|watch)|failover (close|durability|open|questions|status)|` +
 	`operation (acknowledge|allow-repeat|approve|assign|deny|list|query|resend|resolve|settle|show|snooze))$`)
 
 // optionalImportTimeout ends an import that hangs, as one that connects to a service that is down.

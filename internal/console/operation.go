@@ -225,8 +225,10 @@ func verdictOf(ch tools.Choice, o store.OperationView) verdict {
 		v.Command = "leasehold operation settle " + id + " --external …" + seen
 	case tools.DecideApprove:
 		v.Title, v.Means = "Approve", "Allow this request to be sent once."
-		if o.Hold == "failover" {
+		if control.AwaitsOnlyRecovery(o) && o.ApprovedUntil == nil {
 			v.Title = "It did not happen: send it"
+		} else if o.Hold == "failover" {
+			v.Why = "it is not sent before the recovery has released it too"
 		}
 		v.Command = "leasehold operation approve " + id + " --digest " + o.Digest + " --reason …"
 	case tools.DecideDeny:

@@ -21,6 +21,8 @@ type inboxPage struct {
 
 	Questions      []store.OpenQuestion
 	OlderQuestions string
+	// Recovery is nil unless one is under way.
+	Recovery *control.RecoveryState
 }
 
 // inboxRow is a waiting operation and its urgency.
@@ -52,7 +54,11 @@ func (c *Console) inbox(q *request) error {
 	if err != nil {
 		return err
 	}
-	p.frame.Inbox = len(items) + len(blocked)
+	p.frame.Inbox = 0
+	if items, err = c.addRecovery(q, &p, items); err != nil {
+		return err
+	}
+	p.frame.Inbox += len(items) + len(blocked)
 	view := q.URL.Query().Get("show")
 	if view == "" {
 		p.Blocked = blocked

@@ -20,8 +20,8 @@ type Approval struct {
 	Request json.RawMessage `json:"request"`
 	// Digest identifies Request. Keep it with what you show, and send it with the decision.
 	Digest string `json:"request_digest"`
-	// Holds says why the call waits. "approval" is the ordinary reason. With "intent" or "failover" its
-	// effect may exist already, and an approval accepts that risk.
+	// Holds says why the call waits. "approval" is the ordinary reason. With "intent" its effect may exist
+	// already, and an approval accepts that risk. With "failover" or "lookup" it also waits for a recovery.
 	Holds     []string  `json:"holds" nullable:"false"`
 	CreatedAt time.Time `json:"created_at"`
 }
@@ -32,6 +32,7 @@ func (s *Service) Approvals(ctx context.Context, tool string, p store.Page) (Pag
 	if err != nil {
 		return Page[Approval]{}, err
 	}
+	held.Items = slices.DeleteFunc(held.Items, AwaitsOnlyRecovery)
 	ids := make([]protocol.OperationID, len(held.Items))
 	for i, o := range held.Items {
 		ids[i] = o.OperationID
@@ -58,6 +59,12 @@ func (s *Service) Approvals(ctx context.Context, tool string, p store.Page) (Pag
 		})
 	}
 	return page, nil
+}
+
+// AwaitsOnlyRecovery reports whether a call is held after a loss, and needs no approval. An approver cannot know
+// whether it has happened.
+func AwaitsOnlyRecovery(o store.OperationView) bool {
+	return slices.Contains(o.Holds, "failover") && !slices.Contains(o.Holds, "approval") && !slices.Contains(o.Holds, "intent")
 }
 
 // The kinds of the journal entries that an approval and a denial write.

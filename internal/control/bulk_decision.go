@@ -164,11 +164,16 @@ func (b *BulkDecision) Apply(ctx context.Context, d Decider, items []DecisionIte
 	if err := b.findAwaited(ctx, d); err != nil {
 		return 0, err
 	}
+	return decideBatch(items, func(i int) error { return b.applyTo(ctx, d, items[i]) })
+}
+
+// decideBatch calls decide with each index until the batch's time is over, and sets the outcomes.
+func decideBatch(items []DecisionItem, decide func(i int) error) (int, error) {
 	refusals := []error{protocol.ErrConflict, protocol.ErrTerminal, protocol.ErrNotAllowed, protocol.ErrNotFound, protocol.ErrBusy}
 	began := time.Now()
 	for i := range items {
 		item := &items[i]
-		switch err := b.applyTo(ctx, d, *item); {
+		switch err := decide(i); {
 		case err == nil:
 			item.Outcome = OutcomeDecided
 		case errors.Is(err, protocol.ErrSecondPerson):

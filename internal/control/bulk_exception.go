@@ -22,7 +22,9 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 	}
 	var why string
 	switch {
-	case slices.Contains(o.Holds, "failover") || slices.Contains(o.Holds, "intent"):
+	case slices.Contains(o.Holds, "failover"):
+		return fmt.Errorf("%w: it is held as a possible duplicate: see leasehold failover questions", protocol.ErrNotAllowed)
+	case slices.Contains(o.Holds, "intent"):
 		why = "it is held as a possible duplicate"
 	// Only a hold with a reason of its own is journaled, such as that of a refund of 900 for a charge that became 90.
 	case b.Decision == tools.DecideApprove && slices.ContainsFunc(events, func(e store.OperationEvent) bool { return e.Kind == "hold" }):

@@ -169,9 +169,9 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 	uses, err := s.resultUses(ctx, id)
 	if len(uses) > 0 {
 		happened := &r.Choices[0]
-		happened.ResultFields = uses.fields()
+		happened.ResultFields = uses.Fields()
 		happened.Why = strings.TrimPrefix(happened.Why+"; give the result: "+uses.String(), "; ")
-		r.NeedsResult = slices.ContainsFunc(uses, func(u resultUse) bool { return u.required })
+		r.NeedsResult = uses.NeedResult()
 	}
 	return r, err
 }
@@ -186,6 +186,8 @@ func afterLostHistory(d store.Desk, choices []tools.Choice) []tools.Choice {
 			choices[i] = tools.Choice{Decision: c.Decision, Why: "its run gave it up before it was approved or released"}
 		case c.Decision == tools.DecideResend && slices.Contains(d.Holds, "failover"):
 			choices[i].AcceptDuplicate, choices[i].Why = true, lost+", so a resend can cause a second effect"
+		case c.Decision == tools.DecideApprove && slices.Contains(d.Holds, "failover") && slices.Contains(d.Holds, "approval"):
+			choices[i].Why = lost + ", so the call then still waits for the recovery"
 		// A call whose hold has not started is sent with its key, so its approval repeats nothing.
 		case d.LostHistory && d.Status == protocol.OperationPrepared && (c.Decision != tools.DecideApprove || slices.Contains(d.Holds, "failover")):
 			choices[i].Why = lost + ": choose this only if the remote service does not have the effect"

@@ -32,7 +32,8 @@ type Reconciler struct {
 	claimsDue, leasesDue, unknownDue, clockJumped *trigger
 	schedulesDue                                  *trigger
 	// pollDue wakes the watch before its interval is over.
-	pollDue *trigger
+	pollDue  *trigger
+	recovery *recovery
 }
 
 // New validates cfg against the tools and returns a reconciler. It logs a warning if st lacks
@@ -48,6 +49,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		claimsDue: newTrigger(), leasesDue: newTrigger(), unknownDue: newTrigger(), clockJumped: newTrigger(),
 		schedulesDue: newTrigger(), pollDue: newTrigger(),
 	}
+	r.recovery = newRecovery(r)
 	r.fleet = sending.FleetLimits(reg)
 	if r.store.limiter == nil && len(r.fleet) > 0 {
 		return nil, fmt.Errorf("reconciler: a tool has fleet limits, but the store %T does not implement FleetLimiter", st)
@@ -100,7 +102,13 @@ func (r *Reconciler) Run(ctx context.Context) error {
 		}
 	})
 
+	var claiming sync.WaitGroup
+	if r.store.recovery != nil {
+		claiming.Go(func() { r.recovery.intake(calls).Run(ctx) })
+		helpers.Go(func() { r.recovery.advance(ctx) })
+	}
 	r.intake(calls).Run(ctx)
+	claiming.Wait()
 
 	err := r.drain(background, calls)
 	stop()

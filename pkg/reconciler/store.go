@@ -76,6 +76,12 @@ type PurgeStore interface {
 	SampleStorage(ctx context.Context) error
 }
 
+// lookupStore is optional for a [Store]. Without it, the reconciler leaves a recovery to others.
+type lookupStore interface {
+	dbquery.Database
+	Senders(ctx context.Context, tools []string) *string
+}
+
 // If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
 var _ interface {
 	Store
@@ -83,6 +89,7 @@ var _ interface {
 	FleetLimiter
 	ScheduleStore
 	PurgeStore
+	lookupStore
 	sending.TenantPauser
 	dbquery.Database
 } = (*store.Store)(nil)
@@ -95,6 +102,7 @@ type adaptedStore struct {
 	finder    ToolFinder
 	limiter   FleetLimiter
 	purger    PurgeStore
+	recovery  lookupStore
 	tenants   sending.TenantPauser
 	db        dbquery.Database
 	// missing maps the methods that the store lacks to the feature that needs them.
@@ -118,6 +126,10 @@ func adaptStore(st Store) adaptedStore {
 	s.purger, _ = st.(PurgeStore)
 	if s.purger == nil {
 		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
+	}
+	s.recovery, _ = st.(lookupStore)
+	if s.recovery == nil {
+		s.missing["Pool, Senders"] = "lookups after a restore"
 	}
 	s.db, _ = st.(dbquery.Database)
 	if s.db == nil {

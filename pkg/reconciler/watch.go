@@ -68,6 +68,7 @@ func (r *Reconciler) poll(ctx context.Context) (next time.Duration, err error) {
 	if found.Doubts {
 		r.Hint()
 	}
+	r.recovery.setDue(found.Recovery)
 	next = backoff.Spread(min(r.cfg.WatchEvery, r.cfg.SweepEvery, r.cfg.Poll))
 	if found.Schedule.After(found.At) {
 		next = min(next, found.Schedule.Sub(found.At))

@@ -67,6 +67,11 @@ type Acknowledgement struct {
 	By    Actor
 	// NoDispatch leaves the gate at no_dispatch, so that nothing is sent until an operator opens it.
 	NoDispatch bool
+	// LookUp, with Lost, makes reconcilers look up each write of the surviving tasks before it is sent.
+	LookUp bool
+	// DeferSuccess, with LookUp and NoDispatch, keeps those tasks from succeeding until the gate opens, so that
+	// lost cancellations can be repeated.
+	DeferSuccess bool
 }
 
 // Acknowledged counts what an acknowledgement changed.
@@ -79,7 +84,7 @@ type Acknowledged struct {
 
 // -- name: AcknowledgeFailover
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
-  FROM leasehold.acknowledge_failover_v2($1, $2, $3, $4, $5, $6, $7, $8)`
+  FROM leasehold.acknowledge_failover_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 // AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first
 // fence the old server. The error wraps ErrConflict if another caller was faster or there is
@@ -91,7 +96,7 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 		Doubts, Raised, Held int64
 	}
 	rows, err := query(ctx, s, once("acknowledge the failover", acknowledgeSQL,
-		int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.NoDispatch, a.By.Name, a.By.Reason,
+		int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.NoDispatch, a.By.Name, a.By.Reason, a.LookUp, a.DeferSuccess,
 	).within(bulkTimeout), pgx.RowToStructByPos[row])
 	if err != nil {
 		return Acknowledged{}, err

@@ -18,14 +18,14 @@ func (s *Store) TerminateStuck(ctx context.Context, after time.Duration) (int, e
 }
 
 // -- name: LookForWork
-const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), at, leasehold.next_schedule_due()
+const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), at, leasehold.next_schedule_due(), leasehold.recovery_has_work()
   FROM leasehold.look_for_work($1)`
 
 // LookForWork checks in one round trip which sweeps have work for a reconciler with these tools.
 // The result is advisory: each sweep checks again.
 func (s *Store) LookForWork(ctx context.Context, tools []string) (WorkDue, error) {
 	return queryRow(ctx, s, retried("poll for work", lookForWorkSQL, orEmpty(tools)), func(row pgx.CollectableRow) (w WorkDue, err error) {
-		err = row.Scan(&w.Claims, &w.Leases, &w.Doubts, (*milliseconds)(&w.Silent), &w.At, (*zeronull.Timestamptz)(&w.Schedule))
+		err = row.Scan(&w.Claims, &w.Leases, &w.Doubts, (*milliseconds)(&w.Silent), &w.At, (*zeronull.Timestamptz)(&w.Schedule), &w.Recovery)
 		return w, err
 	})
 }

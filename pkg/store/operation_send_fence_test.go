@@ -73,7 +73,8 @@ func TestEachHoldIsLiftedOnItsOwn(t *testing.T) {
 	b.wantHolds("approval failover", before.ID, after.ID)
 	b.wantHolds("failover intent", second.ID)
 	b.noError(b.operator.ApproveOperation(b.ctx, approvalOf(approved)))
-	b.wantHolds("", approved.ID)
+	b.noError(b.operator.ApproveOperation(b.ctx, approvalOf(approved)))
+	b.wantHolds("failover", approved.ID)
 	amended, err := b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: after.ID, Digest: after.Digest, Request: []byte(`{"n":2}`), Actor: ann})
 	b.noError(err)
 

@@ -277,6 +277,8 @@ type WorkDue struct {
 	At time.Time
 	// Schedule is when the first schedule is due. It is zero if none is active.
 	Schedule time.Time
+	// Recovery reports that a lookup is due after a loss of commits, or that tasks may have caught up.
+	Recovery bool
 }
 
 // WriteOptions are the options of a single protected write.

@@ -165,6 +165,9 @@ func (s *Store) SetSenders(describe func(ctx context.Context, tools []string) *s
 	s.senders = &describe
 }
 
+// Senders calls the function of [Store.SetSenders]. A reconciler needs it for its lookups after a loss.
+func (s *Store) Senders(ctx context.Context, tools []string) *string { return (*s.senders)(ctx, tools) }
+
 // -- name: Ping
 const pingSQL = `SELECT leasehold.gate_state()`
 

@@ -19,8 +19,9 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	_, windowDisputed := findRule(o.Rules, "once_within")
 	switch {
 	case o.Hold == "failover":
-		return cause(store.CauseApproval, "call to "+o.Tool+" may have happened: a failover may have lost the record of a send",
-			"Run leasehold failover status for the next step of the recovery. Approve or deny the call only if the service does not have it. The service may still be working on it: first wait for any time that the audit names.")
+		return cause(store.CauseReview, "call to "+o.Tool+" may have happened: a failover may have lost the record of a send", seeQuestions)
+	case o.Hold == "lookup" && f.Gate == "open" && !o.NeedsApproval:
+		return lookupCause(f, o)
 	case o.Hold == "unwanted":
 		return cause(store.CauseLimit, "call to "+o.Tool+" is stopped by an interrupt or an earlier failed write", "A worker of this release withdraws it. Check that one runs.")
 	case o.Misfit:
@@ -51,7 +52,7 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 		return cause(store.CauseNoProgress, "call to "+o.Tool+" has been in progress for "+age(f.Now, o.Since),
 			"Check the job at the remote service"+orCancel(f))
 	case f.Gate != "open":
-		return cause(store.CausePaused, "the gate stops calls to "+o.Tool, "Open the gate.")
+		return cause(store.CausePaused, "the gate stops calls to "+o.Tool, "leasehold failover status shows how to open the gate.")
 	case unknown && (o.Basis == "not_sent" || o.Basis == "not_executed"):
 		return cause(store.CauseToolDown, "tool "+o.Tool+" is unavailable", retried+" To end its backoff, run leasehold tool resume.")
 	case unknown && o.Describes != "":
@@ -73,6 +74,21 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 			"Resolve the tool's open operations. One that is marked compensated keeps its resource until then (see leasehold operation list --settled).")
 	}
 	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
+}
+
+const seeQuestions = "The inbox and leasehold failover questions show what the recovery needs to know."
+
+// lookupCause covers a call that waits for its lookup after a loss.
+func lookupCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
+	switch due := later(o.Since, o.LookupDueAt); {
+	case f.Now.Sub(due) >= patience:
+		return newCause(store.CauseNoReconciler, due, "no reconciler has looked up the call to "+o.Tool+", whose task has survived a restore or failover",
+			"Start a reconciler of the newest release that has this tool and its data rules.")
+	case due.Sub(o.Since) >= patience:
+		return newCause(store.CauseLimit, o.Since, "call to "+o.Tool+" waits until its service would show a send from before the restore or failover",
+			"Wait for the tool's max_request and settle times.")
+	}
+	return nil
 }
 
 // orCancel ends a sentence of advice. It offers no cancellation of an undo, which would leave the effect in place.

@@ -87,6 +87,9 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CauseQuestion, f.Since, "needs an answer: "+f.Question.Text, "Answer the question.")
 	case f.Blocked != nil:
 		return blockedCause(f)
+	case f.DeferredSuccess && f.Gate != "open":
+		return newCause(store.CausePaused, f.Since, "succeeds once the inputs of the lost period are confirmed",
+			"Cancel it again only if it was cancelled in the lost period. "+seeQuestions)
 	case f.MissingField != "":
 		return newCause(store.CauseNoWorker, f.Since, "no worker whose input type has field "+f.MissingField+" has taken it",
 			"Finish the rollout. Once the worker that wrote the field has stopped, any worker takes the run and drops the field.")

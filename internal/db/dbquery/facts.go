@@ -61,6 +61,8 @@ type RunFacts struct {
 	} `json:"concurrency"`
 	Blocked       *protocol.Mismatch       `json:"blocked"`
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail"`
+	// DeferredSuccess is set if the run has reached its end, and a recovery has parked it.
+	DeferredSuccess bool `json:"deferred_success"`
 	// Rules are the disputed rules of MissingTool.
 	Rules        []RuleSource       `json:"rules"`
 	MissingTool  string             `json:"missing_tool"`
@@ -136,6 +138,8 @@ type OperationFacts struct {
 	} `json:"pause"`
 	// HasSignature is set if its sender tells a function tool which signature the caller knew.
 	HasSignature bool `json:"has_signature"`
+	// LookupDueAt is set if it waits only for its lookup after a loss.
+	LookupDueAt time.Time `json:"lookup_due_at"`
 	// Misfit is set if it is held because its request fits no input schema.
 	Misfit bool `json:"misfit"`
 	// Rules are the tool's disputed rules, and those that may cause the hold "rule".

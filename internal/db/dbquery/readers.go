@@ -28,10 +28,11 @@ const resultReadersSQL = `SELECT * FROM leasehold.result_readers($1)`
 
 // ResultReaders returns the readers of an operation, which need not be registered yet.
 func ResultReaders(ctx context.Context, pool *pgxpool.Pool, id protocol.OperationID) ([]ResultReader, error) {
-	return dbcall.Query(ctx, pool, dbcall.Retried("find the readers of a result", resultReadersSQL, string(id)),
-		func(row pgx.CollectableRow) (r ResultReader, err error) {
-			err = row.Scan(&r.Step, &r.Own, &r.Live, &r.Edition, (*[]byte)(&r.Plan), (*[]byte)(&r.Undo), &r.Fields)
-			Decode(&r.Plan, &r.Undo)
-			return r, err
-		})
+	return dbcall.Query(ctx, pool, dbcall.Retried("find the readers of a result", resultReadersSQL, string(id)), scanResultReader)
+}
+
+func scanResultReader(row pgx.CollectableRow) (r ResultReader, err error) {
+	err = row.Scan(&r.Step, &r.Own, &r.Live, &r.Edition, (*[]byte)(&r.Plan), (*[]byte)(&r.Undo), &r.Fields)
+	Decode(&r.Plan, &r.Undo)
+	return r, err
 }

@@ -42,11 +42,16 @@ type Progress struct {
 	Unfinished bool
 	// Audited is set once an audit has been applied.
 	Audited bool
+	// Confirmed is set once an operator has said that the lost inputs are repeated, or has released all tools.
+	Confirmed bool
+	// Until is the latest acknowledgement.
+	Until time.Time
 }
 
 // -- name: RecoveryProgress
 const progressSQL = `SELECT greatest(l.since, 'epoch'),
-    l.released IS FALSE OR EXISTS (SELECT FROM leasehold.failover_tasks) OR EXISTS (SELECT FROM leasehold.held_by_lost_history()), l.audited_at IS NOT NULL
+    l.released IS FALSE OR EXISTS (SELECT FROM leasehold.failover_tasks) OR EXISTS (SELECT FROM leasehold.held_by_lost_history()), l.audited_at IS NOT NULL,
+    l.confirmed_at IS NOT NULL OR l.released IS TRUE, greatest(l.acknowledged_at, l.last_acknowledged_at, 'epoch')
   FROM (SELECT) one LEFT JOIN leasehold.lost_history l ON true`
 
 // RecoveryProgress reads the progress.
@@ -84,13 +89,15 @@ const heldCallSQL = `SELECT * FROM leasehold.read_held_call($1, $2)`
 // ReadHeldCall returns a zero value if the call is no longer held. reader is a rules.Sender.
 func (d Recovery) ReadHeldCall(ctx context.Context, id protocol.OperationID, reader json.RawMessage) (HeldCall, error) {
 	read := dbcall.Retried("read a held call", heldCallSQL, string(id), string(reader))
-	return first(queryRecovery(ctx, d, read, func(row pgx.CollectableRow) (c HeldCall, err error) {
-		var settleMS int64
-		err = row.Scan(&c.Task, &c.Status, (*[16]byte)(&c.RunID), &c.StepID, &c.Digest, (*[]byte)(&c.Body), (*[]byte)(&c.Capabilities), &c.RemoteID,
-			&c.Fence.Incarnation, &c.Fence.Epoch, &c.FirstSentAt, &settleMS, &c.Fixed, &c.Settled, &c.OtherSender, &c.LacksDataRule)
-		c.SettleLeft = time.Duration(settleMS) * time.Millisecond
-		return c, err
-	}))
+	return first(queryRecovery(ctx, d, read, scanHeldCall))
+}
+
+func scanHeldCall(row pgx.CollectableRow) (c HeldCall, err error) {
+	var settleMS int64
+	err = row.Scan(&c.Task, &c.Status, (*[16]byte)(&c.RunID), &c.StepID, &c.Digest, (*[]byte)(&c.Body), (*[]byte)(&c.Capabilities), &c.RemoteID,
+		&c.Fence.Incarnation, &c.Fence.Epoch, &c.FirstSentAt, &settleMS, &c.Fixed, &c.Settled, &c.OtherSender, &c.LacksDataRule)
+	c.SettleLeft = time.Duration(settleMS) * time.Millisecond
+	return c, err
 }
 
 // PossibleEvent is something that the lost history may have done to a task, besides its held calls.
@@ -106,7 +113,7 @@ type PossibleEvent struct {
 	Undo *PossibleUndo
 }
 
-// PossibleUndo is the call with which a plan would have undone an effect.
+// PossibleUndo is the call with which a compensation would have undone an effect.
 type PossibleUndo struct {
 	ID protocol.OperationID `json:"id"`
 	// Template is its request, with references to Result.
@@ -132,6 +139,24 @@ const recordAuditSQL = `SELECT leasehold.record_audit($1)`
 // RecordAudit notes that an applied audit has shown the held operations. From then on, a release covers no others.
 func (d Recovery) RecordAudit(ctx context.Context, shown []string) error {
 	_, err := queryRecovery(ctx, d, dbcall.Retried("record the audit", recordAuditSQL, shown), pgx.RowTo[int64])
+	return err
+}
+
+// -- name: StartRecovery
+const startRecoverySQL = `SELECT true FROM leasehold.start_recovery(true)`
+
+// StartRecovery turns the lookups on, and keeps tasks from succeeding until the lost inputs are confirmed.
+func (d Recovery) StartRecovery(ctx context.Context) error {
+	_, err := queryRecovery(ctx, d, dbcall.Retried("start the recovery", startRecoverySQL), pgx.RowTo[bool])
+	return err
+}
+
+// -- name: RecordLists
+const recordListsSQL = `SELECT true FROM leasehold.record_lists($1, $2)`
+
+// RecordLists notes the tools whose whole list an audit has applied, and those among them whose lost intents it has restored.
+func (d Recovery) RecordLists(ctx context.Context, listed, cleared []string) error {
+	_, err := queryRecovery(ctx, d, dbcall.Retried("record the lists", recordListsSQL, listed, cleared), pgx.RowTo[bool])
 	return err
 }
 

@@ -1,26 +1,30 @@
 package audit
 
 import (
-	"slices"
+	"fmt"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
-// Remedies says once what the findings of each verdict ask of the operator.
+// IsWait reports whether a finding says only that a task waits for a signal. Every idle task has one.
+func (d *Difference) IsWait() bool { return d.Verdict == auditSignal }
+
+// Remedies has one line for each kind of finding that the recovery's questions do not cover.
 func Remedies(found []*Difference) (lines []string) {
-	const resolve = "leasehold operation resolve ID --happened --remote-id REMOTE --result JSON --reason WHY"
-	const rejected = "the release sends these, but one with status unknown may still need review. If one was rejected and its workflow went on, deny it, so that the next audit shows what followed"
+	counts := map[string]int{}
+	for _, d := range found {
+		if d.Verdict != auditOrphan || d.Task == "" {
+			counts[d.Verdict]++
+		}
+	}
 	for _, remedy := range []struct{ verdict, text string }{
-		{MayHaveHappened, `look for each request ("leasehold operation show ID") at its service, also if its tool has a key. ` +
-			"A model or code from before a deploy may have sent it with other arguments. If it took effect in either form: " + resolve},
-		{auditNotListed, rejected},
-		{auditNotFound, rejected},
-		{auditUndo, "look for this undo at its service. If it is there, first record the task's calls that have happened, and audit again. Cancel the task only if the undo is there and this row stays"},
-		{auditSuccess, "look for the task's later steps at the services before you retry it, or approve its undo"},
-		{auditSignal, "if the task got this signal in the lost period, send it again now; after the release, its next calls would be repeated"},
+		{auditOrphan, "effect(s) belong to lost or purged tasks. Submitting such a task again can repeat them"},
+		{auditUndo, "effect(s) have an undo that cannot be looked up. That matters only if their task was cancelled or had failed in the lost period"},
+		{auditSuccess, "task(s) have failed since the loss. Look for their later steps at the services before you retry them, or let their undos be sent"},
+		{auditSignal, "wait(s) for a signal. Send one again if its task got it in the lost period"},
 	} {
-		if slices.ContainsFunc(found, func(d *Difference) bool { return d.Verdict == remedy.verdict }) {
-			lines = append(lines, remedy.verdict+": "+remedy.text)
+		if n := counts[remedy.verdict]; n > 0 {
+			lines = append(lines, fmt.Sprintf("%s: %d %s", remedy.verdict, n, remedy.text))
 		}
 	}
 	return lines
@@ -42,9 +46,9 @@ func LagAdvice(l dbquery.Lag) string {
 	case "unknown":
 		return "its call has an unknown outcome: resolve it if it needs review"
 	case "found":
-		return "it has an effect that no call accounts for: record, approve or deny its held call, as the service had executed, not got or rejected it"
+		return "it has an effect that no call accounts for: answer the question about its held call"
 	case "undone":
-		return "the service has its undo, so it had failed: deny its held call, or if that has happened, cancel the task and record the call"
+		return "the service has its undo, so it had failed or was cancelled: answer the question about its held call"
 	case "timed_out":
 		return "it has failed after a timeout, race or failed step, but may have succeeded in the lost period: deny its undo if its later steps have happened, and otherwise approve it"
 	case "keyed":

@@ -158,7 +158,7 @@ func nestAt(pointer, value string) json.RawMessage {
 
 // explain sets what --apply does, and what is left to the operator.
 func (d *Difference) explain(v store.EffectVerdict, intentUnknown bool) {
-	d.Task, d.accounted = v.TaskID, v.RecordedAs != ""
+	d.Task, d.accounted, d.lacksIntent = v.TaskID, v.RecordedAs != "", intentUnknown
 	stopsRepeats := v.RestoresIntent || slices.Contains(d.Apply, "stop repeats")
 	d.Apply = nil
 	d.Detail = ""
@@ -175,7 +175,7 @@ func (d *Difference) explain(v store.EffectVerdict, intentUnknown bool) {
 	case d.Verdict == auditHappened && !v.SameCall:
 		d.Verdict, d.Detail = auditCompare, "if the requests are equal: operation resolve --happened"
 	case d.Verdict == auditHappened:
-		d.Detail = "only if the run had failed or was cancelled, cancel it first; operation resolve --happened"
+		d.Detail = "it needs an operator: see failover questions"
 	case d.Verdict == auditOrphan && intentUnknown:
 		d.Detail = "no list.intent: a repeat is sent after the release"
 	}

@@ -54,6 +54,8 @@ type Difference struct {
 	accounted bool          // it needs no row, as when another operation has recorded the effect
 	// held is set once the held operation has been looked up, and pending if that must be repeated.
 	held, pending bool
+	// lacksIntent is set for an effect of a tool with once_within whose intent the list does not give.
+	lacksIntent bool
 	// again is when this audit repeats the query, or zero.
 	again time.Time
 }

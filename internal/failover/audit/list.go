@@ -17,7 +17,7 @@ import (
 
 // readLists compares every tool's list with the ledger.
 func (a *Auditor) readLists(ctx context.Context) {
-	a.found, a.failed = Unauditable(ctx, a.st, a.reg)
+	a.found, a.failed = unauditable(ctx, a.st, a.reg)
 	for _, name := range a.reg.Names() {
 		tool, _ := a.reg.Get(name)
 		lister, ok := tool.Adapter.(tools.Lister)
@@ -36,9 +36,27 @@ func (a *Auditor) readLists(ctx context.Context) {
 	}
 }
 
-// Unauditable returns the tools that cannot be listed from here. It includes tools that have open
+// RecordLists follows an applied audit. It tells the database which lists were read whole, and late enough to show every lost call.
+func (a *Auditor) RecordLists(ctx context.Context) error {
+	var listed, cleared []string
+	for name, whole := range a.listed {
+		tool, _ := a.reg.Get(name)
+		c := tool.Capabilities
+		mayLag := isLong(a.cfg, tool) || c.Settle() > 0
+		if !whole || mayLag && a.began.Before(a.progress.Until.Add(c.MaxRequest()+c.Settle())) {
+			continue
+		}
+		listed = append(listed, name)
+		if c.OnceWithinMS > 0 && !slices.ContainsFunc(a.found, func(d *Difference) bool { return d.Tool == name && d.lacksIntent }) {
+			cleared = append(cleared, name)
+		}
+	}
+	return a.st.RecordLists(ctx, listed, cleared)
+}
+
+// unauditable returns the tools that cannot be listed from here. It includes tools that have open
 // operations but are missing from this configuration, which an audit would otherwise silently skip.
-func Unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) ([]*Difference, error) {
+func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) ([]*Difference, error) {
 	used, failed := st.OpenTools(ctx)
 	names := append(reg.Names(), used...)
 	slices.Sort(names)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
@@ -148,14 +149,25 @@ func (l *lookup) idProvesRequest(ctx context.Context) (bool, error) {
 
 // mayOutlastList reports whether a long call of the lost history may have been running when its tool's list was read.
 func (l *lookup) mayOutlastList() bool {
-	return l.isLong() && l.call.SettleLeft+time.Since(l.began) > 0
+	return isLong(l.cfg, l.tool) && l.call.SettleLeft+time.Since(l.began) > 0
 }
 
 // isLong reports whether the tool's calls can outlast a usual claim. Operators wait for the calls of
 // other tools before they acknowledge a loss.
-func (l *lookup) isLong() bool {
-	ttl := l.cfg.Dispatcher.ClaimTTL
-	return toolcall.ClaimLength(l.tool, ttl, l.cfg.Dispatcher.SendMargin) > ttl
+func isLong(cfg *config.Config, tool tools.Tool) bool {
+	ttl := cfg.Dispatcher.ClaimTTL
+	return toolcall.ClaimLength(tool, ttl, cfg.Dispatcher.SendMargin) > ttl
+}
+
+// InFlightLimit returns how long after the old database has stopped a write may still start, or be running unless it is long.
+func InFlightLimit(cfg *config.Config, reg *tools.Registry) time.Duration {
+	var request time.Duration
+	for _, name := range reg.Names() {
+		if tool, _ := reg.Get(name); !tool.Capabilities.ReadOnly && !isLong(cfg, tool) {
+			request = max(request, tool.Capabilities.MaxRequest())
+		}
+	}
+	return max(cfg.Dispatcher.ClaimTTL, cfg.Reconciler.ClaimTTL) + request
 }
 
 // open prepares the request, unless this configuration could expose its protected fields.
@@ -168,11 +180,7 @@ func (l *lookup) open(tool string, id protocol.OperationID) (err error) {
 	case l.call.LacksDataRule || l.policy != nil && l.tool.Guard == nil:
 		return errors.New("this configuration lacks a data rule or a key of its tool")
 	}
-	c := l.call
-	l.request, err = toolcall.NewRequest(store.ClaimedOperation{
-		Claim: protocol.Claim{OperationID: id}, RunID: c.RunID, StepID: c.StepID, Tool: tool, Digest: c.Digest, Body: c.Body,
-		Capabilities: c.Capabilities, Attempt: 1, FirstSentAt: c.FirstSentAt, RemoteID: c.RemoteID, Fence: c.Fence,
-	})
+	l.request, err = toolcall.LostRequest(tool, id, l.call)
 	if err == nil {
 		l.request, l.protect, err = toolcall.Open(l.tool, l.request)
 	}
@@ -248,7 +256,7 @@ func (l *lookup) query(ctx context.Context) error {
 		l.unsure("the service has rejected a request under its id", false)
 	case outcome.Kind != tools.Absent:
 		l.unsure("its query has failed", true)
-	case l.call.SettleLeft > 0 && (l.call.Fixed || l.isLong()):
+	case l.call.SettleLeft > 0 && (l.call.Fixed || isLong(l.cfg, l.tool)):
 		l.finding.again = time.Now().Add(l.call.SettleLeft)
 		l.unsure(auditAgainAt(l.finding.again), true)
 	case !l.call.Fixed:

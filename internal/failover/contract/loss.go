@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"errors"
 	"fmt"
 	"strconv"
 	"strings"
@@ -73,6 +74,25 @@ func Missing(c store.Contract, highWater store.Beat) Loss {
 		l.Why = fmt.Sprintf("the last acknowledged heartbeat (%d) is present, but commits did not wait for a standby: later commits may be missing", highWater.Number)
 	}
 	return l
+}
+
+// AfterPlannedMove returns the verdict [LossNone] for a database whose gate an operator has closed at heartbeat closedAt.
+// The operator states that nothing has run on any copy since. The error says what contradicts that.
+func AfterPlannedMove(c store.Contract, highWater store.Beat, closedAt int64) (Loss, error) {
+	witnessed := Missing(c, highWater)
+	switch {
+	case !c.Drained:
+		return Loss{}, errors.New("this database was not copied after a finished `failover close`")
+	case c.Beat.Number < closedAt:
+		return Loss{}, errors.New("this database is older than that heartbeat")
+	case c.Beat.Number > closedAt:
+		return Loss{}, errors.New("this database has later heartbeats: a reconciler was running, or the gate was closed again")
+	case witnessed.Verdict == LossCertain:
+		return Loss{}, errors.New("the witness disagrees: " + witnessed.Why)
+	case highWater.Incarnation > c.Incarnation:
+		return Loss{}, errors.New("the witness disagrees: another copy has been acknowledged")
+	}
+	return Loss{Verdict: LossNone, Why: fmt.Sprintf("the gate was closed and drained at heartbeat %d, and an operator states that nothing has run since", closedAt)}, nil
 }
 
 // Position parses an LSN such as 16/B374D848. It returns 0 for invalid input.

@@ -117,6 +117,7 @@ BEGIN
     RAISE EXCEPTION 'gate state must be open, no_dispatch or closed, got %', p_state USING ERRCODE = 'LH003';
   END IF;
   UPDATE database_gate SET state = p_state, reason = p_reason, drained = false, updated_at = clock_timestamp();
+  PERFORM wake_deferred_successes(ARRAY(SELECT f.task_id FROM failover_tasks f)) WHERE p_state = 'open';
   PERFORM write_audit(p_actor, 'gate', NULL, NULL, NULL, p_reason, jsonb_build_object('state', p_state));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_gate TO leasehold_operator;

@@ -1,4 +1,4 @@
--- Effects that "failover audit" has found at a remote service, and that the ledger has lost.
+-- Effects that an audit or a lookup has found at a remote service, and that the ledger has lost.
 --
 -- If the effect's family has survived, the effect is kept in lost_effects. Its operation is marked succeeded, at once or
 -- when the run registers the operation again. Until then the family's other writes are held. An effect of a tool with
@@ -279,28 +279,18 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.judge_effect TO leasehold_operator, leasehold_auditor;
 
--- apply_effect does what judge_effect says, and returns what it has done. It can be repeated.
-CREATE OR REPLACE FUNCTION leasehold.apply_effect(
+-- store_effect does what judge_effect says, and returns what it has done. It can be repeated.
+-- The caller has locked lost_history and the operation.
+CREATE OR REPLACE FUNCTION leasehold.store_effect(
   p_entry jsonb, p_result jsonb, p_actor text, p_reason text,
   OUT effect leasehold.lost_effects, OUT same_call boolean, OUT records boolean, OUT keeps boolean, OUT restores_intent boolean
 )
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
-SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_verdict record;
   v_new     boolean := false;
+  v_family  text[];
 BEGIN
-  PERFORM require_reason(p_reason);
-  PERFORM FROM lost_history FOR UPDATE;  -- excludes a release and another audit
-  IF NOT FOUND THEN
-    RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
-  END IF;
-  -- An intent that is restored under another key would stop no repeat.
-  PERFORM require_field('tools.' || r.tool_name,
-    p_entry -> 'capabilities' ? 'once_within_ms' AND p_entry #> '{capabilities,intent_key}' IS NOT DISTINCT FROM r.required -> 'intent_key',
-    'needs the once_within and intent_key that are in force: see leasehold tool list, and use that configuration or dismiss its report')
-  FROM rules_of(p_entry ->> 'tool_name') r WHERE r.required ? 'once_within_ms';
-  PERFORM lock_bound_operation(p_entry ->> 'operation_id');
   SELECT * INTO v_verdict FROM judge_effect(p_entry, p_result);
   effect := v_verdict.effect;
   effect.actor := p_actor;
@@ -322,13 +312,43 @@ BEGIN
   END IF;
   -- Only a new finding holds the family, so that a second audit revokes no approval.
   IF v_new AND NOT records THEN
-    PERFORM hold_possible_sends(lock_operations(ARRAY(
+    v_family := lock_operations(ARRAY(
       SELECT o.operation_id FROM tool_operations o WHERE o.run_id BETWEEN effect.lineage AND lineage_of(effect.run_id, 'f')
-        AND CASE WHEN o.status IN ('prepared','unknown') THEN (root_task(o.run_id) = effect.root_task) IS NOT FALSE END), 5000), clock_timestamp());
+        AND CASE WHEN o.status IN ('prepared','unknown') THEN (root_task(o.run_id) = effect.root_task) IS NOT FALSE END), 5000);
+    PERFORM hold_possible_sends(v_family, clock_timestamp());
+    -- An operator who has said that a call of this tool was not made did not know of the effect.
+    UPDATE operation_holds h SET answer = NULL WHERE h.operation_id = ANY (v_family) AND h.answer ->> 'answer' = 'stopped'
+      AND (SELECT o.tool_name FROM find_operation(h.operation_id) o) = effect.tool_name;
   END IF;
   IF (v_new AND NOT records) OR restores_intent THEN
     PERFORM write_audit(p_actor, 'lost_effect', effect.root_task, NULL, effect.operation_id, p_reason,
                         jsonb_build_object('tool', effect.tool_name, 'intent_restored', restores_intent));
   END IF;
+END $$;
+
+-- apply_effect is store_effect for an audit.
+CREATE OR REPLACE FUNCTION leasehold.apply_effect(
+  p_entry jsonb, p_result jsonb, p_actor text, p_reason text,
+  OUT effect leasehold.lost_effects, OUT same_call boolean, OUT records boolean, OUT keeps boolean, OUT restores_intent boolean
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+  v record;
+BEGIN
+  PERFORM require_reason(p_reason);
+  PERFORM FROM lost_history FOR UPDATE;  -- excludes a release and another audit
+  IF NOT FOUND THEN
+    RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
+  END IF;
+  -- An intent that is restored under another key would stop no repeat.
+  PERFORM require_field('tools.' || r.tool_name,
+    p_entry -> 'capabilities' ? 'once_within_ms' AND p_entry #> '{capabilities,intent_key}' IS NOT DISTINCT FROM r.required -> 'intent_key',
+    'needs the once_within and intent_key that are in force: see leasehold tool list, and use that configuration or dismiss its report')
+  FROM rules_of(p_entry ->> 'tool_name') r WHERE r.required ? 'once_within_ms';
+  PERFORM lock_bound_operation(p_entry ->> 'operation_id');
+  v := store_effect(p_entry, p_result, p_actor, p_reason);
+  effect := v.effect;
+  SELECT v.same_call, v.records, v.keeps, v.restores_intent INTO same_call, records, keeps, restores_intent;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.apply_effect TO leasehold_operator;

@@ -1,6 +1,6 @@
 -- After a failover or restore that may have lost commits, a call may have been sent although the ledger has no record of
--- it. Every such operation gets the hold 'failover' (operation/hold.sql). The hold lasts until an operator has compared the
--- ledger with the remote services (lost_lookup.sql) and released the operation (lost_release.sql).
+-- it. Every such operation gets the hold 'failover' (operation/hold.sql). The hold lasts until the call is found
+-- (lost_lookup.sql, lost_reconcile.sql), or an operator answers for it (lost_question.sql) or releases it (lost_release.sql).
 
 -- reported_by_tool returns, for each tool, the distinct values of p_member in the rule reports and in p_earlier.
 CREATE OR REPLACE FUNCTION leasehold.reported_by_tool(p_member text, p_earlier jsonb) RETURNS jsonb
@@ -15,9 +15,21 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.next_loss(p_incarnation bigint, p_at timestamptz) RETURNS leasehold.lost_history
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false,
-    reported_by_tool('sender', l.senders), NULL::timestamptz, reported_by_tool('paths', l.paths)
+    reported_by_tool('sender', l.senders), NULL::timestamptz, reported_by_tool('paths', l.paths),
+    p_at, (SELECT x.last_survivor FROM lost_history x), false, NULL::timestamptz, '{}'::text[], '{}'::text[]
   -- Merge with an earlier loss if that is not released, or if a task that its release left out is still live.
   FROM contract_beat b LEFT JOIN lost_history l ON NOT l.released OR EXISTS (SELECT FROM failover_tasks f WHERE task_is_live(f.task_id))
+$$;
+
+-- unfinished_operations lists the prepared operations, and the unknown ones that are due or need review.
+CREATE OR REPLACE FUNCTION leasehold.unfinished_operations() RETURNS text[]
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  -- Each branch matches a partial index.
+  SELECT ARRAY(
+    SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NOT NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.attention IS NOT NULL)
 $$;
 
 -- hold_lost_history records a possible loss, and returns how many operations now wait. The gate is closed.
@@ -25,16 +37,12 @@ CREATE OR REPLACE FUNCTION leasehold.hold_lost_history(p_incarnation bigint, p_a
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_loss lost_history := next_loss(p_incarnation, p_at);
-  -- Each branch matches a partial index.
-  v_open text[] := ARRAY(
-    SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL
-    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NOT NULL
-    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL
-    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.attention IS NOT NULL);
+  v_open text[] := unfinished_operations();
 BEGIN
   -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
   UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
-  UPDATE operation_holds h SET shown = false WHERE h.reason = 'failover' AND h.shown;
+  UPDATE operation_holds h SET shown = false, finding = NULL, answer = NULL WHERE h.reason = 'failover';
+  UPDATE operation_holds h SET due_at = p_at, failures = 0 WHERE h.reason = 'lookup';
   UPDATE failover_tasks f SET left_out = '{}' WHERE f.left_out <> '{}';
   DELETE FROM lost_history;
   INSERT INTO lost_history SELECT (v_loss).*;
@@ -43,6 +51,7 @@ BEGIN
   UNION SELECT r.task_id, p_incarnation, p_at FROM tool_operations o JOIN agent_runs r USING (run_id) WHERE o.operation_id = ANY (v_open)
   ON CONFLICT (task_id) DO UPDATE SET incarnation = p_incarnation, created_at = p_at;
   PERFORM hold_possible_sends(v_open, p_at);
+  PERFORM require_lookups(v_open);
   RETURN (SELECT count(*) FROM held_by_lost_history());
 END $$;
 
@@ -62,7 +71,8 @@ BEGIN
     WHEN p_released THEN NULL
     -- A once_within call is held even in a new task, because a task that was lost entirely may have made the same
     -- call.
-    WHEN lost_in_failover(p.run_id) OR (p.capabilities ? 'once_within_ms' AND NOT v_loss.released) THEN key_protects_until(p, v_loss)
+    WHEN lost_in_failover(p.run_id) OR (p.capabilities ? 'once_within_ms' AND NOT v_loss.released
+      AND NOT v_loss.cleared_tools && ARRAY[p.tool_name, tool_pattern(p.tool_name)]) THEN key_protects_until(p, v_loss)
   END;
 END $$;
 
@@ -143,13 +153,20 @@ $$ SELECT p.status = 'unknown' AND p.settled_at IS NULL AND last_basis(p.operati
 -- This trigger sees every registration. Outside a recovery it makes four lookups for each statement, and
 -- one for each operation while any amendment is stored.
 CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  v_released      boolean;
+  v_last_survivor pg_catalog.uuid;
 BEGIN
-  IF EXISTS (SELECT FROM leasehold.lost_history l WHERE NOT l.released)
+  SELECT l.released, l.last_survivor INTO v_released, v_last_survivor FROM leasehold.lost_history l;
+  IF NOT v_released
      OR EXISTS (SELECT FROM leasehold.failover_tasks)
      OR (EXISTS (SELECT FROM leasehold.lost_effects) AND EXISTS (
        SELECT FROM added a WHERE EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.lineage = leasehold.lineage_of(a.run_id) OFFSET 0))) THEN
     PERFORM leasehold.record_own_effect(a.operation_id) FROM added a;
     PERFORM leasehold.hold_possible_sends(ARRAY(SELECT a.operation_id FROM added a), clock_timestamp());
+  END IF;
+  IF v_last_survivor IS NOT NULL THEN
+    PERFORM leasehold.require_lookups(ARRAY[a.operation_id]) FROM added a WHERE a.run_id <= v_last_survivor;
   END IF;
   IF EXISTS (SELECT FROM leasehold.amended_steps) THEN
     PERFORM leasehold.hold_outdated_request(a.operation_id) FROM added a WHERE EXISTS (
@@ -191,6 +208,18 @@ BEGIN
   VALUES (p.operation_id, p.revision + 1, 'claim', 'prepared', 'dispatching', 'lost history', p.revision + 1, 'unknown', true, p_at);
   PERFORM FROM abandon_claims(ARRAY[p.operation_id], v_until, jsonb_build_object('failover', database_incarnation()), p_at);
   RETURN true;
+END $$;
+
+-- fail_presumed_send fails a locked operation whose only attempt is the one from presume_sent. p_by has the actor and reason.
+CREATE OR REPLACE FUNCTION leasehold.fail_presumed_send(p_id text, p_result jsonb, p_by jsonb, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM lift_holds(p_id, '{failover,lookup}', p_at);
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
+                                 basis, trusted, evidence, created_at)
+  SELECT p_id, o.revision, nextval('operation_evidence_seq'), 'query', 'unknown', 'unknown', c.owner, c.revision, 'not_sent', true, p_by, p_at
+  FROM operation_journal c, find_operation(p_id) o WHERE c.operation_id = p_id AND c.kind = 'claim';
+  PERFORM write_decision(p_id, 'failed_final', NULL, p_result, p_by ->> 'actor', p_by ->> 'reason', p_at);
 END $$;
 
 -- withdraw_possible_sends runs before the prepared operations of runs, or of some steps, are cancelled.

@@ -7,23 +7,45 @@ CREATE OR REPLACE FUNCTION leasehold.looks_elsewhere(p_tool text, p_sender jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT lost_path_differs(p_tool, p_sender, 'call') OR lost_path_differs(p_tool, p_sender, 'query') $$;
 
--- undoes_uncertain_id reports whether p undoes a call that the lost history may have made under another id: an operator
--- has recorded that call, and no audit has found it under its present id. An undo's id is derived from its call's,
--- so a query for p would miss the lost undo.
-CREATE OR REPLACE FUNCTION leasehold.undoes_uncertain_id(p leasehold.tool_operations) RETURNS boolean
+-- recorded_without_id reports whether the lost history may have made a call under another id: an operator has recorded
+-- it, and nothing was found under its present id.
+CREATE OR REPLACE FUNCTION leasehold.recorded_without_id(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-DECLARE
-  v_call_id text := (SELECT s.step ->> 'operation_id' FROM agent_runs r, jsonb_array_elements(r.input -> 'steps') AS s(step)
-                     WHERE r.run_id = p.run_id AND r.workflow = 'compensation' AND s.step ->> 'id' = p.step_id LIMIT 1);
 BEGIN
   RETURN EXISTS (
     SELECT FROM tool_operations o, lost_history l
-    WHERE o.operation_id = v_call_id AND o.resolved_by = 'operator' AND o.registered_incarnation >= l.incarnation
+    WHERE o.operation_id = p_id AND o.resolved_by = 'operator' AND o.registered_incarnation >= l.incarnation
       AND NOT has_fixed_request(o)
-      AND NOT EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = v_call_id AND e.recorded_as = v_call_id));
+      AND NOT EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = p_id AND e.recorded_as = p_id));
 END $$;
 
--- read_held_call returns a call that has the hold 'failover'. p_sender describes the caller's tool (sender.sql).
+-- undoes_uncertain_id reports whether p undoes such a call. An undo's id is derived from its call's, so a query for p
+-- would miss the lost undo.
+CREATE OR REPLACE FUNCTION leasehold.undoes_uncertain_id(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN recorded_without_id((SELECT s.step ->> 'operation_id' FROM agent_runs r, jsonb_array_elements(r.input -> 'steps') AS s(step)
+                              WHERE r.run_id = p.run_id AND r.workflow = 'compensation' AND s.step ->> 'id' = p.step_id LIMIT 1));
+END $$;
+
+-- has_certain_id reports whether the lost history would have made p with the same id and request.
+CREATE OR REPLACE FUNCTION leasehold.has_certain_id(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (p.registered_incarnation < (SELECT l.incarnation FROM lost_history l) OR (has_fixed_request(p) AND NOT undoes_uncertain_id(p))) IS TRUE;
+END $$;
+
+-- lost_sends_end returns from when the service shows a lost send of p. It may still have been running at the latest
+-- acknowledgement. p_sender describes the caller's tool, or is null.
+CREATE OR REPLACE FUNCTION leasehold.lost_sends_end(p leasehold.tool_operations, p_sender jsonb) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT greatest(l.acknowledged_at, l.last_acknowledged_at) FROM lost_history l)
+    + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(p_sender -> 'capabilities', 'settle_ms'))
+    + greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(p_sender -> 'capabilities', 'max_request_ms'));
+END $$;
+
+-- read_held_call returns a call that has the hold 'failover' or 'lookup'. p_sender describes the caller's tool (sender.sql).
 CREATE OR REPLACE FUNCTION leasehold.read_held_call(p_id text, p_sender jsonb) RETURNS TABLE (
   task_id text, status text, run_id uuid, step_id text, request_digest text, request_body jsonb, capabilities jsonb, remote_id text,
   registered_incarnation bigint, registered_epoch bigint, earliest_send timestamptz, settle_left_ms bigint,
@@ -33,14 +55,11 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
   SELECT t.task_id, o.status, o.run_id, o.step_id, o.request_digest, o.request_body, o.capabilities, coalesce(o.remote_id, ''),
          coalesce(o.registered_incarnation, 0), coalesce(o.registered_epoch, 0),
          least(o.first_send_at, greatest(l.since, 'epoch', CASE WHEN (t.created_at < l.acknowledged_at) IS NOT FALSE THEN t.created_at END)),
-         -- A call of the lost history may still have been running at the acknowledgement.
-         coalesce(milliseconds(l.acknowledged_at + capability_ms(o.capabilities, 'settle_ms') - now()
-           + greatest(capability_ms(o.capabilities, 'max_request_ms'), capability_ms(p_sender -> 'capabilities', 'max_request_ms'))), 0),
-         (o.registered_incarnation < l.incarnation OR (has_fixed_request(o) AND NOT undoes_uncertain_id(o))) IS TRUE,
+         coalesce(milliseconds(lost_sends_end(o, p_sender) - now()), 0), has_certain_id(o),
          o.settled_at IS NOT NULL, looks_elsewhere(o.tool_name, p_sender),
          EXISTS (SELECT FROM rules_of(o.tool_name) r WHERE lacks_data_rule(p_sender, r.rules))
   FROM tool_operations o JOIN agent_tasks t ON t.task_id = root_task(o.run_id) LEFT JOIN lost_history l ON true
-  WHERE o.operation_id = p_id AND has_hold(p_id, 'failover')
+  WHERE o.operation_id = p_id AND (has_hold(p_id, 'failover') OR has_hold(p_id, 'lookup'))
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_held_call TO leasehold_operator, leasehold_auditor;
 
@@ -62,9 +81,10 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
     SELECT 'undo', s.call ->> 'tool', s.operation_id, (
       SELECT jsonb_build_object(
         'id', operation_id_of(t.tenant_id, compensation_run_id(t.active_run_id), undo_step_id(s.operation_id, s.step_id), 1),
-        'template', s.call -> 'request', 'result', o.result, 'acknowledged_at', l.acknowledged_at, 'earliest_send', greatest(l.since, least(t.created_at, l.acknowledged_at)))
+        'template', s.call -> 'request', 'result', o.result, 'acknowledged_at', greatest(l.acknowledged_at, l.last_acknowledged_at),
+        'earliest_send', greatest(l.since, least(t.created_at, l.acknowledged_at)))
       FROM find_operation(s.operation_id) o, lost_history l, for_tool(p_senders, s.call ->> 'tool') AS own(sender)
-      WHERE t.workflow = 'plan' AND t.created_at < l.acknowledged_at AND NOT looks_elsewhere(s.call ->> 'tool', own.sender)
+      WHERE t.created_at < l.acknowledged_at AND NOT recorded_without_id(s.operation_id) AND NOT looks_elsewhere(s.call ->> 'tool', own.sender)
         AND NOT EXISTS (SELECT FROM rules_of(s.call ->> 'tool') r WHERE lacks_data_rule(own.sender, r.rules)))
     FROM effect_states(t.task_id, NULL, 'succeeded', false) s WHERE task_is_live(t.task_id) AND s.state = 'standing' AND s.call IS NOT NULL
     UNION ALL

@@ -107,7 +107,7 @@ BEGIN
     WHEN p.attention IS NOT NULL THEN 'unknown'
     WHEN needs_approval(p, now()) THEN 'approval'
     WHEN gate_state() <> 'open' THEN 'gate'
-    WHEN p.hold IS NOT NULL OR is_paused(p, now()) THEN 'stuck'
+    WHEN p.hold <> 'lookup' OR is_paused(p, now()) THEN 'stuck'
     ELSE 'sending' END;
 END $$;
 
@@ -128,7 +128,8 @@ BEGIN
     WHEN p.updated_at > v_loss.audited_at AND EXISTS (SELECT FROM awaited_signals(p.run_id)) THEN 'unaudited'
     -- The run has started a timer since the loss. If that is shorter than the lost period, the lost history may have
     -- seen it end, and made the calls that follow.
-    WHEN p.updated_at >= v_loss.acknowledged_at AND v_loss.since + (v_due - now()) < v_loss.acknowledged_at THEN 'timer' END;
+    WHEN p.updated_at >= v_loss.acknowledged_at AND v_loss.since + (v_due - now()) < greatest(v_loss.acknowledged_at, v_loss.last_acknowledged_at)
+      THEN 'timer' END;
 END $$;
 
 -- lagging_families lists the root tasks whose future calls a release of p_tool does not cover, each with its main reason.
@@ -179,7 +180,7 @@ GRANT EXECUTE ON FUNCTION leasehold.lagging_families TO leasehold_operator, leas
 
 -- release_failover_holds_v3 records an operator's statement that the lost history has sent no call of
 -- p_tool, or of any tool if that is empty, other than those that are recorded or that an audit has found.
--- p_despite_audit drops those findings too. released counts the operations whose wait it has ended.
+-- p_despite_audit drops those findings and the lookups. released counts the operations whose wait it has ended.
 -- left_out has the first rows of lagging_families, and lagging counts them all.
 CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v3(
   p_tool text, p_despite_audit boolean, p_actor text, p_reason text, OUT released bigint, OUT lagging bigint, OUT left_out jsonb
@@ -210,7 +211,8 @@ BEGIN
   PERFORM require_reason(p_reason);
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
-  UPDATE lost_history l SET released = l.released OR p_tool = '', released_tools = array_remove(l.released_tools, p_tool) || p_tool;
+  UPDATE lost_history l SET released = l.released OR p_tool = '', defers_success = l.defers_success AND p_tool <> '',
+                            released_tools = array_remove(l.released_tools, p_tool) || p_tool;
   -- Only the first release of a tool marks families as left out. A later one must not hold a family again that the
   -- first has covered, just because it is running now.
   INSERT INTO failover_tasks AS t (task_id, incarnation, left_out)
@@ -233,20 +235,26 @@ BEGIN
       DELETE FROM operation_holds h WHERE h.operation_id = v_op.operation_id AND h.reason = 'failover';
     ELSIF failover_hold_start(v_op, true) IS NULL THEN
       v_count := v_count + ('failover' = ANY (holds_of(v_op.operation_id)))::integer;
-      PERFORM release_operation(v_op, p_actor, p_reason, clock_timestamp());
+      PERFORM release_operation(v_op, jsonb_build_object('actor', p_actor, 'reason', p_reason), clock_timestamp());
     END IF;
   END LOOP;
+  IF p_despite_audit THEN
+    UPDATE lost_history SET last_survivor = NULL WHERE p_tool = '';
+    PERFORM end_lookup(unnest(lock_operations(ARRAY(
+      SELECT o.operation_id FROM operation_holds h, find_operation(h.operation_id) o
+      WHERE h.reason = 'lookup' AND p_tool IN ('', o.tool_name, tool_pattern(o.tool_name))), 5000)));
+  END IF;
   PERFORM write_audit(p_actor, 'release', NULL, NULL, NULL, p_reason, jsonb_build_object(
     'tool', p_tool, 'operations', v_count, 'despite_audit', p_despite_audit, 'left_out', coalesce(cardinality(p_lagging), 0)));
   RETURN v_count;
 END $$;
 
--- release_operation treats a locked operation as one that the lost history has not sent.
-CREATE OR REPLACE FUNCTION leasehold.release_operation(p leasehold.tool_operations, p_actor text, p_reason text, p_at timestamptz)
+-- release_operation treats a locked operation as one that the lost history has not sent. p_by has the actor and reason.
+CREATE OR REPLACE FUNCTION leasehold.release_operation(p leasehold.tool_operations, p_by jsonb, p_at timestamptz)
 RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_by jsonb := jsonb_build_object('actor', p_actor, 'reason', p_reason, 'released', 'failover');
+  v_by jsonb := p_by || '{"released":"failover"}';
 BEGIN
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   SELECT p.operation_id, p.revision, nextval('operation_evidence_seq'), 'approval', p.status, v_by, p_at
@@ -256,13 +264,7 @@ BEGIN
     UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(p_at, o.reconcile_until)
     WHERE o.operation_id = p.operation_id AND o.next_attempt_at IS NULL AND awaits_resend(p);
   ELSIF NOT has_flag(p, 'second_person') AND NOT seen_succeeded(p.operation_id) AND p.settled_at IS NULL THEN
-    -- The operation's only attempt is the one from presume_sent. Record that attempt as not sent.
-    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
-                                   basis, trusted, evidence, created_at)
-    SELECT p.operation_id, p.revision, nextval('operation_evidence_seq'), 'query', 'unknown', 'unknown', c.owner, c.revision,
-           'not_sent', true, v_by, p_at
-    FROM operation_journal c WHERE c.operation_id = p.operation_id AND c.kind = 'claim';
-    PERFORM write_decision(p.operation_id, 'failed_final', NULL, NULL, p_actor, p_reason, p_at);
+    PERFORM fail_presumed_send(p.operation_id, NULL, v_by, p_at);
   END IF;
 END $$;
 
@@ -273,8 +275,9 @@ LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off 
 DECLARE
   v_task text;
 BEGIN
-  IF EXISTS (SELECT FROM lost_history l WHERE l.audited_at >= NEW.created_at AND EXISTS (
-      SELECT FROM operation_journal j WHERE j.operation_id = NEW.operation_id AND j.evidence @> '{"released":"failover"}')) THEN
+  IF EXISTS (SELECT FROM lost_history l WHERE EXISTS (
+      SELECT FROM operation_journal j WHERE j.operation_id = NEW.operation_id AND j.evidence @> '{"released":"failover"}'
+        AND (l.audited_at >= NEW.created_at OR j.evidence ->> 'answer' = 'stopped'))) THEN
     v_task := run_task(NEW.run_id);
     INSERT INTO failover_tasks (task_id, incarnation, left_out)
     SELECT DISTINCT t.id, l.incarnation, l.released_tools

@@ -78,8 +78,13 @@ BEGIN
 
   IF p_approve THEN
     v_until := v_at + p_valid_ms * interval '1 millisecond';
-    -- A hold that has not started was not shown to the operator.
-    PERFORM lift_holds(p_id, ARRAY(SELECT unnest(holds_of(p_id)) INTERSECT SELECT unnest('{approval,intent,failover}'::text[])), v_at);
+    -- An approver who repeats a lost approval does not know whether the call was sent. So only the approval of a call that
+    -- needs none says that it was not. A hold that has not started was not shown to the operator.
+    IF holds_of(p_id) && '{approval,intent}' OR v_op.approved_until IS NOT NULL THEN
+      PERFORM lift_holds(p_id, '{approval,intent}', v_at);
+    ELSIF 'failover' = ANY (holds_of(p_id)) THEN
+      PERFORM lift_holds(p_id, '{failover}', v_at);
+    END IF;
     UPDATE tool_operations o SET approved_until = v_until, updated_at = v_at WHERE o.operation_id = p_id;
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
     VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'approval', 'prepared',

@@ -5,8 +5,9 @@
 --   intent     its task has the same intent open             an approval
 --   repeat     it waits for its turn under once_within       decide_repeat
 --   rule       its request lacks a key, or fits no schema    lift_rule_holds
---   failover   a lost history may have sent it               a release or an approval
+--   failover   a lost history may have sent it               an answer or a release
 --   withdrawn  it has that hold, and its run has given it up nothing
+--   lookup     its family has survived a loss                record_lookup
 --   unwanted   it is interrupted, or follows a failed write  nothing; its agent cancels it
 --
 -- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes
@@ -73,7 +74,7 @@ CREATE OR REPLACE FUNCTION leasehold.show_hold(p_id text, p_at timestamptz) RETU
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_hold text := (SELECT h.reason FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at = '-infinity'
-                  ORDER BY array_position('{repeat,failover,approval,intent,rule}', h.reason) LIMIT 1);
+                  ORDER BY array_position('{repeat,failover,approval,intent,rule,unwanted,lookup}', h.reason) LIMIT 1);
 BEGIN
   UPDATE tool_operations o SET hold = v_hold, updated_at = coalesce(p_at, o.updated_at)
   WHERE o.operation_id = p_id AND o.status IS NOT DISTINCT FROM 'prepared' AND o.hold IS DISTINCT FROM v_hold;

@@ -40,8 +40,21 @@ DECLARE
   v_locked     text[] := '{}';  -- operations
   v_waits      open_wait[];
   v_refused    refusal[];
+  v_deferred   record;
 BEGIN
   PERFORM check_batch(p_run, p_ttl_ms);
+
+  -- During a recovery, a success can become a park (cluster/lost_confirm.sql). Either ends the worker's lease.
+  IF 'complete' = ANY (p_kind) THEN
+    FOR v_deferred IN
+      SELECT i, d.ms FROM generate_subscripts(p_run, 1) i, success_delay_ms(p_run[i]) AS d(ms)
+      WHERE (SELECT l.defers_success FROM lost_history l) AND entry_action(p_kind[i], p_step[i]) = 'complete' AND d.ms IS NOT NULL
+    LOOP
+      p_kind[v_deferred.i] := 'park';
+      p_payload[v_deferred.i] := '{"deferred_success":true}';
+      p_delay_ms[v_deferred.i] := v_deferred.ms;
+    END LOOP;
+  END IF;
 
   -- Lock leases, runs and operations. Then read the clock.
   v_writes := lock_writes(p_run, p_owner, p_epoch, p_expected, p_call, p_kind, p_step, p_ttl_ms, p_delay_ms,

@@ -122,6 +122,7 @@ BEGIN
       -- has queued for an hour would make a new pause look an hour old.
       'since', greatest(o.since, CASE WHEN o.status = 'prepared' AND o.hold IS NULL AND NOT o.needs_approval THEN
                  CASE WHEN p.resumed OR p.until + interval '5 seconds' < now() THEN p.until ELSE p.since END END),
+      'lookup_due_at', (SELECT h.due_at FROM operation_holds h WHERE o.hold = 'lookup' AND h.operation_id = o.operation_id AND h.reason = 'lookup'),
       'misfit', o.hold = 'rule' AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = o.operation_id AND h.misfits IS NOT NULL),
       'rules', (SELECT jsonb_agg(s) FROM rule_sources(o.tool_name, CASE o.hold
                   WHEN 'rule' THEN '{checks_input,intent_key,intent_sealing,resource_key}'::text[] ELSE '{}' END) s),

@@ -60,7 +60,7 @@ func attempts() []mutant {
 		},
 		{
 			"long call: lost query", "an audit finds nothing while a lost call runs",
-			sql("migrations/functions/cluster/lost_lookup.sql", "read_held_call", "+ greatest(", "+ least("), audit,
+			sql("migrations/functions/cluster/lost_lookup.sql", "lost_sends_end", "greatest(capability_ms(p.capabilities, 'max_", "least(capability_ms(p.capabilities, 'max_"), audit,
 		},
 		{"long call: lost list", "an audit lists nothing while a lost call runs", code("internal/failover/audit/lookup.go", "&& l.mayOutlastList()", "&& false"), audit},
 		{

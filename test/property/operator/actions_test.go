@@ -59,6 +59,7 @@ var jobActions = map[string]jobAction{
 
 	// An operator who only follows advice has these.
 	"attend":           {0, (*activeJob).attend},
+	"approve-listed":   {0, (*activeJob).approveListed},
 	"submit-again":     {0, (*activeJob).submitAgain},
 	"retry-as-advised": {0, (*activeJob).retryAsAdvised},
 
@@ -76,6 +77,7 @@ var siteActions = map[string]func(*trial, string){
 	"backup":     func(t *trial, _ string) { t.takeBackup() },
 	"restore":    func(t *trial, when string) { t.restore(when == "late") },
 	"promote":    func(t *trial, _ string) { t.promote() },
+	"hurry":      func(t *trial, _ string) { t.hurry() },
 	"roll":       (*trial).roll,
 	"dismiss":    func(t *trial, _ string) { t.dismiss() },
 	"change":     (*trial).change,

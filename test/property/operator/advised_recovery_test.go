@@ -5,13 +5,17 @@ package operator_test
 import (
 	"regexp"
 	"slices"
-	"strings"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 var printedNext = regexp.MustCompile(`(?m)^next: (leasehold failover .*)$`)
 
-// earlierRunbook has the commands of the releases that print no next step.
-var earlierRunbook = []string{"audit", "acknowledge --fenced --no-dispatch", "audit --apply", "audit --apply", "open", "release --all"}
+// noWait shortens "failover recover". The service ends a call with its connection, and rest does the other waiting.
+var noWait = []string{"--stopped-for=1h", "--wait=0"}
 
 // finding is a row of an audit.
 type finding struct {
@@ -21,109 +25,147 @@ type finding struct {
 	Apply                 []string
 }
 
-// recoverAsAdvised runs each next step that is printed, and does what the runbook says about each finding.
-func (t *trial) recoverAsAdvised(auditFlags ...string) {
-	const maxSteps, stepsBeforeRolloutEnds = 100, 5
+func (t *trial) questions() control.RecoveryState {
+	return fromJSON[control.RecoveryState](t.must("failover questions"))
+}
+
+// recoverAsAdvised runs the command that is printed, repeats the lost inputs, and answers each question truthfully.
+func (t *trial) recoverAsAdvised() {
+	t.startRecovery()
+	t.finishRecovery()
+}
+
+func (t *trial) startRecovery() {
+	t.paste(printedNext.FindStringSubmatch(t.command("failover status").Errors)[1], noWait...).Must(t.T)
+	t.startRoles()
+	t.applyPause(wholeQueue, false)
+}
+
+func (t *trial) finishRecovery() {
+	const stepsBeforeRolloutEnds = 5
 	t.recovering = true
 	defer func() { t.recovering = false }()
-	result := t.paste("leasehold failover status")
-	if !printedNext.MatchString(result.Errors) {
-		for _, step := range earlierRunbook {
-			t.takeStep("leasehold failover " + step)
-		}
-		return
-	}
-	said := result.Errors
-	for step := range maxSteps {
+	step, progressed := 0, time.Now()
+	t.Within(lab.Limit, 100*time.Millisecond, "the recovery ends", func() bool {
+		step++
 		if step == stepsBeforeRolloutEnds {
 			t.finishChange()
 		}
-		next := printedNext.FindStringSubmatch(said)
-		if next == nil {
-			return
-		}
-		said = t.takeStep(next[1], auditFlags...)
-	}
-	t.T.Fatalf("the recovery does not end: %s\n%s", said, t.must("failover audit"))
-}
-
-// takeStep returns what the command has said.
-func (t *trial) takeStep(line string, auditFlags ...string) string {
-	applies := strings.Contains(line, "--apply")
-	if !applies {
-		auditFlags = nil
-	}
-	if strings.Contains(line, " release ") {
-		t.note("release")
-	}
-	result := t.paste(line, auditFlags...)
-	out := result.Must(t.T)
-	switch {
-	case strings.Contains(line, " acknowledge "):
-		t.startRoles()
-		t.applyPause(wholeQueue, false)
-	case applies:
-		t.read()
-		findings := fromJSON[[]finding](out)
-		for _, j := range t.jobs {
-			j.heed(findings)
-		}
 		t.rest()
-	}
-	return result.Errors
-}
-
-// heed takes the next step of the runbook for one job.
-func (j *activeJob) heed(all []finding) {
-	if retry, lost := find(j.lost, isRetry); lost {
-		j.lost = nil
-		j.history.setSuperseded(j.name, false)
-		retry.recovery = true
-		retry.lostAt = 0
-		j.history.attempt(retry, func() bool { return j.paste(retry.command).Code == 0 })
-		return
-	}
-	findings := filter(all, func(f finding) bool {
-		return jobOf(f.Operation) == j.name || slices.ContainsFunc(j.runs, func(r run) bool { return r.Task == f.Task })
+		state := t.questions()
+		t.read()
+		if t.answerQuestions(state) || len(filter(t.jobs, (*activeJob).repeatInputs)) > 0 || state.Pending == 0 && t.confirmInputs(state) {
+			progressed = time.Now()
+		} else if time.Since(progressed) > 2*patience {
+			for _, j := range filter(t.jobs, func(j *activeJob) bool { return !j.ended() }) {
+				t.T.Logf("%s", j.describe())
+			}
+			t.T.Fatalf("the recovery does not end: %s", toJSON(state))
+		}
+		return state.Finished
 	})
-	// The runbook of earlier releases says to look up the held calls of an unauditable tool.
-	for _, o := range filter(j.operations, func(o operation) bool { return j.programs.Prebuilt && o.heldForLoss() }) {
-		findings = append(findings, finding{Verdict: "may have happened", Operation: o.ID})
-	}
-	_ = len(filter(findings, j.heedCall)) > 0 || slices.ContainsFunc(findings, j.heedTask) || j.attend() || slices.ContainsFunc(findings, j.heedLeftover)
 }
 
-// heedCall records a held call that has happened, and denies one that was rejected or denied.
-func (j *activeJob) heedCall(f finding) bool {
-	o, held := find(j.operations, func(o operation) bool { return o.ID == f.Operation && o.heldForLoss() })
-	if !held || f.Verdict == "catching up" {
-		return false
+func (t *trial) confirmInputs(state control.RecoveryState) bool {
+	q, asked := find(state.Questions, control.RecoveryQuestion.IsConfirmation)
+	if asked {
+		t.note("release")
+		t.must("failover answer", q.ID, "repeated", "--wait=0")
 	}
-	lostFailure := func(e event) bool {
+	return asked
+}
+
+// repeatInputs repeats one lost input, or attends to the job's entries in the inbox.
+func (j *activeJob) repeatInputs() bool {
+	if retry, lost := find(j.lost, isRetry); lost {
+		j.setLost(nil)
+		retry.recovery, retry.lostAt = true, 0
+		j.history.attempt(retry, func() bool { return j.paste(retry.command).Code == 0 })
+		return true
+	}
+	signalled := slices.ContainsFunc(j.events(), func(e event) bool { return e.is("signal") && e.lostAt > 0 })
+	return signalled && j.signal() || j.attend() || j.cancelBlocked()
+}
+
+// answerQuestions gives one answer to each question, for all subjects to which it applies.
+func (t *trial) answerQuestions(state control.RecoveryState) bool {
+	return len(filter(state.Questions, func(q control.RecoveryQuestion) bool {
+		first, ok := find(q.Subjects, func(s dbquery.Subject) bool { return t.truthAbout(s) != "" })
+		if !ok {
+			return false
+		}
+		answer := t.truthAbout(first)
+		if answer == underAnotherID {
+			j, o := t.callOf(first)
+			return j.lookUp(o)
+		}
+		return t.answer(q, answer, filter(q.Subjects, func(s dbquery.Subject) bool { return t.truthAbout(s) == answer }))
+	})) > 0
+}
+
+// underAnotherID is no answer: such a call is recorded on its own page, with its effect's remote id.
+const underAnotherID = "under another id"
+
+func (t *trial) callOf(s dbquery.Subject) (*activeJob, operation) {
+	j := t.job(jobOf(s.ID))
+	o, _ := find(j.operations, func(o operation) bool { return o.ID == s.ID })
+	return j, o
+}
+
+// truthAbout returns the answer that the service's log supports, or "".
+func (t *trial) truthAbout(s dbquery.Subject) string {
+	if s.Kind == dbquery.SubjectInputs || len(s.Answers) == 0 {
+		return ""
+	}
+	// The last answer is the one for something that has not happened.
+	unsent := s.Answers[len(s.Answers)-1]
+	if s.Kind != dbquery.SubjectCall {
+		return unsent
+	}
+	j, o := t.callOf(s)
+	effect, happened := j.effectOf(o)
+	failed := slices.ContainsFunc(j.events(), func(e event) bool {
 		return e.lostAt > 0 && (e.kind == rejected || e.is("deny")) && e.request == o.Request && e.tool == o.Tool
+	})
+	switch {
+	case !o.open():
+		return ""
+	case happened && effect.operation != o.ID:
+		return underAnotherID
+	case !failed && j.Slow && slices.Contains(s.Answers, "send"): // some operators do not look
+		return "send"
+	case happened:
+		return "happened"
+	case failed && slices.Contains(s.Answers, "refused"), j.idIsTaken(o) && tools[o.Tool].retention > 0:
+		return "refused"
+	case unsent == "happened":
+		return ""
 	}
-	// A call that was not found needs no search, unless a model may have given it another id.
-	absent := (f.Verdict == "not listed" || f.Verdict == "not found") && j.Kind != agentJob
-	return !absent && j.lookUp(o) || slices.ContainsFunc(j.events(), lostFailure) && j.deny(o)
+	return unsent
 }
 
-func (j *activeJob) heedTask(f finding) bool {
-	switch f.Verdict {
-	case "may be signalled":
-		return slices.ContainsFunc(j.events(), func(e event) bool { return e.is("signal") && e.lostAt > 0 }) && j.signal()
-	case "may be undone":
-		o, _ := find(j.operations, func(o operation) bool { return o.ID == f.Operation })
-		undone := slices.ContainsFunc(j.events(), func(e event) bool { return e.kind == executed && o.RemoteID != "" && e.request.Undoes == o.RemoteID })
-		return undone && j.actOnTask("cancel", f.Task)
+// answer gives an answer, and adds it to the history. It reports whether all subjects were decided.
+func (t *trial) answer(q control.RecoveryQuestion, answer string, subjects []dbquery.Subject) bool {
+	args := []string{q.ID, answer, "--wait=0"}
+	results := map[string]record{}
+	for _, s := range subjects {
+		args = append(args, "--only", s.ID)
+		if s.Kind != dbquery.SubjectCall {
+			continue
+		}
+		j, o := t.callOf(s)
+		e := about(answer, o)
+		e.kind, e.job, e.recovery = acted, j.name, true
+		switch effect, _ := j.effectOf(o); answer {
+		case "happened":
+			e.verb, e.effect = "confirm", effect.effect
+			if !s.HasResult {
+				results[s.ID] = recordOf(effect)
+			}
+		case "refused":
+			e.verb = "deny"
+		}
+		t.history.add(e)
 	}
-	return false
-}
-
-// heedLeftover decides a call that stays held because its task has an effect that no call accounts for.
-func (j *activeJob) heedLeftover(f finding) bool {
-	o, held := find(j.operations, func(o operation) bool { return o.ID == f.Operation && o.needsApproval() })
-	if held && strings.Contains(f.Detail, "deny its held call, or if") {
-		return j.lookUp(o) || j.deny(o)
-	}
-	return held && f.Verdict == "catching up" && strings.Contains(f.Detail, "record, approve or deny") && (j.lookUp(o) || j.approveOrDeny(o))
+	return t.command("failover answer", append(args, "--results", toJSON(results))...).Code == 0
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
 
-var advisedVerbs = []string{"attend", "retry-as-advised", "submit-again"}
+var advisedVerbs = []string{"attend", "approve-listed", "retry-as-advised", "submit-again"}
 
 // generateAdvised returns a scenario for an operator who only follows advice.
 func generateAdvised(seed uint64) scenario {

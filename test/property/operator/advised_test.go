@@ -26,11 +26,16 @@ var (
 // paste runs a command line that the product has printed.
 func (t *trial) paste(line string, more ...string) lab.CommandResult {
 	t.pasted = append(t.pasted, line)
+	words := splitCommand(line)
+	return t.command(words[1]+" "+words[2], append(words[3:], more...)...)
+}
+
+func splitCommand(line string) []string {
 	words := shellWords.FindAllString(line, -1)
 	for i, word := range words {
 		words[i] = strings.Trim(word, "'")
 	}
-	return t.command(words[1]+" "+words[2], append(words[3:], more...)...)
+	return words
 }
 
 // attend decides one entry of the inbox.
@@ -41,10 +46,10 @@ func (j *activeJob) attend() bool {
 			return j.point == nil && j.giveUpAgain(o)
 		case o.Hold == "rule":
 			return j.addRequiredField(o)
+		case o.heldForLoss() && j.recovers:
+			return slices.Contains(o.Holds, "approval") && j.approveOrDeny(o) || !j.recovering && j.answerQuestions(j.questions())
 		case o.needsReview():
 			return j.lookUp(o) || j.deny(o)
-		case o.heldForLoss() && j.recovering:
-			return false // the audit shows it
 		case o.needsApproval():
 			return o.heldForLoss() && j.lookUp(o) || j.approveOrDeny(o)
 		}

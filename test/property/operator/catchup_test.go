@@ -59,6 +59,12 @@ func (j *activeJob) reapplyEarly() bool {
 	}
 	next := j.lost[i]
 	next.task = j.counterpart(next.task)
+	// A root task waits for its cancellation, so its calls are recorded first. If its own undo were still open,
+	// the cancellation would start a compensation that the lost history did not have, and that forbids a retry.
+	settles := slices.ContainsFunc(j.lost, func(e event) bool { return e.is("settle") })
+	if j.recovers && !settles && (run{Task: next.task}).isRoot() {
+		return false
+	}
 	// The run must first register every call that it had made, also while the cancellation was under way.
 	retry, retried := find(j.lost, isRetry)
 	unregistered := slices.ContainsFunc(j.events(), func(e event) bool {

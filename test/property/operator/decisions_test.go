@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
 func about(verb string, o operation) event {
@@ -33,8 +34,24 @@ func (j *activeJob) decide(o operation) bool {
 		return j.denyAgain(o)
 	case o.needsApproval() && run{Task: o.Task}.isUndo() && j.keepsEffects():
 		return j.deny(o)
+	case j.recovers && o.needsAnswer():
+		return j.answerUnsent(o)
 	}
 	return o.needsApproval() && j.do(about("approve", o), "operation approve", o.ID, "--digest", o.Digest)
+}
+
+// answerUnsent decides a held call that has not happened. If its task had gone on without it, it was refused or had timed out.
+func (j *activeJob) answerUnsent(o operation) bool {
+	for _, q := range j.questions().Questions {
+		if s, asked := find(q.Subjects, func(s dbquery.Subject) bool { return s.ID == o.ID }); asked {
+			answer := s.Answers[len(s.Answers)-1]
+			if answer == "refused" || j.Kind != agentJob && len(j.unauditable()) > 0 {
+				return j.deny(o)
+			}
+			return j.answer(q, answer, []dbquery.Subject{s})
+		}
+	}
+	return false
 }
 
 // idIsTaken reports whether the service has executed another request under the operation's id.

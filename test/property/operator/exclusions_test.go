@@ -21,15 +21,6 @@ var exclusions = []exception{
 	{"lost-failure-is-sent", func(v violation) bool {
 		return v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) && (v.lostFailure() || v.lostCancellation())
 	}},
-	// A run whose cancellation was lost succeeds without a send. No audit lists its undo, or it has no call left to hold.
-	{"cancelled-run-finishes-first", func(v violation) bool {
-		lost := filter(v.events, func(e event) bool { return e.lostAt == v.earlier.lostAt })
-		return v.rule == successHolds && v.event.kind == told && v.earlier.lostBefore(v.event) &&
-			slices.ContainsFunc(lost, func(e event) bool { return e.is("cancel", "cancel-by-filter") }) &&
-			!v.between(func(e event) bool { return e.index > v.earlier.lostAt && (e.isEffect() || e.is("cancel")) }) &&
-			(!slices.ContainsFunc(lost, func(e event) bool { return e.kind == executed && !e.isEffect() && tools[e.tool].listed }) ||
-				!slices.ContainsFunc(lost, func(e event) bool { return e.isEffect() || e.is("confirm") }))
-	}},
 	// Without list.intent, nothing can restore the intent of a lost task.
 	{"lost-unlisted-intent-is-repeated", func(v violation) bool {
 		return (v.rule == effectOnce || v.rule == noEffectHolds) && v.job.clientRepeats() &&

@@ -56,6 +56,8 @@ var changes = []change{
 	{command: "failover acknowledge", methods: "AcknowledgeFailover"},
 	{command: "failover audit", methods: "AuditEffect"},
 	{command: "failover release", methods: "ReleaseCaughtUp"},
+	{command: "failover recover"},
+	{command: "failover answer", methods: "AnswerRecovery"},
 	{methods: "StartCall CancelCall"}, // at /mcp
 
 	{"operation assign", "AssignOperation", onlyInbox},
@@ -85,7 +87,7 @@ var changes = []change{
 // otherCommands leave the ledger alone, or start a process.
 var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate|complete)|serve (credentials|exec|drop-logins)|` +
 	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|check|questions|watch)|` +
-	`tool (entries|import|preview)|archive check|rollout inventory|doctor|process|size|top|version)$`)
+	`tool (entries|import|preview)|failover questions|archive check|rollout inventory|doctor|process|size|top|version)$`)
 
 // The reference is generated from the commands, and a test of package cli keeps it current.
 func TestGrammarCoversEveryCommand(t *testing.T) {

@@ -26,12 +26,14 @@ type release struct {
 	// apply an audit or resolve a held call.
 	appliesAudit bool
 	hasEditions  bool
+	// recovers is set if it has "failover recover" and its questions.
+	recovers bool
 }
 
 var buildRelease = sync.OnceValues(func() (release, error) {
 	source := os.Getenv(lab.SourceVariable)
 	if source == "" {
-		return release{programs, true, true}, nil
+		return release{programs, true, true, true}, nil
 	}
 	built, err := programs.BuildIn(context.Background(), source, packageDir+"/internal", programs.Extra...)
 	if err != nil {
@@ -42,8 +44,12 @@ var buildRelease = sync.OnceValues(func() (release, error) {
 	if err != nil {
 		return release{}, err
 	}
+	commands, err := exec.Command(node, "failover", "--help").Output()
+	if err != nil {
+		return release{}, err
+	}
 	keys, err := exec.Command(node, "config", "print").Output()
-	return release{built, bytes.Contains(help, []byte("--apply")), bytes.Contains(keys, []byte("edition"))}, err
+	return release{built, bytes.Contains(help, []byte("--apply")), bytes.Contains(keys, []byte("edition")), bytes.Contains(commands, []byte("questions"))}, err
 })
 
 // newWorld returns a database with the release's schema.

@@ -158,7 +158,9 @@ func TestPastedRecoveryRepeatsNothingAfterALostFailure(t *testing.T) {
 	tr.play([]string{"pause queue", "refunded submit", "rejected submit", "keyed submit", "backup", "resume queue"})
 	tr.Until("the plans have ended", func() bool { return requests() == 6 })
 	tr.loseHistory(false)
-	tr.takeStep("leasehold failover acknowledge --fenced --no-dispatch")
+	tr.must("failover acknowledge", "--fenced", "--no-dispatch")
+	tr.startRoles()
+	tr.applyPause(wholeQueue, false)
 	for _, step := range []string{"audit --apply", "open", "audit --apply", "release --all"} {
 		tr.rest()
 		tr.paste("leasehold failover " + step).Must(t)

@@ -44,9 +44,12 @@ func (t *trial) restore(late bool) {
 		return
 	}
 	t.loseHistory(late)
-	if t.taken.Advised {
-		t.recoverAsAdvised("--wait=1s") // rest does the waiting, and skips the pauses of runs that poll
-	} else {
+	switch {
+	case t.taken.Careless != "":
+		t.recoverCarelessly()
+	case t.taken.Advised && t.recovers:
+		t.recoverAsAdvised()
+	default:
 		t.followRunbook()
 	}
 }
@@ -75,7 +78,7 @@ func (t *trial) loseHistory(late bool) {
 	}
 }
 
-// followRunbook follows docs/operations/restore.md and docs/internals/recovery.md, as of the release under test.
+// followRunbook decides calls one by one and ends with a release, as docs/internals/recovery.md allows.
 func (t *trial) followRunbook() {
 	t.recovering = true
 	if t.appliesAudit {
@@ -85,7 +88,11 @@ func (t *trial) followRunbook() {
 			t.read()
 			return len(filter(t.jobs, (*activeJob).reapplyEarly)) == 0
 		})
-		t.must("failover audit", "--apply")
+		if t.recovers {
+			t.must("failover recover", "--fenced", "--wait=0")
+		} else {
+			t.must("failover audit", "--apply")
+		}
 	} else {
 		// The audit of that release changes nothing, and the operator has the service's list.
 		t.must("failover acknowledge", "--fenced")

@@ -62,6 +62,8 @@ type scenario struct {
 	Edition int `json:"edition"`
 	// Advised means that the operator only follows advice.
 	Advised bool `json:"advised"`
+	// Careless is idleOperator or pastingOperator if the operator does not finish a recovery.
+	Careless string `json:"careless"`
 	// fixed means that a test expects one course of events, which a slow machine must not change.
 	fixed bool
 }
@@ -84,8 +86,8 @@ func (s scenario) String() string {
 	for _, round := range s.Rounds {
 		rounds = append(rounds, "    "+toJSON(round))
 	}
-	return fmt.Sprintf("{\n  \"edition\": %d,\n  \"advised\": %t,\n  \"jobs\": {\n%s\n  },\n  \"rounds\": [\n%s\n  ]\n}\n",
-		cmp.Or(s.Edition, 2), s.Advised, strings.Join(jobs, ",\n"), strings.Join(rounds, ",\n"))
+	return fmt.Sprintf("{\n  \"edition\": %d,\n  \"advised\": %t,\n  \"careless\": %q,\n  \"jobs\": {\n%s\n  },\n  \"rounds\": [\n%s\n  ]\n}\n",
+		cmp.Or(s.Edition, 2), s.Advised, s.Careless, strings.Join(jobs, ",\n"), strings.Join(rounds, ",\n"))
 }
 
 const (

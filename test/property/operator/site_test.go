@@ -206,7 +206,7 @@ SELECT EXISTS (SELECT FROM leasehold.worker_leases WHERE owner IS NOT NULL)
     OR EXISTS (
       SELECT FROM leasehold.tool_operations o
       WHERE o.status = 'dispatching' OR (
-        o.status = 'prepared' AND o.hold IS NULL AND (SELECT state = 'open' FROM leasehold.database_gate)
+        o.status = 'prepared' AND (o.hold IS NULL OR o.hold = 'lookup') AND (SELECT state = 'open' FROM leasehold.database_gate)
         AND NOT EXISTS (SELECT FROM leasehold.tool_state s WHERE s.tool_name = o.tool_name AND s.paused_until > now()))),
   (SELECT count(*) + count(*) FILTER (WHERE status IN ('succeeded','failed_final','cancelled')) FROM leasehold.tool_operations)
     + (SELECT count(*) + count(*) FILTER (WHERE status NOT IN ('pending','running')) FROM leasehold.agent_runs)`

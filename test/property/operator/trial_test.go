@@ -18,6 +18,7 @@ import (
 // trial is one execution of a scenario.
 type trial struct {
 	*site
+	test       *testing.T
 	serviceURL string
 	history    *history
 	jobs       []*activeJob
@@ -76,7 +77,7 @@ func (j *activeJob) has(verbs ...string) bool {
 func newTrial(t *testing.T, s scenario) *trial {
 	h := &history{superseded: map[string]bool{}}
 	tr := &trial{
-		serviceURL: startService(t, s.Jobs, h), history: h, taken: scenario{Jobs: s.Jobs, Edition: s.Edition, Advised: s.Advised},
+		test: t, serviceURL: startService(t, s.Jobs, h), history: h, taken: scenario{Jobs: s.Jobs, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless},
 		requests: map[string]script.Request{}, recorded: map[string]bool{}, paused: map[string]bool{},
 	}
 	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h), s)
@@ -92,7 +93,9 @@ func runTrial(t *testing.T, s scenario) *trial {
 		tr.taken.Rounds = append(tr.taken.Rounds, tr.play(round))
 		tr.observe()
 	}
-	tr.finish()
+	if s.Careless == "" {
+		tr.finish()
+	}
 	tr.killRoles()
 	return tr
 }
@@ -198,6 +201,9 @@ func (t *trial) violations() (all []violation) {
 		}
 		if j.name == keptJob && j.has("submit") && len(j.runs) == 0 {
 			found = append(found, violation{rule: keptStays})
+		}
+		if t.taken.Careless != "" {
+			found = filter(found, j.isAvoidableRepeat)
 		}
 		for _, v := range found {
 			v.name, v.job, v.events, v.state = j.name, j.job, j.events(), j.describe()

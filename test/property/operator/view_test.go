@@ -35,6 +35,7 @@ type operation struct {
 	RemoteID                      string `json:"remote_id"`
 	Digest                        string `json:"request_digest"`
 	SettledAt                     string `json:"settled_at"`
+	ApprovedUntil                 string `json:"approved_until"`
 	Tool, Status, Hold, Attention string
 	Holds                         []string
 	Revision                      int
@@ -58,7 +59,7 @@ func (o operation) open() bool {
 func (o operation) unknown() bool { return o.Status == "unknown" && o.SettledAt == "" }
 
 func (o operation) needsApproval() bool {
-	return o.Status == "prepared" && o.Hold != "" && o.Hold != "repeat"
+	return o.Status == "prepared" && o.Hold != "" && o.Hold != "repeat" && o.Hold != "lookup"
 }
 
 func (o operation) needsReview() bool {
@@ -67,6 +68,11 @@ func (o operation) needsReview() bool {
 
 func (o operation) heldForLoss() bool {
 	return o.open() && o.SettledAt == "" && (o.Hold == "failover" || slices.Contains(o.Holds, "failover"))
+}
+
+// needsAnswer reports whether o has had its approval, so that another would not end its hold.
+func (o operation) needsAnswer() bool {
+	return o.heldForLoss() && o.ApprovedUntil != "" && !slices.Contains(o.Holds, "approval")
 }
 
 func list[T any](s *site, route string) (items []T) {
@@ -110,6 +116,11 @@ func (t *trial) read() {
 		j.operations = append(j.operations, o)
 		if o.Status == "succeeded" {
 			t.recorded[o.RemoteID] = true
+			// An answer for many calls has no remote ids.
+			if o.RemoteID == "" {
+				answer, _ := find(j.events(), func(e event) bool { return e.is("confirm") && e.operation == o.ID && e.lostAt == 0 })
+				t.recorded[answer.effect] = true
+			}
 		}
 	}
 }

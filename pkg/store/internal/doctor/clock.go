@@ -56,7 +56,7 @@ func clockChecks() []Check {
 			Code: "gate-not-open", Group: Ledger, Severity: Warning,
 			Title:   "the database gate is not open",
 			Meaning: "Sends are blocked. If the gate is closed or its row is missing, other writes are blocked too.",
-			Action:  "Resolve the reason shown, then run `leasehold failover open`. Restore a missing row from a backup.",
+			Action:  "Resolve the reason shown. `leasehold failover status` has the next step. Restore a missing row from a backup.",
 			sql:     gateSQL,
 		},
 		{

@@ -1,0 +1,123 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/failover/audit"
+	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+type recoverOptions struct {
+	acknowledgement
+
+	stoppedFor, wait time.Duration
+}
+
+func (e *env) failoverRecover() *cobra.Command {
+	var o recoverOptions
+	cmd := &cobra.Command{
+		Use: "recover --fenced --reason REASON", Short: "Resume work after a restore, or a failover that lost commits",
+		Example: `  leasehold failover recover --fenced --reason "restored from a backup"`,
+		Args:    noArgs,
+		Long: `Resume work after a restore, or a failover that may have lost commits. Keep the
+workers and reconcilers running. The command needs the tools' credentials and
+the data keys, sends no call, and can be repeated.
+
+It waits until the old database's calls have ended, acknowledges this database,
+and records the calls that the tools' lookups and lists find. It then prints the
+questions that only you can answer. Nothing is sent until you have confirmed
+that the inputs of the lost period are repeated.
+
+Exits with code 1 if a list or a lookup fails, and with code 4 if this server
+cannot be acknowledged.`,
+	}
+	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
+		if err := o.check(e.reason); err != nil {
+			return err
+		}
+		if o.stoppedFor < 0 || o.wait < 0 {
+			return usageError{errors.New("--stopped-for and --wait must not be negative")}
+		}
+		reg, err := e.remotes()
+		if err != nil {
+			return err
+		}
+		return errors.Join(e.recoverHistory(ctx, st, reg, o), reg.Close())
+	})
+	o.addFlags(cmd)
+	cmd.Flags().DurationVar(&o.stoppedFor, "stopped-for", 0, "how long ago the old database stopped serving, which shortens the first wait")
+	cmd.Flags().DurationVar(&o.wait, "wait", 2*time.Minute, "how long to wait for runs and lookups that make no progress")
+	return cmd
+}
+
+func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tools.Registry, o recoverOptions) error {
+	if err := e.acknowledgeIfNeeded(ctx, st, reg, o); err != nil {
+		return err
+	}
+	progress, err := st.RecoveryProgress(ctx)
+	if err != nil {
+		return err
+	}
+	if !progress.Unfinished {
+		e.say("no lost commit is known. If you have restored a disk snapshot without a witness, stop the dispatchers now: see docs/operations/restore.md")
+		return e.showQuestions(ctx, st, 0)
+	}
+	if err := st.StartRecovery(ctx); err != nil {
+		return err
+	}
+	a, err := e.newAuditor(ctx, st, reg, true)
+	if err != nil {
+		return err
+	}
+	e.say("comparing with the services, and letting the runs catch up")
+	a.SetPeriod(defaultAuditPeriod, false)
+	found, err := a.Run(ctx, o.wait)
+	if err != nil {
+		return fmt.Errorf("the comparison is incomplete, so correct this and repeat the command: %w", err)
+	}
+	if err := a.RecordLists(ctx); err != nil {
+		return err
+	}
+	for _, line := range audit.Remedies(found) {
+		e.say("%s (failover audit -o tsv lists them)", line)
+	}
+	return e.showQuestions(ctx, st, o.wait)
+}
+
+func (e *env) acknowledgeIfNeeded(ctx context.Context, st *control.Service, reg *tools.Registry, o recoverOptions) error {
+	s, w, err := e.failoverState(ctx, st)
+	switch {
+	case err != nil:
+		return err
+	case s.Contract.Standby || s.superseded():
+		return fmt.Errorf("%w: %s", protocol.ErrGateClosed, s.Broken)
+	case !s.acknowledgeable():
+		return nil
+	}
+	cfg, unloaded := e.load("")
+	earlier, err := st.RecoveryProgress(ctx)
+	if err := errors.Join(unloaded, err); err != nil {
+		return err
+	}
+	e.say("data loss: %s: %s", s.Loss.Verdict, s.Loss.Why)
+	if left := audit.InFlightLimit(cfg, reg) - o.stoppedFor; s.lost() && left > 0 {
+		e.say("waiting %s for the calls that were in flight", left)
+		loops.Sleep(ctx, left)
+		if ctx.Err() != nil {
+			return context.Cause(ctx)
+		}
+	}
+	// A switchover in the middle of a recovery loses nothing, but must not open the gate.
+	o.noDispatch = s.lost() || earlier.Unfinished && !earlier.Confirmed
+	o.deferSuccess = true
+	_, err = e.acknowledge(ctx, st, s, w, o.acknowledgement)
+	return err
+}

@@ -1,0 +1,102 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// addRecovery adds the questions of a recovery to the inbox, and returns the items that they do not replace.
+// The questions span tenants, so a limited operator keeps one row for each call.
+func (c *Console) addRecovery(q *request, p *inboxPage, items []store.InboxItem) ([]store.InboxItem, error) {
+	if control.IsLimited(q.Context()) {
+		return items, nil
+	}
+	state, err := c.Control.ReadRecovery(q.Context(), maxDecided)
+	if err != nil || len(state.Questions)+len(state.Behind)+state.Pending == 0 {
+		return items, err
+	}
+	p.Recovery = &state
+	p.frame.Inbox += len(state.Questions)
+	return slices.DeleteFunc(items, func(i store.InboxItem) bool { return control.AwaitsOnlyRecovery(i.OperationView) }), nil
+}
+
+// recoveryPage shows one question of a recovery.
+type recoveryPage struct {
+	frame
+
+	Question control.RecoveryQuestion
+	Requests map[protocol.OperationID]json.RawMessage
+}
+
+// MayAnswer requires an admin for the confirmation, because that opens the gate.
+func (p recoveryPage) MayAnswer() bool {
+	return len(p.Question.Answers) > 0 && (p.MayGate() || p.MayAct() && !p.Question.IsConfirmation())
+}
+
+func (c *Console) readRecoveryPage(q *request) (recoveryPage, error) {
+	question, err := c.Control.FindRecoveryQuestion(q.Context(), q.PathValue("id"), maxDecided)
+	if err != nil {
+		return recoveryPage{}, err
+	}
+	p := recoveryPage{frame: q.frame(question.Title(), "inbox"), Question: question}
+	p.Still = true
+	return p, nil
+}
+
+func (c *Console) recoveryQuestion(q *request) error {
+	p, err := c.readRecoveryPage(q)
+	if err != nil {
+		return err
+	}
+	if p.Requests, err = c.Control.Requests(q.Context(), p.Question.Calls()); err != nil {
+		return err
+	}
+	q.show(http.StatusOK, "recovery", p)
+	return nil
+}
+
+func (c *Console) answerRecovery(q *request) error {
+	if err := q.checkAction(access.Operator); err != nil {
+		return err
+	}
+	p, err := c.readRecoveryPage(q)
+	if err != nil {
+		return err
+	}
+	a := control.RecoveryAnswer{Answer: q.PostFormValue("answer"), Only: q.PostForm["only"], Results: map[string]json.RawMessage{}, Actor: q.by()}
+	switch {
+	case !p.MayAnswer():
+		return errForbidden
+	case a.Only == nil && !p.Question.IsConfirmation():
+		return formError{"Select the rows that your answer is for."}
+	}
+	for _, id := range a.Only {
+		if result := strings.TrimSpace(q.PostFormValue("result " + id)); result != "" {
+			a.Results[id] = json.RawMessage(result)
+		}
+	}
+	subjects, err := a.Select(p.Question)
+	if err != nil {
+		return err
+	}
+	items, err := c.Control.AnswerRecovery(q.Context(), a, subjects)
+	if len(items) == 0 {
+		return err
+	}
+	done := bulkDecisionPage{bulkPage: bulkPage{frame: p.frame}, Items: items}
+	done.advance(nil, len(items))
+	if left := len(subjects) - len(items); left > 0 {
+		done.Skipped += left
+		done.Errors = append(done.Errors, fmt.Sprintf("%d more did not fit into one request, and are still in the inbox.", left))
+	}
+	q.show(http.StatusOK, "bulk_decision", done)
+	return nil
+}

@@ -1,0 +1,188 @@
+package control
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/db/dbconn"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// RecoveryState is what a recovery from lost history needs from an operator.
+type RecoveryState struct {
+	// Finished is set if nothing is held because of a loss.
+	Finished  bool               `json:"finished"`
+	Questions []RecoveryQuestion `json:"questions"`
+	// Pending counts the calls and tasks that get further without an operator.
+	Pending int `json:"pending"`
+	// Behind has the tasks that cannot catch up now, for a reason of their own.
+	Behind []protocol.TaskID `json:"behind,omitempty"`
+
+	Progress dbquery.Progress `json:"-"`
+}
+
+// RecoveryQuestion has the subjects with one workflow, tool and finding.
+type RecoveryQuestion struct {
+	// ID is a digest of the subjects, so an answer covers only what was shown.
+	ID       string `json:"id"`
+	Workflow string `json:"workflow,omitempty"`
+	Tool     string `json:"tool,omitempty"`
+	Finding  string `json:"finding"`
+	Advice   string `json:"advice"`
+	// Answers has those that apply to any subject.
+	Answers  []string          `json:"answers"`
+	Subjects []dbquery.Subject `json:"subjects"`
+}
+
+// ReadRecovery returns the questions about up to limit calls, and as many tasks. Zero means all.
+func (s *Service) ReadRecovery(ctx context.Context, limit int) (RecoveryState, error) {
+	progress, err := s.RecoveryProgress(ctx)
+	state := RecoveryState{Finished: !progress.Unfinished, Questions: []RecoveryQuestion{}, Progress: progress}
+	if err != nil || state.Finished {
+		return state, err
+	}
+	subjects, err := s.RecoverySubjects(ctx, limit)
+	for _, subject := range subjects {
+		switch subject.Finding {
+		case "pending":
+			state.Pending++
+		case "behind":
+			state.Behind = append(state.Behind, subject.Task)
+		default:
+			state.add(subject)
+		}
+	}
+	return state, err
+}
+
+func (r *RecoveryState) add(s dbquery.Subject) {
+	i := slices.IndexFunc(r.Questions, func(q RecoveryQuestion) bool {
+		return q.Workflow == s.Workflow && q.Tool == s.Tool && q.Finding == s.Finding
+	})
+	if i < 0 {
+		i = len(r.Questions)
+		r.Questions = append(r.Questions, RecoveryQuestion{Workflow: s.Workflow, Tool: s.Tool, Finding: s.Finding, Advice: adviceFor(s, r.Progress), Answers: []string{}})
+	}
+	q := &r.Questions[i]
+	q.ID = extendID(q.ID, s)
+	q.Subjects = append(q.Subjects, s)
+	q.Answers = append(q.Answers, s.Answers...)
+	slices.Sort(q.Answers)
+	q.Answers = slices.Compact(q.Answers)
+}
+
+func extendID(id string, s dbquery.Subject) string {
+	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendln(nil, id, s.Kind, s.ID, s.Version)))
+}
+
+// FindRecoveryQuestion returns the question that was shown under id, without the subjects that have joined it since.
+func (s *Service) FindRecoveryQuestion(ctx context.Context, id string, limit int) (RecoveryQuestion, error) {
+	r, err := s.ReadRecovery(ctx, limit)
+	if err != nil {
+		return RecoveryQuestion{}, err
+	}
+	for _, q := range r.Questions {
+		q.ID = ""
+		for i, subject := range q.Subjects {
+			q.ID = extendID(q.ID, subject)
+			if q.ID == id {
+				q.Subjects = q.Subjects[:i+1]
+				return q, nil
+			}
+		}
+	}
+	return RecoveryQuestion{}, fmt.Errorf("%w: question %q is answered, has changed or never existed: list the questions again", protocol.ErrNotAllowed, id)
+}
+
+// IsConfirmation reports whether q asks if the lost inputs have been repeated.
+func (q RecoveryQuestion) IsConfirmation() bool { return q.Subjects[0].Kind == dbquery.SubjectInputs }
+
+// Calls returns the ids of the subjects that are calls.
+func (q RecoveryQuestion) Calls() (ids []protocol.OperationID) {
+	for _, s := range q.Subjects {
+		if s.Kind == dbquery.SubjectCall {
+			ids = append(ids, s.Operation())
+		}
+	}
+	return ids
+}
+
+// RecoveryAnswer is one answer for some subjects of a question.
+type RecoveryAnswer struct {
+	Answer string
+	// Only selects subjects by their own id or their task's. Nil selects all.
+	Only []string
+	// Results has what the workflows get from the calls, by operation id.
+	Results map[string]json.RawMessage
+	Actor   store.Actor
+}
+
+// Select checks the answer, and returns the subjects that it is for.
+func (a RecoveryAnswer) Select(q RecoveryQuestion) ([]dbquery.Subject, error) {
+	err := cmp.Or(CheckReason(a.Actor),
+		require(len(q.Answers) > 0, "answer", "must wait until the lost inputs are confirmed"),
+		require(slices.Contains(q.Answers, a.Answer), "answer", "must be one of: "+strings.Join(q.Answers, ", ")),
+		require(len(a.Results) == 0 || a.Answer == answerHappened || a.Answer == answerRefused, "results", "apply only to happened and refused"))
+	subjects := slices.DeleteFunc(slices.Clone(q.Subjects), func(s dbquery.Subject) bool {
+		return a.Only != nil && !slices.Contains(a.Only, s.ID) && !slices.Contains(a.Only, string(s.Task))
+	})
+	for _, id := range a.Only {
+		known := id != "" && slices.ContainsFunc(subjects, func(s dbquery.Subject) bool { return id == s.ID || id == string(s.Task) })
+		err = cmp.Or(err, require(known, "only", fmt.Sprintf("has %q, which is not in this question", id)))
+	}
+	for _, id := range slices.Sorted(maps.Keys(a.Results)) {
+		known := slices.ContainsFunc(subjects, func(s dbquery.Subject) bool { return id == s.ID })
+		err = cmp.Or(err, require(known, "results", fmt.Sprintf("has %q, which is not a selected call", id)),
+			require(json.Valid(a.Results[id]), "results", fmt.Sprintf("must have JSON for %q", id)))
+	}
+	return subjects, cmp.Or(err, require(len(subjects) > 0, "only", "must select something"))
+}
+
+// AnswerRecovery applies an answer to one batch from the start of subjects, and returns their outcomes.
+// It returns an error only if that is not specific to a subject.
+func (s *Service) AnswerRecovery(ctx context.Context, a RecoveryAnswer, subjects []dbquery.Subject) ([]DecisionItem, error) {
+	items := make([]DecisionItem, len(subjects))
+	for i, subject := range subjects {
+		items[i] = DecisionItem{OperationID: subject.Operation(), Version: subject.Version, TaskID: subject.Task, Tool: subject.Tool}
+	}
+	n, err := decideBatch(items, func(i int) error { return s.answer(ctx, a, subjects[i]) })
+	channels := []string{store.ChannelOperations, store.ChannelResults, store.ChannelRuns}
+	_ = dbconn.Notify(ctx, s.store.Pool(), channels, make([]string, len(channels))) // the processes also poll
+	return items[:n], err
+}
+
+func (s *Service) answer(ctx context.Context, a RecoveryAnswer, subject dbquery.Subject) (err error) {
+	if !slices.Contains(subject.Answers, a.Answer) {
+		return fmt.Errorf("%w: its answers are: %s", protocol.ErrNotAllowed, strings.Join(subject.Answers, ", "))
+	}
+	id, result := subject.Operation(), a.Results[subject.ID]
+	if a.Answer == answerHappened && (result != nil || !subject.HasResult) {
+		_, err = s.CheckResult(ctx, id, result)
+	}
+	if err == nil && result != nil {
+		result, err = s.protectResult(ctx, id, result)
+	}
+	if err != nil {
+		return err
+	}
+	outcome, err := s.AnswerSubject(ctx, subject, a.Answer, result, a.Actor.Name, a.Actor.Reason)
+	switch {
+	case err != nil || outcome == "ok":
+		return err
+	case outcome == "proposed" || outcome == "same_person":
+		return fmt.Errorf("%w: another operator must give the same answer", protocol.ErrSecondPerson)
+	case outcome == "behind":
+		return fmt.Errorf("%w: first decide the open call that has its intent or resource", protocol.ErrNotAllowed)
+	case outcome == "not_allowed":
+		return fmt.Errorf("%w: a request may still be in flight: answer again later", protocol.ErrNotAllowed)
+	}
+	return fmt.Errorf("%w: it has changed since it was shown", protocol.ErrNotAllowed)
+}

@@ -1,0 +1,78 @@
+package control
+
+import (
+	"fmt"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/text/textfmt"
+)
+
+// The answers that can have a result.
+const (
+	answerHappened = "happened"
+	answerRefused  = "refused"
+)
+
+var answerMeanings = map[string]string{
+	answerHappened: "The service has executed the call. It is recorded, and not sent.",
+	answerRefused:  "The service had refused the call. It fails, and its workflow goes on to its fallback or its undos.",
+	"send":         "Send the call with its idempotency key, so that the service ignores a repeat. Not for a call that it had refused.",
+	"stopped":      "The task had got no further. It goes on, and its calls are sent without further questions.",
+	"checked":      "You have compared this with the service. It is no longer held.",
+	"repeated":     "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released.",
+}
+
+// Meaning says what an answer states, and what follows from it.
+func (RecoveryQuestion) Meaning(answer string) string { return answerMeanings[answer] }
+
+// Title names the subjects and the finding.
+func (q RecoveryQuestion) Title() string {
+	switch {
+	case q.IsConfirmation():
+		return "Have the lost inputs been repeated?"
+	case q.Tool == "":
+		return fmt.Sprintf("%d task(s) of %s: %s", len(q.Subjects), q.Workflow, q.Finding)
+	case q.Workflow == "":
+		return fmt.Sprintf("New calls to %s: %s", q.Tool, q.Finding)
+	}
+	return fmt.Sprintf("%d call(s) to %s in %s: %s", len(q.Subjects), q.Tool, q.Workflow, q.Finding)
+}
+
+const lookForRefusals = "A refused call leaves no effect, so also look for its fallback, and for undos of the task's earlier calls."
+
+// findingAdvice has the findings of cluster/lost_question.sql.
+var findingAdvice = map[string]string{
+	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
+	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,
+	"id not found": "The service has nothing under these ids. But older code, a model or a retry may have used another id or other arguments, " +
+		"so look for each request at the service. " + lookForRefusals,
+	"id found": "The service has an effect under each of these ids, and happened takes its result. " +
+		"First compare the requests if a model, a deploy or changed data may have made the workflow choose another.",
+	"found": "The service has these calls, but they need a second operator, or a result that the workflow can read.",
+	"other effect": "The service has an effect of the same task that no call accounts for. leasehold failover audit lists it. " +
+		"If it is this request, mark that operation succeeded with the effect's remote id. If it is this call's fallback, the call was refused.",
+	"undone": "The service has an undo of these tasks, so they had failed or were cancelled. " +
+		"If a task was cancelled, cancel it again before you answer. Otherwise its call was refused.",
+	"may have succeeded": "These tasks have now failed after a timeout, race or failed step, but may have succeeded in the lost period. " +
+		"Look for their later steps at the services. If those have happened, do not retry the task, and deny its undo.",
+	"rejected":       "The service has rejected a request under each of these ids.",
+	"key conflict":   "The service has another request under each of these ids. Look for each request under other ids.",
+	"in progress":    "The service is still working on these calls. The lookups are repeated, so you can wait.",
+	"lookup failed":  "The reconciler's log has the error. The lookups are repeated, so you can fix it and wait. Otherwise look for each request at the service. " + lookForRefusals,
+	"other settings": "The tool's settings have changed since the backup, so its lookup may ask in the wrong place. Look for each request at the service. " + lookForRefusals,
+	"may be a repeat": "once_within has forgotten the tasks that were created in the lost period. " +
+		"Compare each held call with the service. Answer for the tool once no client will repeat a call of that period.",
+	"waiting": "These tasks have caught up to a wait. If one got its signal or approval in the lost period, repeat that first.",
+	"unrecorded effect": "The service has an effect of each task that no call accounts for. leasehold failover audit lists them. " +
+		"Repeat the signal, cancellation or retry that had led to it, or correct it at the service.",
+}
+
+func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
+	if s.Kind != dbquery.SubjectInputs {
+		return findingAdvice[s.Finding]
+	}
+	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
+		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
+		"Before you cancel or retry a task, answer for the calls that it had made.",
+		textfmt.Timestamp(p.Since), textfmt.Timestamp(p.Until))
+}

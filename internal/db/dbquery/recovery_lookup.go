@@ -1,0 +1,97 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// Lookups has a reconciler's calls after a loss of commits (cluster/lost_reconcile.sql).
+type Lookups struct {
+	Pool *pgxpool.Pool
+	// Senders describes how this process calls the tools, or returns nil.
+	Senders func(ctx context.Context, tools []string) *string
+}
+
+// -- name: LookupTools
+const lookupToolsSQL = `SELECT leasehold.lookup_tools()`
+
+// DueTools returns the tools that have a lookup due.
+func (d Lookups) DueTools(ctx context.Context) ([]string, error) {
+	return dbcall.Query(ctx, d.Pool, dbcall.Retried("find the tools with due lookups", lookupToolsSQL), pgx.RowTo[string])
+}
+
+// Lookup is the reservation of a call's lookup.
+type Lookup struct {
+	OperationID protocol.OperationID
+	Tool        string
+	Until       time.Time
+}
+
+// -- name: TakeLookups
+const takeLookupsSQL = `SELECT * FROM leasehold.take_lookups($1, $2, $3, $4)`
+
+// Take reserves up to offer[tool] lookups of each tool. One that is not recorded is due again after ttl.
+func (d Lookups) Take(ctx context.Context, offer map[string]int, ttl time.Duration) ([]Lookup, error) {
+	var tools []string
+	var slots []int
+	for tool, n := range offer {
+		tools, slots = append(tools, tool), append(slots, n)
+	}
+	take := dbcall.Retried("take lookups", takeLookupsSQL, tools, slots, ttl.Milliseconds(), d.Senders(ctx, tools))
+	return dbcall.Query(ctx, d.Pool, take, pgx.RowToStructByPos[Lookup])
+}
+
+// -- name: ReadLookup
+const readLookupSQL = `SELECT * FROM leasehold.read_lookup($1, $2)`
+
+// Read returns a zero value if the call needs no lookup any more.
+func (d Lookups) Read(ctx context.Context, l Lookup) (HeldCall, error) {
+	read := dbcall.Retried("read a call for its lookup", readLookupSQL, string(l.OperationID), d.Senders(ctx, []string{l.Tool}))
+	return first(dbcall.Query(ctx, d.Pool, read, scanHeldCall))
+}
+
+// -- name: LookupReaders
+const lookupReadersSQL = `SELECT * FROM leasehold.lookup_readers($1)`
+
+// Readers returns the steps that would get the call's result.
+func (d Lookups) Readers(ctx context.Context, l Lookup) ([]ResultReader, error) {
+	return dbcall.Query(ctx, d.Pool, dbcall.Retried("find the readers of a result", lookupReadersSQL, string(l.OperationID)), scanResultReader)
+}
+
+// LookupOutcome is what a service has said about a call.
+type LookupOutcome struct {
+	// Kind is a tools.Kind.
+	Kind string
+	// Conclusive is set if the lookup began late enough to see any send of the lost history.
+	Conclusive bool
+	RemoteID   string
+	// Result is nil unless the workflow can use it.
+	Result json.RawMessage
+}
+
+// -- name: RecordLookup
+const recordLookupSQL = `SELECT true FROM leasehold.record_lookup($1, $2, $3, $4, $5, nullif($6::text, '')::jsonb, $7)`
+
+// Record stores an outcome. It does nothing if the reservation has been replaced.
+func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
+	result, _ := storableText(o.Result) // an operator supplies a result that cannot be stored
+	record := dbcall.Retried("record a lookup", recordLookupSQL,
+		string(l.OperationID), l.Until, o.Kind, o.Conclusive, o.RemoteID, result, d.Senders(ctx, []string{l.Tool}))
+	_, err := dbcall.Query(ctx, d.Pool, record, pgx.RowTo[bool])
+	return err
+}
+
+// -- name: AdvanceRecovery
+const advanceRecoverySQL = `SELECT leasehold.advance_recovery($1)`
+
+// Advance releases the finished and answered families among the next tasks. It returns where to go on, or "" at the end.
+func (d Lookups) Advance(ctx context.Context, after string) (string, error) {
+	return first(queryRecovery(ctx, Recovery{d.Pool}, dbcall.Retried("advance the recovery", advanceRecoverySQL, after), pgx.RowTo[string]))
+}

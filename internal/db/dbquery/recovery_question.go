@@ -1,0 +1,77 @@
+package dbquery
+
+import (
+	"context"
+	"encoding/json"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// The kinds of a Subject.
+const (
+	SubjectCall   = "call"
+	SubjectTask   = "task"
+	SubjectTool   = "tool"
+	SubjectInputs = "inputs"
+)
+
+// Subject is something that a recovery asks an operator about (cluster/lost_question.sql).
+type Subject struct {
+	Kind string `json:"kind"`
+	// ID is that of the operation or task, or the tool's name.
+	ID string `json:"id"`
+	// Version identifies the state in which it was read.
+	Version string `json:"-"`
+	// Task is the root of its family.
+	Task     protocol.TaskID `json:"task_id,omitempty"`
+	Workflow string          `json:"-"`
+	Tool     string          `json:"-"`
+	Finding  string          `json:"-"`
+	// Answers is empty if it is too early to ask.
+	Answers  []string `json:"answers"`
+	RemoteID string   `json:"remote_id,omitempty"`
+	// HasResult is set if a list or a lookup supplies the call's result.
+	HasResult bool `json:"has_result,omitempty"`
+}
+
+// Operation returns "" unless s is a call.
+func (s Subject) Operation() protocol.OperationID {
+	if s.Kind != SubjectCall {
+		return ""
+	}
+	return protocol.OperationID(s.ID)
+}
+
+// -- name: RecoverySubjects
+const recoverySubjectsSQL = `SELECT * FROM leasehold.recovery_questions(nullif($1::integer, 0))`
+
+// RecoverySubjects returns up to limit calls, and as many tasks. Zero means all.
+func (d Recovery) RecoverySubjects(ctx context.Context, limit int) ([]Subject, error) {
+	return queryRecovery(ctx, d, dbcall.Retried("list the recovery's questions", recoverySubjectsSQL, limit), pgx.RowToStructByPos[Subject])
+}
+
+// -- name: AnswerSubject
+const answerSubjectSQL = `SELECT leasehold.answer_question($1, $2, $3, $4, nullif($5::text, '')::jsonb, $6, $7)`
+
+// AnswerSubject returns an outcome of answer_question. result may be nil.
+func (d Recovery) AnswerSubject(ctx context.Context, s Subject, answer string, result json.RawMessage, actor, reason string) (string, error) {
+	stored, err := storableText(result)
+	if err != nil {
+		return "", err
+	}
+	call := dbcall.Retried("answer a question", answerSubjectSQL, s.Kind, s.ID, s.Version, answer, stored, actor, reason)
+	call.Idempotent = false // a repeat would report a conflict
+	return first(queryRecovery(ctx, d, call, pgx.RowTo[string]))
+}
+
+// storableText returns "" for nil.
+func storableText(document json.RawMessage) (string, error) {
+	if document == nil {
+		return "", nil
+	}
+	stored, _, err := protocol.ToStorable(document)
+	return string(stored), err
+}

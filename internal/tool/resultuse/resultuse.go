@@ -1,0 +1,163 @@
+// Package resultuse checks a result that did not come from its call, but from an operator or a lookup.
+// It knows which parts will be read, but not whether their values are right.
+package resultuse
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// NoResultWarning is the warning for a success without a result, if nothing is known to read that.
+const NoResultWarning = "result: none was given, so whatever reads it gets null"
+
+// use is a part of an operation's result that something will read.
+type use struct {
+	// pointer is a JSON Pointer.
+	pointer string
+	reader  string
+	// required is set if a decision without it is refused.
+	required bool
+	// typed marks a field of a Go type. The service may omit it, so any result meets the requirement.
+	typed bool
+}
+
+// Uses are the parts of one result that will be read.
+type Uses []use
+
+// Check returns an error that wraps ErrNotAllowed if a workflow or an undo would read what result lacks.
+// warning is set if one may.
+func (uses Uses) Check(result json.RawMessage) (warning string, err error) {
+	empty := slices.DeleteFunc(slices.Clone(uses), func(u use) bool {
+		value, err := protocol.Lookup(result, u.pointer)
+		return err != nil || !isNull(value)
+	})
+	lacking := slices.DeleteFunc(slices.Clone(uses), func(u use) bool { return u.isIn(result) })
+	switch {
+	case slices.ContainsFunc(lacking, func(u use) bool { return u.required && (!u.typed || isNull(result)) }):
+		return "", fmt.Errorf("%w: result: %s; give the service's response as the result", protocol.ErrNotAllowed, lacking)
+	case len(lacking) > 0:
+		return fmt.Sprintf("result: %s, which the result lacks", lacking), nil
+	case len(empty) > 0:
+		return fmt.Sprintf("result: %s, which is null", empty), nil
+	case isNull(result):
+		return NoResultWarning, nil
+	}
+	return "", nil
+}
+
+// NeedResult reports whether Check refuses a null result.
+func (uses Uses) NeedResult() bool {
+	return slices.ContainsFunc(uses, func(u use) bool { return u.required })
+}
+
+// Of returns the uses of an operation's readers.
+func Of(readers []dbquery.ResultReader) Uses {
+	var uses Uses
+	for _, r := range readers {
+		found := planUses(r)
+		// Edition 1 accepts a live Go workflow's call without a result.
+		found = append(found, references(r.Undo, "result", "its undo", r.Edition >= 2 || !r.Live)...)
+		for _, field := range r.Fields {
+			if field == "" {
+				found = append(found, use{reader: "the workflow", required: true})
+			} else if name, _, _ := strings.Cut(field, "."); !slices.Contains(r.Fields, name) || name == field {
+				found = append(found, use{"/" + strings.ReplaceAll(field, ".", "/"), "the workflow", r.Edition >= 2, true})
+			}
+		}
+		for _, u := range found {
+			if !r.Own {
+				u.reader = "a waiting repeat"
+			}
+			uses = append(uses, u)
+		}
+	}
+	return uses
+}
+
+// planUses returns the references of a plan to its step r.Step. After the plan's end, only a retry would make its other calls.
+func planUses(r dbquery.ResultReader) (uses Uses) {
+	var plan struct {
+		Steps []struct {
+			ID         string
+			Request    json.RawMessage
+			OnRepeat   string `json:"on_repeat"`
+			Compensate struct{ Request json.RawMessage }
+		}
+	}
+	_ = json.Unmarshal(r.Plan, &plan) // an invalid plan makes no call
+	for _, step := range plan.Steps {
+		switch {
+		case step.ID != r.Step:
+			uses = append(uses, references(step.Request, "steps."+r.Step, fmt.Sprintf("step %q", step.ID), r.Live)...)
+		case r.Own:
+			uses = append(uses, references(step.Compensate.Request, "result", "its undo", true)...)
+		case step.OnRepeat != "reuse":
+			return nil
+		}
+	}
+	return uses
+}
+
+func references(request json.RawMessage, source, reader string, required bool) (uses Uses) {
+	refs, _ := protocol.References(request) // a step that waits for a signal has no request
+	for _, ref := range refs {
+		if from, pointer, _ := strings.Cut(ref, "#"); from == source {
+			uses = append(uses, use{pointer: pointer, reader: reader, required: required})
+		}
+	}
+	return uses
+}
+
+func isNull(result json.RawMessage) bool {
+	return len(result) == 0 || string(bytes.TrimSpace(result)) == "null"
+}
+
+func (u use) isIn(result json.RawMessage) bool {
+	switch {
+	case isNull(result):
+		return false
+	case u.typed && strings.HasPrefix(u.pointer, "/*"): // a list or a map may be empty
+		return true
+	case u.typed: // encoding/json ignores the case of names
+		var members map[string]json.RawMessage
+		_ = json.Unmarshal(result, &members) // another value has no members
+		return slices.ContainsFunc(slices.Collect(maps.Keys(members)), func(name string) bool { return strings.EqualFold("/"+name, u.pointer) })
+	}
+	_, err := protocol.Lookup(result, u.pointer)
+	return err == nil
+}
+
+// Fields lists the pointers for display.
+func (uses Uses) Fields() string {
+	var pointers []string
+	for _, u := range uses {
+		pointers = append(pointers, cmp.Or(u.pointer, "the whole result"))
+	}
+	slices.Sort(pointers)
+	return strings.Join(slices.Compact(pointers), ", ")
+}
+
+// String says what is read, and by what.
+func (uses Uses) String() string {
+	const maxReaders = 5
+	byReader := map[string]Uses{}
+	for _, u := range uses {
+		if byReader[u.reader] == nil && len(byReader) >= maxReaders {
+			u.reader = "the rest of the plan"
+		}
+		byReader[u.reader] = append(byReader[u.reader], u)
+	}
+	var parts []string
+	for _, reader := range slices.Sorted(maps.Keys(byReader)) {
+		parts = append(parts, reader+" reads "+byReader[reader].Fields())
+	}
+	return strings.Join(parts, ", and ")
+}

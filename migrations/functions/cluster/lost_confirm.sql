@@ -1,0 +1,100 @@
+-- No lookup finds the signals, approvals and cancellations that a loss has discarded. An operator repeats these inputs, and
+-- confirms that. Until then "failover recover" lets runs catch up, but neither send nor succeed.
+
+-- inputs_are_confirmed also counts "failover release --all".
+CREATE OR REPLACE FUNCTION leasehold.inputs_are_confirmed() RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ BEGIN RETURN EXISTS (SELECT FROM lost_history l WHERE l.confirmed_at IS NOT NULL OR l.released); END $$;
+
+-- start_recovery turns the lookups on for an acknowledged loss. It can be repeated, and does nothing after the confirmation.
+-- Released programs do not call it, because their reconcilers make no lookups.
+CREATE OR REPLACE FUNCTION leasehold.start_recovery(p_defer_success boolean) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '10s' AS $$
+BEGIN
+  PERFORM FROM lost_history FOR UPDATE;
+  PERFORM require_known_database();
+  PERFORM commit_durably();
+  -- A derived run id has the timestamp of its root, so the bound also covers future children, retries and undos.
+  UPDATE lost_history l SET defers_success = l.defers_success OR p_defer_success, last_survivor = greatest(l.last_survivor, (
+    SELECT lineage_of(r.run_id, 'f') FROM agent_runs r
+    WHERE r.created_at <= greatest(l.since, l.acknowledged_at, l.last_acknowledged_at) OR lost_in_failover(r.run_id)
+    ORDER BY r.run_id DESC LIMIT 1))
+  WHERE NOT inputs_are_confirmed();
+  PERFORM require_lookups(lock_operations(unfinished_operations(), 10000)) WHERE FOUND;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.start_recovery TO leasehold_operator;
+
+-- record_lists notes the tools whose whole list an audit has applied. The lists of p_cleared have also restored every
+-- lost intent, so once_within stops their repeats again.
+CREATE OR REPLACE FUNCTION leasehold.record_lists(p_listed text[], p_cleared text[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+BEGIN
+  PERFORM FROM lost_history FOR UPDATE;
+  PERFORM enter_gate(false);
+  UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
+                            cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
+  PERFORM lift_needless_holds(lock_operations(ARRAY(SELECT h.operation_id FROM held_by_lost_history() h WHERE h.tool_name = ANY (p_cleared)), 5000));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.record_lists TO leasehold_operator;
+
+-- success_delay_ms returns for how long a run is parked instead of succeeding, or null. A task may have been cancelled
+-- during its last call. If the record of that call let it succeed, the cancellation could not be repeated.
+--
+-- Children succeed at once, because their parents must catch up. So does a run that the wait could cost its deadline.
+-- The confirmation wakes the run. The delay only covers a park that commits at the same moment.
+CREATE OR REPLACE FUNCTION leasehold.success_delay_ms(p_run uuid) RETURNS bigint
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT milliseconds(least(interval '10 minutes', r.deadline - now() - interval '1 minute')) FROM agent_runs r, lost_history l, database_gate g
+    WHERE r.run_id = p_run AND l.defers_success AND g.state <> 'open' AND lost_in_failover(p_run)
+      AND family_root(r.task_id) = r.task_id AND (r.deadline < now() + interval '2 minutes') IS NOT TRUE);
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.wake_deferred_successes(p_tasks text[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  -- The lock keeps a worker from taking and ending a run before it is queued again.
+  PERFORM requeue_runs(ARRAY(
+    SELECT q.run_id FROM run_queue q
+    WHERE q.run_id = ANY (ARRAY(SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = ANY (p_tasks)))
+      AND q.available_at > now() AND (SELECT e.payload ? 'deferred_success' FROM last_entry(q.run_id) e)
+    ORDER BY q.run_id FOR UPDATE), clock_timestamp());
+END $$;
+
+-- is_idle reports whether a family only waits, exactly as it did in the backup. One that got a lost signal looks the same.
+CREATE OR REPLACE FUNCTION leasehold.is_idle(p_tasks text[]) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN NOT EXISTS (
+    SELECT FROM agent_runs r, lost_history l WHERE r.task_id = ANY (p_tasks) AND (
+      r.updated_at >= l.acknowledged_at OR has_lost_effects(r.run_id)
+      OR EXISTS (SELECT FROM tool_operations o WHERE o.run_id = r.run_id AND o.attempts > 0 AND o.updated_at >= l.acknowledged_at OFFSET 0)))
+    AND family_states(p_tasks) <@ '{waiting,unapproved}';
+END $$;
+
+-- confirm_inputs releases the idle families and those with answers, and opens the gate. The caller has locked lost_history.
+CREATE OR REPLACE FUNCTION leasehold.confirm_inputs(p_actor text, p_reason text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_root  text;
+  v_tasks text[];
+BEGIN
+  UPDATE lost_history SET confirmed_at = clock_timestamp(), defers_success = false;
+  -- Tasks that wait for a concurrency key come last. They are idle only if the key's holder has been released.
+  FOR v_root IN
+    SELECT family_root(t.task_id) FROM failover_tasks f JOIN agent_tasks t USING (task_id) LEFT JOIN run_slots s ON s.run_id = t.active_run_id
+    GROUP BY 1 ORDER BY bool_or(s.state = 'waiting') IS TRUE
+  LOOP
+    v_tasks := family_tasks(v_root);
+    IF is_idle(v_tasks) THEN
+      PERFORM release_family(v_tasks);
+    ELSE
+      PERFORM advance_family(v_root);
+    END IF;
+  END LOOP;
+  PERFORM set_gate('open', p_actor, p_reason) FROM database_gate g WHERE g.state = 'no_dispatch';
+END $$;
