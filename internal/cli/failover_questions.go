@@ -193,7 +193,7 @@ func (e *env) printRecoveryQuestion(ctx context.Context, st *control.Service, q 
 	if more := total - len(q.Subjects); more > 0 {
 		e.printLine(fmt.Sprintf("    and %d more: %s", more, e.commandLine(nextQuestions+" "+q.ID)))
 	}
-	e.printLine("  Answers: " + cmp.Or(strings.Join(q.Answers, ", "), "none until the lost inputs are confirmed"))
+	e.printLine("  Answers: " + q.AnswerList())
 	return err
 }
 
@@ -214,5 +214,7 @@ func (e *env) explainAnswers(questions []control.RecoveryQuestion) {
 	}
 	e.printLine("")
 	e.printLine("Answer in the console's inbox, or with: " + e.commandLine("failover answer QUESTION ANSWER --reason WHY"))
-	e.printLine("If the tasks of a question differ, answer for some with --only TASK.")
+	if !questions[0].IsConfirmation() {
+		e.printLine(`If the tasks of a question differ, answer for some with --only TASK. Give responses with --results '{"OPERATION": JSON}'.`)
+	}
 }

@@ -3,6 +3,7 @@ package cli_test
 import (
 	"errors"
 	"net/url"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -39,5 +40,60 @@ func TestHeldCallIsRecordedThroughEveryInterface(t *testing.T) {
 		if got := s.Column(id, "status") + s.Column(id, "result"); status != 200 || got != `succeeded{"n": 1}` {
 			t.Errorf("%s: status %d, operation %s\n%s", via, status, got, output)
 		}
+	}
+}
+
+var questionID = regexp.MustCompile(`Question (\w+)\.`)
+
+func TestAnswerCoversOnlyTheCallsThatWereShown(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	var mails []protocol.OperationID
+	for range 3 {
+		mails = append(mails, s.Plan("mail", unsafeTool, `{"to":"ann"}`)[0])
+	}
+	s.expect("cli", "failover close --reason restore", 200)
+	s.expect("cli", "failover recover --reason restored", 422, "--fenced")
+	// The third call joins the question only after that was shown.
+	s.rewrite(`UPDATE leasehold.tool_operations SET capabilities = '{"max_request_ms":3600000}' WHERE operation_id = '` + string(mails[2]) + `'`)
+	shown := s.expect("cli", "failover recover --fenced --stopped-for 1h --wait 0 --reason restored", 200, "2 call(s) to mail", `"ann"`, "fallback", "!next:")
+	s.rewrite(`UPDATE leasehold.tool_operations SET capabilities = '{}'`)
+	ids := questionID.FindAllStringSubmatch(shown, -1)
+	answer, confirmation := "failover answer --wait 0 --reason seen "+ids[0][1], ids[1][1]
+	s.expect("api", "/inbox/approvals", 200, "!mail")
+	s.expect("console", "/inbox", 200, "3 call(s) to mail", "/recovery/"+confirmation, "approval 0")
+	s.expect("console", "/recovery/"+ids[0][1], 200, string(mails[1]), "!"+string(mails[2]), "! checked")
+
+	s.expect("cli", answer+" send", 422, "happened, refused, stopped")
+	s.expect("cli", answer+" happened --only typo", 422, "typo")
+	s.expect("cli", answer+` happened --results {"typo":1}`, 422, "typo")
+	s.expect("console", "/recovery/"+ids[0][1]+" answer=happened&reason=seen", 422, "Select the rows")
+	shown = s.expect("cli", answer+` happened --results {"`+string(mails[0])+`":7}`, 200, "1 call(s) to mail")
+	s.expect("cli", answer+" happened", 409, "failover questions")
+	s.expect("console", "/recovery/"+questionID.FindStringSubmatch(shown)[1]+" answer=refused&reason=seen&only="+string(mails[2]), 200, "1 decided")
+	for i, want := range []string{"succeeded7", "succeedednull", "failed_finalnull"} {
+		if got := s.Column(mails[i], "status") + s.Column(mails[i], "result"); got != want {
+			t.Errorf("call %d is %s, want %s", i, got, want)
+		}
+	}
+
+	s.expect("console", "/recovery/"+confirmation+" answer=repeated&reason=done", 403)
+	s.expect("cli", "failover status", 409, "next: leasehold failover questions")
+	s.expect("cli", "failover answer --wait 0 --reason done "+confirmation+" repeated", 200)
+	s.expect("cli", "failover status", 200)
+}
+
+func TestPlannedMoveWithoutAWitnessHoldsNothing(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	mail := s.Plan("mail", unsafeTool, `{}`)[0]
+	s.expect("cli", "failover close --reason move", 200, "last heartbeat: 1\n")
+	s.rewrite(`UPDATE leasehold.database_gate SET system_identifier = 'old'`)
+	s.expect("cli", "failover status", 409, "--closed-at", "!next: leasehold failover")
+	const acknowledge = "failover acknowledge --fenced --reason move --closed-at "
+	s.expect("cli", acknowledge+"2", 409, "--closed-at: this database is older")
+	s.expect("cli", acknowledge+"1", 200, "no further step")
+	if hold := s.Column(mail, "hold"); hold != "null" {
+		t.Errorf("the call has the hold %s", hold)
 	}
 }

@@ -62,7 +62,7 @@ func nextStep(err error, path string) string {
 		return "compare with `leasehold task show TASK`; a different definition needs a new task_id"
 	case errors.Is(err, protocol.ErrSecondPerson):
 		return "ask a second operator to run the same command with their own --actor or token"
-	case errors.Is(err, protocol.ErrGateClosed):
+	case errors.Is(err, protocol.ErrGateClosed) && !strings.HasSuffix(path, nextStatus):
 		return "`leasehold failover status` shows why the gate is closed"
 	case errors.Is(err, protocol.ErrBusy):
 		return "nothing was changed; try again"

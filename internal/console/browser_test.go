@@ -35,6 +35,7 @@ func TestConsoleInBrowser(t *testing.T) {
 		"users sign in and out":                            signInAndOut,
 		"every action works through its form":              submitEveryAction,
 		"a bulk action continues to its last batch":        bulkActionContinues,
+		"an admin answers the questions of a recovery":     answerRecovery,
 		"the keyboard suffices to resolve an operation":    resolveByKeyboard,
 		"a live refresh keeps form input":                  refreshKeepsFormInput,
 	} {

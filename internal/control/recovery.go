@@ -105,6 +105,11 @@ func (s *Service) FindRecoveryQuestion(ctx context.Context, id string, limit int
 // IsConfirmation reports whether q asks if the lost inputs have been repeated.
 func (q RecoveryQuestion) IsConfirmation() bool { return q.Subjects[0].Kind == dbquery.SubjectInputs }
 
+// AnswerList names the answers for display.
+func (q RecoveryQuestion) AnswerList() string {
+	return cmp.Or(strings.Join(q.Answers, ", "), "none until the lost inputs are confirmed")
+}
+
 // Calls returns the ids of the subjects that are calls.
 func (q RecoveryQuestion) Calls() (ids []protocol.OperationID) {
 	for _, s := range q.Subjects {
@@ -127,9 +132,10 @@ type RecoveryAnswer struct {
 
 // Select checks the answer, and returns the subjects that it is for.
 func (a RecoveryAnswer) Select(q RecoveryQuestion) ([]dbquery.Subject, error) {
+	if !slices.Contains(q.Answers, a.Answer) {
+		return nil, fmt.Errorf("%w: answer %q: the answers to this question are: %s", protocol.ErrInvalid, a.Answer, q.AnswerList())
+	}
 	err := cmp.Or(CheckReason(a.Actor),
-		require(len(q.Answers) > 0, "answer", "must wait until the lost inputs are confirmed"),
-		require(slices.Contains(q.Answers, a.Answer), "answer", "must be one of: "+strings.Join(q.Answers, ", ")),
 		require(len(a.Results) == 0 || a.Answer == answerHappened || a.Answer == answerRefused, "results", "apply only to happened and refused"))
 	subjects := slices.DeleteFunc(slices.Clone(q.Subjects), func(s dbquery.Subject) bool {
 		return a.Only != nil && !slices.Contains(a.Only, s.ID) && !slices.Contains(a.Only, string(s.Task))

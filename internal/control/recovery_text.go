@@ -19,7 +19,8 @@ var answerMeanings = map[string]string{
 	"send":         "Send the call with its idempotency key, so that the service ignores a repeat. Not for a call that it had refused.",
 	"stopped":      "The task had got no further. It goes on, and its calls are sent without further questions.",
 	"checked":      "You have compared this with the service. It is no longer held.",
-	"repeated":     "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released.",
+	"repeated": "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released. " +
+		"If a lost input comes again later, calls and undos without a lookup can be repeated.",
 }
 
 // Meaning says what an answer states, and what follows from it.
@@ -44,11 +45,13 @@ const lookForRefusals = "A refused call leaves no effect, so also look for its f
 var findingAdvice = map[string]string{
 	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,
-	"id not found": "The service has nothing under these ids. But older code, a model or a retry may have used another id or other arguments, " +
+	"id not found": "The service has nothing under these ids. But older code, a model or a retry may have used another id, other arguments or another tool, " +
 		"so look for each request at the service. " + lookForRefusals,
+	"has a key": "These need no answer: they are sent with their idempotency keys once you confirm the inputs. " +
+		"But if the service had refused one, say so first, or it may take effect beside its fallback or after the task's undos.",
 	"id found": "The service has an effect under each of these ids, and happened takes its result. " +
 		"First compare the requests if a model, a deploy or changed data may have made the workflow choose another.",
-	"found": "The service has these calls, but they need a second operator, or a result that the workflow can read.",
+	"found": "The service has these calls, but they need a second operator, or a result that the workflow can read. If the tool has a list, repeating failover recover may supply that.",
 	"other effect": "The service has an effect of the same task that no call accounts for. leasehold failover audit lists it. " +
 		"If it is this request, mark that operation succeeded with the effect's remote id. If it is this call's fallback, the call was refused.",
 	"undone": "The service has an undo of these tasks, so they had failed or were cancelled. " +
@@ -58,7 +61,7 @@ var findingAdvice = map[string]string{
 	"rejected":       "The service has rejected a request under each of these ids.",
 	"key conflict":   "The service has another request under each of these ids. Look for each request under other ids.",
 	"in progress":    "The service is still working on these calls. The lookups are repeated, so you can wait.",
-	"lookup failed":  "The reconciler's log has the error. The lookups are repeated, so you can fix it and wait. Otherwise look for each request at the service. " + lookForRefusals,
+	"lookup failed":  "Each operation's history has the error. The lookups are repeated, so you can fix it and wait. Otherwise look for each request at the service. " + lookForRefusals,
 	"other settings": "The tool's settings have changed since the backup, so its lookup may ask in the wrong place. Look for each request at the service. " + lookForRefusals,
 	"may be a repeat": "once_within has forgotten the tasks that were created in the lost period. " +
 		"Compare each held call with the service. Answer for the tool once no client will repeat a call of that period.",

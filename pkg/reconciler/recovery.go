@@ -97,6 +97,7 @@ func (r *recovery) lookUp(ctx context.Context, l dbquery.Lookup, deadline sendin
 	reply := r.query(ctx, l, call, deadline)
 	outcome := dbquery.LookupOutcome{Kind: string(reply.Kind), Conclusive: call.SettleLeft <= 0, RemoteID: reply.RemoteID}
 	if reply.Kind == tools.Unknown {
+		outcome.Evidence = reply.Evidence
 		r.log.WarnContext(ctx, "lookup failed", "operation_id", l.OperationID, "tool", l.Tool, "detail", reply.Detail)
 	}
 	if reply.Kind != tools.Succeeded {

@@ -15,9 +15,15 @@ const classNone = `{"class":"none","max_request_ms":0}`
 // loseHistory acknowledges a failover that may have lost commits.
 func (b *bundle) loseHistory() {
 	b.t.Helper()
+	b.acknowledgeLoss(store.Acknowledgement{Seen: 1})
+}
+
+func (b *bundle) acknowledgeLoss(a store.Acknowledgement) {
+	b.t.Helper()
+	a.Next, a.Lost, a.By = a.Seen+1, true, ann
 	b.noError(b.operator.SetGate(b.ctx, "closed", ann))
 	b.asSuperuser(`CREATE TABLE public.leases AS SELECT * FROM leasehold.worker_leases`)
-	_, err := b.operator.AcknowledgeFailover(b.ctx, store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: ann})
+	_, err := b.operator.AcknowledgeFailover(b.ctx, a)
 	b.noError(err)
 	// Give the test its leases back, as if it had acquired its runs again.
 	b.plant(spot{}, `UPDATE leasehold.worker_leases l SET (owner, epoch, expires_at) = (k.owner, k.epoch, k.expires_at)

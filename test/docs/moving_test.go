@@ -5,6 +5,7 @@ package docs_test
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -66,7 +67,9 @@ func TestDumpAndRestoreRunbookLosesNothing(t *testing.T) {
 		p.Wait()
 	}
 	waiting := r.w.Submit(store.NewTask{Input: lab.Chain("mail", 1)})
-	r.run(doctest.Section(t, "../../docs/operations/moving.md", "Dump and restore"))
+	printed := r.run(doctest.Section(t, "../../docs/operations/moving.md", "Dump and restore"))
+	closedAt := regexp.MustCompile(`last heartbeat: (\d+)`).FindStringSubmatch(printed)[1]
+	r.run("```sh\nleasehold failover acknowledge --fenced --reason move --closed-at " + closedAt + "\nleasehold doctor\n```\n")
 	r.start()
 	r.w.UntilRun(waiting, protocol.RunSucceeded)
 	r.runTask("after")

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -69,6 +70,18 @@ func newOwnedDatabase(t *testing.T) ownedDatabase {
 	return d
 }
 
+// recoverHistory follows the page, which must send nothing, and then gives the one answer that is needed.
+func (r *site) recoverHistory() (printed string) {
+	r.t.Helper()
+	printed = r.run(doctest.Section(r.t, restorePage, "Recover lost history"))
+	confirmation := regexp.MustCompile(`Question (\w+)\. Have the lost inputs`).FindStringSubmatch(printed)
+	if gate := r.w.Text(`SELECT leasehold.gate_state()`); confirmation == nil || gate != "no_dispatch" {
+		r.t.Fatalf("the gate is %s after:\n%s", gate, printed)
+	}
+	r.run("```sh\nleasehold failover answer " + confirmation[1] + " repeated --reason test\n```\n")
+	return printed
+}
+
 // There is no witness, and the operator forgets to stop the processes.
 func TestRestoredDumpSendsNothingTwice(t *testing.T) {
 	t.Parallel()
@@ -109,7 +122,7 @@ func TestRestoredDumpSendsNothingTwice(t *testing.T) {
 				t.Fatalf("%d runs have started before the acknowledgement", started)
 			}
 
-			follow("Recover lost history")
+			r.recoverHistory()
 			w.Until("the tasks succeed again", finished)
 			if sent := len(mail.All()); sent != 2*tasks {
 				t.Errorf("%d mails were sent, want %d", sent, 2*tasks)

@@ -12,54 +12,17 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// pageSteps returns a function for each shell block in some sections of the production page. They share a folder.
-func (s *served) pageSteps(headings ...string) (steps []func()) {
+// pageSteps returns a function for each shell block in some sections of a page on operations. They share a folder.
+func (s *served) pageSteps(page string, headings ...string) (steps []func()) {
 	folder := clients.Installation{Dir: s.t.TempDir()}
 	for _, heading := range headings {
-		for _, block := range doctest.Blocks(doctest.Section(s.t, programs.Root+"/docs/operations/production.md", heading), "sh") {
+		for _, block := range doctest.Blocks(doctest.Section(s.t, programs.Root+"/docs/operations/"+page, heading), "sh") {
 			steps = append(steps, func() {
-				folder.Start(s.t, "PATH="+programs.Folder(s.t, "leasehold")+":$PATH\n"+block, s.variables()...).Wait()
+				folder.Start(s.t, "PATH="+programs.Folder(s.t, "leasehold")+":$PATH OWNER=$LEASEHOLD_DATABASE_DSN\n"+block, s.variables()...).Wait()
 			})
 		}
 	}
 	return steps
-}
-
-func TestServeStopsAfterARestoreAndThePageFinishesTheWork(t *testing.T) {
-	t.Parallel()
-	s := newServed(t)
-	steps := s.pageSteps("Back up", "Restore")
-	next := func() {
-		steps[0]()
-		steps = steps[1:]
-	}
-	r := s.start().ready()
-	// In the dump, these tasks have yet to register their mail.
-	release := s.service.hold(func(arrival) bool { return true })
-	tasks := r.submit("order", "lost", 3, false)
-	s.await("the charges run", func() bool { return len(s.service.caught()) == len(tasks) })
-	waiting := r.submit("order", "waiting", 1, true)
-	next()
-	release()
-	s.await("the mails are sent", func() bool { return s.unfinished() == 1 })
-	r.stop()
-
-	next()
-	s.start().ready()
-	if status := s.command("exec", "failover", "status"); !strings.Contains(status.Out+status.Errors, "restored") {
-		t.Fatalf("the restore is not noticed: %+v", status)
-	}
-	next()
-	const mails = ` FROM leasehold.tool_operations WHERE tool_name = 'mail' AND status = 'prepared'`
-	s.await("the charges are found, and the mails are held", func() bool { return s.Number(`SELECT count(*)`+mails) == int64(len(tasks)) })
-	next()
-	for id := range strings.FieldsSeq(s.Text(`SELECT string_agg(operation_id, ' ')` + mails)) {
-		s.resolveMail(id)
-	}
-	s.exec("failover", "audit", "--apply", "--wait", "1m", "--reason", "restored")
-	next()
-	s.approveAll()
-	s.expectEffects(append(tasks, waiting...), "charge", "mail")
 }
 
 func TestServeMovesToSeparateProcessesAndBack(t *testing.T) {
@@ -68,7 +31,7 @@ func TestServeMovesToSeparateProcessesAndBack(t *testing.T) {
 	r := s.start().ready()
 	tasks := r.submit("order", "there", 2, true)
 	s.awaitParked(2)
-	s.pageSteps("Deploy and upgrade")[0]()
+	s.pageSteps("production.md", "Deploy and upgrade")[0]()
 	r.stop()
 
 	logins := s.createLogins()

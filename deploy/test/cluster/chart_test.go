@@ -4,6 +4,7 @@ package cluster_test
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -19,7 +20,7 @@ func TestHelmGuide(t *testing.T) {
 		{"change the secret", s.changeSecret},
 		{"each order was charged once", s.audit},
 		{"old pods outlast a bad configuration", s.breakConfiguration},
-		{"move the database", s.moveDatabase},
+		{"move the database", s.restoreDatabase},
 		{"uninstall", s.uninstallChart},
 	})
 }
@@ -98,20 +99,23 @@ lh run list
 helm rollback leasehold -n leasehold --wait`)
 }
 
-func (s *site) moveDatabase() {
+func (s *site) restoreDatabase() {
 	const heading = "Restore or move the database"
-	s.run("lh failover close --reason move")
 	s.run(s.next(heading))
 	sql(s.t, s.db.servers[0], "postgres", "ALTER DATABASE leasehold RENAME TO backup", "CREATE DATABASE leasehold TEMPLATE backup OWNER shop")
-	status := s.run(strings.TrimSpace(s.next(heading)) + " -o json || (($? == 4))")
-	if !strings.Contains(status, `"verdict": "none"`) {
-		s.t.Errorf("the copy must be noticed, and found complete:\n%s", status)
+	status := s.run(strings.TrimSpace(s.next(heading)) + " || (($? == 4))")
+	if !strings.Contains(status, "next: deploy/k8s/recover.sh") {
+		s.t.Errorf("the copy must be noticed:\n%s", status)
 	}
-	s.follow(heading)
+	printed := s.run(s.next(heading))
+	confirmation := regexp.MustCompile(`Question (\w+)\. Have the lost inputs`).FindStringSubmatch(printed)
+	if confirmation == nil {
+		s.t.Fatalf("the recovery asks for no confirmation:\n%s", printed)
+	}
 	if out := s.run("lh failover audit || true"); !strings.Contains(out, "audit.sh") {
 		s.t.Errorf("the console's pod must refuse an audit:\n%s", out)
 	}
-	s.run(`lh failover acknowledge --fenced --reason move
+	s.run(`lh failover answer ` + confirmation[1] + ` repeated --reason none
 echo '{"task_id": "again", "workflow": "welcome"}' | lh task create -f - --wait`)
 }
 

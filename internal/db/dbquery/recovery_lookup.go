@@ -74,16 +74,19 @@ type LookupOutcome struct {
 	RemoteID   string
 	// Result is nil unless the workflow can use it.
 	Result json.RawMessage
+	// Evidence is stored if the lookup keeps failing.
+	Evidence json.RawMessage
 }
 
 // -- name: RecordLookup
-const recordLookupSQL = `SELECT true FROM leasehold.record_lookup($1, $2, $3, $4, $5, nullif($6::text, '')::jsonb, $7)`
+const recordLookupSQL = `SELECT true FROM leasehold.record_lookup($1, $2, $3, $4, $5, nullif($6::text, '')::jsonb, nullif($7::text, '')::jsonb, $8)`
 
 // Record stores an outcome. It does nothing if the reservation has been replaced.
 func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
 	result, _ := storableText(o.Result) // an operator supplies a result that cannot be stored
+	evidence, _ := storableText(o.Evidence)
 	record := dbcall.Retried("record a lookup", recordLookupSQL,
-		string(l.OperationID), l.Until, o.Kind, o.Conclusive, o.RemoteID, result, d.Senders(ctx, []string{l.Tool}))
+		string(l.OperationID), l.Until, o.Kind, o.Conclusive, o.RemoteID, result, evidence, d.Senders(ctx, []string{l.Tool}))
 	_, err := dbcall.Query(ctx, d.Pool, record, pgx.RowTo[bool])
 	return err
 }

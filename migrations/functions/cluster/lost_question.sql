@@ -39,9 +39,13 @@ DECLARE
   l       lost_history := (SELECT x FROM lost_history x);
   h       operation_holds := (SELECT x FROM operation_holds x WHERE x.operation_id = p.operation_id AND x.reason = 'failover');
   v_found lost_effects := found_effect(p);
+  v_held  boolean := (h.starts_at <= now() OR p.hold = 'failover') IS TRUE;
+  -- A call that passes on its key needs no answer. But a service may not remember a refusal under the key, so the call is
+  -- shown while the gate stops it.
+  v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
   v_lag   text;
 BEGIN
-  IF (p.status IN ('prepared','unknown') AND (h.starts_at <= now() OR p.hold = 'failover')) IS NOT TRUE OR p.settled_at IS NOT NULL
+  IF (p.status IN ('prepared','unknown') AND (v_held OR v_keyed)) IS NOT TRUE OR p.settled_at IS NOT NULL
      OR p.hold = 'repeat' OR h.answer ->> 'answer' = 'stopped' OR (NOT inputs_are_confirmed() AND awaits_first_approval(p)) THEN
     RETURN;
   END IF;
@@ -51,6 +55,7 @@ BEGIN
     WHEN v_lag = 'undone' THEN 'undone'
     WHEN v_found.operation_id IS NOT NULL THEN CASE WHEN is_same_call(p, v_found) THEN 'found' ELSE 'id found' END
     WHEN lost_sends_end(p, NULL) > now() THEN 'pending'
+    WHEN v_keyed THEN 'has a key'
     WHEN v_lag = 'timed_out' THEN 'may have succeeded'
     WHEN h.finding <> 'no result' THEN h.finding
     WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'other effect'
@@ -61,13 +66,13 @@ BEGIN
     WHEN finding = 'pending' THEN '{}'
     WHEN is_same_call(p, v_found) OR seen_succeeded(p.operation_id) THEN '{happened}'
     WHEN finding = 'may be a repeat' THEN '{happened,checked}'
-    WHEN finding IN ('undone','rejected') OR (p.status = 'prepared' AND key_is_used(p)) THEN '{happened,refused}'
+    WHEN finding IN ('has a key','undone','rejected') OR (p.status = 'prepared' AND key_is_used(p)) THEN '{happened,refused}'
     -- A call that is held again after the answer 'send' has met a dispatcher with other settings.
     WHEN finding IN ('no lookup','not found','id not found','lookup failed') AND p.status = 'prepared' AND h.answer IS NULL
      AND lost_key_expiry(p) > now() AND NOT has_lost_effects(p.run_id) AND key_covers_call(p, l) THEN '{happened,refused,send,stopped}'
     ELSE '{happened,refused,stopped}' END;
   remote_id := nullif(v_found.remote_id, '');
-  has_result := v_found.result IS NOT NULL OR (v_found.operation_id IS NOT NULL AND has_lookup(p) AND h.finding IS NULL AND h.answer IS NULL);
+  has_result := v_found.result IS NOT NULL OR (v_found.operation_id IS NOT NULL AND has_lookup(p) AND h.answer ->> 'answer' IS DISTINCT FROM 'happened');
   RETURN NEXT;
 END $$;
 
@@ -112,7 +117,10 @@ BEGIN
   RETURN QUERY
     SELECT 'call', o.operation_id, question_version(q.finding, o), t.task_id, CASE WHEN q.finding = 'may be a repeat' THEN '' ELSE t.workflow END,
            o.tool_name, q.finding, q.answers, coalesce(q.remote_id, ''), q.has_result
-    FROM (SELECT * FROM held_by_lost_history() x ORDER BY x.created_at, x.operation_id OFFSET 0) h, find_operation(h.operation_id) o, call_question(o) q,
+    FROM (SELECT x.created_at, x.operation_id FROM held_by_lost_history() x
+          UNION SELECT k.created_at, k.operation_id FROM operation_holds x, find_operation(x.operation_id) k
+                WHERE x.reason = 'failover' AND x.starts_at > now() AND NOT inputs_are_confirmed() ORDER BY 1, 2) h,
+         find_operation(h.operation_id) o, call_question(o) q,
          LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = root_task(o.run_id) OFFSET 0) t
     LIMIT p_limit;
   -- Before the confirmation, only a found effect tells a waiting family from an idle one. It may be the undo of a cancellation.
@@ -199,17 +207,16 @@ BEGIN
   END IF;
 
   PERFORM add_hold(p.operation_id, 'failover');
-  UPDATE operation_holds h SET answer = v_by, starts_at = CASE p_answer WHEN 'send' THEN lost_key_expiry(p) ELSE h.starts_at END
+  UPDATE operation_holds h SET answer = v_by, finding = NULL, starts_at = CASE p_answer WHEN 'send' THEN lost_key_expiry(p) ELSE h.starts_at END
   WHERE h.operation_id = p.operation_id AND h.reason = 'failover';
+  PERFORM end_lookup(p.operation_id);
   IF p_answer = 'happened' THEN
     PERFORM add_hold(p.operation_id, 'lookup');  -- record_find fetches the result
-    RETURN 'ok';
-  END IF;
-  PERFORM show_hold(p.operation_id, v_at), end_lookup(p.operation_id);
-  IF p_answer = 'send' THEN
-    NULL;
-  ELSIF NOT lost_in_failover(p.run_id) OR (p.status = 'unknown' AND NOT awaits_resend(p)) THEN
-    -- There is no family to release, or the outcome of an attempt from before the loss is still open.
+  ELSIF p_answer = 'send' THEN
+    PERFORM show_hold(p.operation_id, v_at);
+  ELSIF NOT lost_in_failover(p.run_id) OR (p.status = 'unknown' AND NOT awaits_resend(p))
+     OR (NOT inputs_are_confirmed() AND gate_state() = 'open') THEN
+    -- Release only the call. Its family has left, has an open attempt from before the loss, or may still get a lost input.
     PERFORM release_operation(p, v_by, v_at);
     PERFORM query_doubts(ARRAY[p.operation_id], '', 1, p_actor, p_reason) WHERE p.status = 'unknown';
   ELSIF inputs_are_confirmed() THEN

@@ -91,7 +91,7 @@ GRANT EXECUTE ON FUNCTION leasehold.lookup_readers TO leasehold_reconciler;
 -- record_lookup stores the outcome of a lookup, unless its reservation p_until has been replaced. p_kind is a tools.Kind.
 -- p_conclusive says that the lookup began after lost_sends_end. p_result is null if the workflow could not use it.
 CREATE OR REPLACE FUNCTION leasehold.record_lookup(
-  p_id text, p_until timestamptz, p_kind text, p_conclusive boolean, p_remote_id text, p_result jsonb, p_senders jsonb
+  p_id text, p_until timestamptz, p_kind text, p_conclusive boolean, p_remote_id text, p_result jsonb, p_evidence jsonb, p_senders jsonb
 ) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off SET lock_timeout = '5s' AS $$
@@ -117,6 +117,8 @@ BEGIN
     PERFORM return_to_recovery(v_op);
     v_finding := replace(p_kind, '_', ' ');
   ELSIF p_kind <> 'absent' THEN
+    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+    SELECT p_id, v_op.revision, nextval('operation_evidence_seq'), 'query', v_op.status, p_evidence, clock_timestamp() WHERE v_failures = v_max_failures;
     -- The lookup is repeated even after it has become a question, so the end of an outage answers that.
     UPDATE operation_holds h SET failures = v_failures, due_at = clock_timestamp() + 2 ^ least(v_failures - 1, 5) * interval '1 second'
     WHERE h.operation_id = p_id AND h.reason = 'lookup';

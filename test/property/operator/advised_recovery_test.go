@@ -90,16 +90,16 @@ func (j *activeJob) repeatInputs() bool {
 // answerQuestions gives one answer to each question, for all subjects to which it applies.
 func (t *trial) answerQuestions(state control.RecoveryState) bool {
 	return len(filter(state.Questions, func(q control.RecoveryQuestion) bool {
-		first, ok := find(q.Subjects, func(s dbquery.Subject) bool { return t.truthAbout(s) != "" })
+		first, ok := find(q.Subjects, func(s dbquery.Subject) bool { return t.truthAbout(q, s) != "" })
 		if !ok {
 			return false
 		}
-		answer := t.truthAbout(first)
+		answer := t.truthAbout(q, first)
 		if answer == underAnotherID {
 			j, o := t.callOf(first)
 			return j.lookUp(o)
 		}
-		return t.answer(q, answer, filter(q.Subjects, func(s dbquery.Subject) bool { return t.truthAbout(s) == answer }))
+		return t.answer(q, answer, filter(q.Subjects, func(s dbquery.Subject) bool { return t.truthAbout(q, s) == answer }))
 	})) > 0
 }
 
@@ -113,7 +113,7 @@ func (t *trial) callOf(s dbquery.Subject) (*activeJob, operation) {
 }
 
 // truthAbout returns the answer that the service's log supports, or "".
-func (t *trial) truthAbout(s dbquery.Subject) string {
+func (t *trial) truthAbout(q control.RecoveryQuestion, s dbquery.Subject) string {
 	if s.Kind == dbquery.SubjectInputs || len(s.Answers) == 0 {
 		return ""
 	}
@@ -128,7 +128,7 @@ func (t *trial) truthAbout(s dbquery.Subject) string {
 		return e.lostAt > 0 && (e.kind == rejected || e.is("deny")) && e.request == o.Request && e.tool == o.Tool
 	})
 	switch {
-	case !o.open():
+	case !o.open(), q.Finding == "has a key" && (happened || !failed):
 		return ""
 	case happened && effect.operation != o.ID:
 		return underAnotherID

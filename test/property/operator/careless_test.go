@@ -81,7 +81,7 @@ func (t *trial) recoverCarelessly() {
 // approveListed approves a call that an application would show to its approvers.
 func (j *activeJob) approveListed() bool {
 	return slices.ContainsFunc(j.operations, func(o operation) bool {
-		return o.needsApproval() && strings.Contains(j.get("/approvals?limit=1000"), o.ID) &&
+		return o.needsApproval() && strings.Contains(j.get("/inbox/approvals?limit=1000"), o.ID) &&
 			j.do(about("approve", o), "operation approve", o.ID, "--digest", o.Digest)
 	})
 }

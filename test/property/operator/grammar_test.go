@@ -79,13 +79,14 @@ var changes = []change{
 	{"rollout rollback", "", replacesPlatform},
 	{"keys rotate", "", "it writes only files"},
 	{"failover durability", "SetDurability", "it needs a standby; test/e2e/failover has one"},
+	{"serve setup", "", installs},
 	{"migrate up", "", installs},
 	{"migrate roles", "", installs},
 	{"dev", "HastenRuns", "it has a database of its own; test/python reloads an app on it"},
 }
 
 // otherCommands leave the ledger alone, or start a process.
-var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate|complete)|serve (credentials|exec|drop-logins)|` +
+var otherCommands = regexp.MustCompile(`^(\w+ (list|show|status|export)|completion|config (print|validate|complete)|serve (credentials|exec|secrets|drop-logins)|` +
 	`console (hash-password|new-cookie-key|new-token)|keys (new|seal)|run (blocked|check|questions|watch)|` +
 	`tool (entries|import|preview)|failover questions|archive check|rollout inventory|doctor|process|size|top|version)$`)
 

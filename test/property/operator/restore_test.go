@@ -55,7 +55,9 @@ func TestFortyPlansAreRestoredWithoutADecision(t *testing.T) {
 		"label parcel post", "parcel parcel parcel", "memo memo memo", "post label parcel",
 		"charge vault memo", "parcel order parcel", "label order label", "vault label vault",
 	}, 5)...)
-	tr.recoverAsAdvised()
+	tr.startRecovery()
+	tr.paste("leasehold failover recover --fenced").Must(t) // now that the runs move
+	tr.finishRecovery()
 	tr.awaitSuccess(120)
 	decisions := tr.history.where(func(e event) bool { return e.is("confirm", "approve", "deny") })
 	t.Logf("%d commands: %q", len(tr.pasted), tr.pasted)
@@ -107,6 +109,7 @@ func TestReleaseCoversOnlyWhatAnAuditHasShown(t *testing.T) {
 	}
 	tr.must("failover acknowledge", "--fenced", "--no-dispatch")
 	tr.startRoles()
+	tr.roles["reconciler"].Kill() // it would make the lookups of the audits below
 	releaseNothing("it is paused")
 	tr.applyPause(wholeQueue, false)
 	tr.rest()
@@ -165,9 +168,10 @@ func TestPastedRecoveryRepeatsNothingAfterALostFailure(t *testing.T) {
 		tr.rest()
 		tr.paste("leasehold failover " + step).Must(t)
 	}
-	tr.Until("each plan has a held call", func() bool {
+	tr.Until("each failed plan has a held call", func() bool {
 		tr.refresh()
-		return requests() > 6 || len(filter(tr.jobs, func(j *activeJob) bool { return slices.ContainsFunc(j.operations, operation.heldForLoss) })) == 3
+		return requests() > 6 || len(filter(tr.jobs, func(j *activeJob) bool { return slices.ContainsFunc(j.operations, operation.heldForLoss) })) == 2 &&
+			tr.job("keyed").ended()
 	})
 	if found := tr.verdicts(); requests() != 6 || found["void"] != "may have happened" || found["recall"] != "orphan" {
 		t.Errorf("%d executed requests, and the verdicts %v", requests(), found)

@@ -147,6 +147,9 @@ func (s *service) query(w http.ResponseWriter, r *http.Request) {
 	if past := s.history.of(""); len(past) > 0 && past[len(past)-1].is("outage") {
 		respond(w, http.StatusServiceUnavailable, "{}")
 		return
+	} else if len(past) > 0 && past[len(past)-1].is("stall") {
+		<-r.Context().Done()
+		return
 	}
 	found, ok := find(s.records(r.PathValue("tool")), func(e record) bool { return e.Operation == r.FormValue("operation") })
 	if !ok {

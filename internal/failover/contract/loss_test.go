@@ -1,0 +1,30 @@
+package contract_test
+
+import (
+	"testing"
+
+	"github.com/leasehold/leasehold/internal/failover/contract"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+func TestPlannedMoveNeedsADrainedGateItsHeartbeatAndNoContradiction(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		undrained, lossless bool
+		closedAt            int64
+		witness             store.Beat
+	}{
+		"no witness":          {closedAt: 7, lossless: true},
+		"a witness that lags": {closedAt: 7, witness: store.Beat{Number: 5, Lagging: true}, lossless: true},
+		"not drained":         {closedAt: 7, undrained: true},
+		"an older copy":       {closedAt: 8},
+		"a later heartbeat":   {closedAt: 6},
+		"a witness ahead":     {closedAt: 7, witness: store.Beat{Number: 8}},
+		"another incarnation": {closedAt: 7, witness: store.Beat{Number: 7, Incarnation: 2}},
+	} {
+		loss, err := contract.AfterPlannedMove(store.Contract{Drained: !tt.undrained, Incarnation: 1, Beat: store.Beat{Number: 7}}, tt.witness, tt.closedAt)
+		if (err == nil) != tt.lossless || (loss.Verdict == contract.LossNone) != tt.lossless {
+			t.Errorf("%s: %+v, %v", name, loss, err)
+		}
+	}
+}
