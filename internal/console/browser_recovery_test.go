@@ -16,7 +16,7 @@ func answerRecovery(t *testing.T, b *rod.Browser) {
 	s, src := setup(t), axe(t)
 	first := s.Plan("mail", mail, `{"to":"ann@example.com","subject":"Your invoice"}`)[0]
 	s.Plan("mail", mail, `{"to":"bob@example.com","subject":"Your parcel"}`)
-	s.Plan("wire", wire, `{"amount":125000}`)
+	s.Plan("wire", wire, `{"iban":"DE02120300000000202051","amount":125000}`)
 	by := store.Actor{Name: "ada", Reason: "restored from a backup"}
 	closed := s.Operator.SetGate(t.Context(), "closed", by)
 	_, err := s.Operator.AcknowledgeFailover(t.Context(), store.Acknowledgement{Seen: 1, Next: 2, Lost: true, NoDispatch: true, By: by})

@@ -1,6 +1,7 @@
 // Package reconciler resolves operations whose outcome is unknown. It also marks operations with
 // expired claims as unknown, requeues runs with expired leases, fires schedules, archives old
-// tasks, and disconnects stalled clients that hold locks.
+// tasks, and disconnects stalled clients that hold locks. After a restore, it looks up the writes
+// of surviving tasks before they are sent.
 //
 // An unknown operation goes through rounds until it is resolved. [tools.Converge] decides each
 // step:

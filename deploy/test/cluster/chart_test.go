@@ -20,7 +20,7 @@ func TestHelmGuide(t *testing.T) {
 		{"change the secret", s.changeSecret},
 		{"each order was charged once", s.audit},
 		{"old pods outlast a bad configuration", s.breakConfiguration},
-		{"move the database", s.restoreDatabase},
+		{"restore the database", s.restoreDatabase},
 		{"uninstall", s.uninstallChart},
 	})
 }

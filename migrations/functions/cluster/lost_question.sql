@@ -207,9 +207,9 @@ BEGIN
   END IF;
 
   PERFORM add_hold(p.operation_id, 'failover');
+  PERFORM end_lookup(p.operation_id);
   UPDATE operation_holds h SET answer = v_by, finding = NULL, starts_at = CASE p_answer WHEN 'send' THEN lost_key_expiry(p) ELSE h.starts_at END
   WHERE h.operation_id = p.operation_id AND h.reason = 'failover';
-  PERFORM end_lookup(p.operation_id);
   IF p_answer = 'happened' THEN
     PERFORM add_hold(p.operation_id, 'lookup');  -- record_find fetches the result
   ELSIF p_answer = 'send' THEN

@@ -275,7 +275,7 @@ LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off 
 DECLARE
   v_task text;
 BEGIN
-  IF EXISTS (SELECT FROM lost_history l WHERE EXISTS (
+  IF EXISTS (SELECT FROM lost_history l WHERE (l.audited_at >= NEW.created_at OR NEW.run_id <= l.last_survivor) AND EXISTS (
       SELECT FROM operation_journal j WHERE j.operation_id = NEW.operation_id AND j.evidence @> '{"released":"failover"}'
         AND (l.audited_at >= NEW.created_at OR j.evidence ->> 'answer' = 'stopped'))) THEN
     v_task := run_task(NEW.run_id);

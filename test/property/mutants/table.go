@@ -26,7 +26,7 @@ const (
 
 // table lists all mutants: those of the four invariants, then those of the send fence, of replay, of deploys, of slips, of apps, of tenants and of purging.
 func table() []mutant {
-	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), restores(), attempts(), rollouts(), undoing(), replay(), deploys(), slips(), apps(), tenants(), retention())
+	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), recovery(), restores(), attempts(), rollouts(), undoing(), replay(), deploys(), slips(), apps(), tenants(), retention())
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }

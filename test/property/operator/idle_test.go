@@ -49,10 +49,12 @@ func TestIdleTasksMakeOneQuestionAndAWrongConfirmationRepeatsNoCallWithALookup(t
 		t.Fatalf("%d questions", len(state.Questions))
 	}
 	began = time.Now()
-	if !fromJSON[control.RecoveryState](tr.must("failover answer", state.Questions[0].ID, "repeated")).Finished {
-		t.Error("the confirmation has not ended the recovery")
-	}
+	state = fromJSON[control.RecoveryState](tr.must("failover answer", state.Questions[0].ID, "repeated"))
 	t.Logf("the confirmation took %s", time.Since(began))
+	// The site has a tool with once_within and no list. Its question does not depend on any task.
+	if len(state.Questions) != 1 || state.Questions[0].Tool != "gift" || !tr.answerQuestions(state) || !tr.questions().Finished {
+		t.Fatalf("after the confirmation: %+v", state)
+	}
 	tr.startRoles()
 	signal()
 	tr.Until("the tasks leave the recovery", func() bool { return tr.questions().Finished })
