@@ -42,7 +42,7 @@ func answerRecovery(t *testing.T, b *rod.Browser) {
 		p.says("decided, 0 skipped")
 	}
 	gate, err := s.Operator.Contract(t.Context())
-	if result := s.Column(first, "result"); err != nil || gate.State != "open" || result != `"m-1"` {
+	if result := s.Column(first, "result"); err != nil || gate.State != "open" || result != "m-1" {
 		t.Errorf("the gate is %s, and the result %s: %v", gate.State, result, err)
 	}
 	p.quiet()

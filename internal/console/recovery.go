@@ -2,6 +2,7 @@ package console
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -53,6 +54,10 @@ func (c *Console) readRecoveryPage(q *request) (recoveryPage, error) {
 
 func (c *Console) recoveryQuestion(q *request) error {
 	p, err := c.readRecoveryPage(q)
+	if errors.Is(err, protocol.ErrNotAllowed) { // the question has changed
+		q.redirect("/inbox")
+		return nil
+	}
 	if err != nil {
 		return err
 	}

@@ -17,7 +17,7 @@ var answerMeanings = map[string]string{
 	answerHappened: "The service has executed the call. It is recorded, and not sent.",
 	answerRefused:  "The service had refused the call. It fails, and its workflow goes on to its fallback or its undos.",
 	"send":         "Send the call with its idempotency key, so that the service ignores a repeat. Not for a call that it had refused.",
-	"stopped":      "The task had got no further. It goes on, and its calls are sent without further questions.",
+	"stopped":      "The task had stopped before this call, or in this wait. The call and all later ones are sent without further questions.",
 	"checked":      "You have compared this with the service. It is no longer held.",
 	"repeated": "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released. " +
 		"If a lost input comes again later, calls and undos without a lookup can be repeated.",

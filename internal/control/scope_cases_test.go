@@ -108,6 +108,8 @@ var accessCases = []accessCase{
 	{viewer, byID, "GET /search?q=$OP"},
 	{operator, listing, "GET /bulk/cancel?status=live"},
 	{viewer, allTenants, "GET /overview"},
+	{viewer, allTenants, "GET /recovery/0"},
+	{operator, allTenants, "POST /recovery/0 answer=stopped&reason=r"},
 	{viewer, allTenants, "GET /tools"},
 	{viewer, allTenants, "GET /fleet"},
 

@@ -11,7 +11,7 @@ export interface components {
         Approval: {
             /** Format: date-time */
             created_at: string;
-            /** @description `holds` says why the call waits. "approval" is the ordinary reason. With "intent" or "failover" its effect may exist already, and an approval accepts that risk. */
+            /** @description `holds` says why the call waits. "approval" is the ordinary reason. With "intent" its effect may exist already, and an approval accepts that risk. With "failover" or "lookup" it also waits for a recovery. */
             holds: string[];
             operation_id: string;
             /** @description `request` is masked by the data policy. */

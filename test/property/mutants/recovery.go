@@ -7,7 +7,7 @@ func recovery() []mutant {
 	}
 	outlasts, idle := store("TestLookupOutlastsTheRelease"), store("TestConfirmationReleasesOnlyIdleFamilies")
 	return []mutant{
-		{"recovery: late call", "a released call is sent without its lookup", change("cluster/lost_history", "hold_new_operations", "a.run_id <= v_last_survivor", "false"), outlasts},
+		{"recovery: late call", "a released call is sent without its lookup", change("cluster/lost_reconcile", "has_lookup", "p.run_id <= l.last_survivor", "NOT l.released"), outlasts},
 		{"recovery: find", "a found call's siblings are sent", change("cluster/lost_family", "return_to_recovery", "family_tasks(v_root)", "'{}'"), outlasts},
 		{
 			"recovery: second loss", "a lookup counts from the first loss",

@@ -10,7 +10,7 @@ class Approval(TypedDict):
 
     created_at: str
     holds: list[str]
-    """`holds` says why the call waits. "approval" is the ordinary reason. With "intent" or "failover" its effect may exist already, and an approval accepts that risk."""
+    """`holds` says why the call waits. "approval" is the ordinary reason. With "intent" its effect may exist already, and an approval accepts that risk. With "failover" or "lookup" it also waits for a recovery."""
     operation_id: str
     request: Any
     """`request` is masked by the data policy."""
