@@ -115,12 +115,12 @@ func (r *site) follow(heading string) {
 	r.run(doctest.Section(r.t, failoverPage, heading))
 }
 
-// recoverOrphan recovers, and checks that the effect of a lost task is reported.
-func (r *site) recoverOrphan(lost protocol.OperationID) {
+// recoverOrphan recovers, and checks that an effect without an operation is reported with a text.
+func (r *site) recoverOrphan(lost protocol.OperationID, text string) {
 	r.t.Helper()
 	r.w.Probe.Reset()
 	seen := r.recoverHistory() + r.run("```sh\nleasehold failover audit\n```\n")
-	if !strings.Contains(seen, "lost or purged tasks") || !strings.Contains(seen, string(lost)+"\tkey\torphan") || !strings.Contains(seen, "-\tmail\tunauditable") {
+	if !strings.Contains(seen, text) || !strings.Contains(seen, string(lost)+"\tkey\torphan") || !strings.Contains(seen, "-\tmail\tunauditable") {
 		r.t.Errorf("the recovery did not report that %s was lost, or that mail has no list:\n%s", lost, seen)
 	}
 }
@@ -131,7 +131,9 @@ func TestPlannedSwitchoverRunbookRunsAsWritten(t *testing.T) {
 	r := newSite(t, db, db.Standby(t).DSN(db.Name, localpg.Superuser))
 	r.runTask("before")
 	r.run(doctest.Read(t, "../../docs/operations/retention.md"))
-	r.run(doctest.Read(t, "../../docs/operations/scaling.md"))
+	for _, commands := range doctest.Blocks(doctest.Read(t, "../../docs/operations/scaling.md"), "sh") {
+		r.run("```sh\n" + commands + "```\n")
+	}
 	r.run(strings.ReplaceAll(doctest.Read(t, "../../docs/operations/changing-settings.md"), "--tool payments", "--tool key"))
 	r.run(doctest.Read(t, "../../docs/operations/replacing-a-platform.md"))
 	r.run(doctest.Section(t, "../../docs/guides/stuck.md", "Pause a queue or a tool"))
@@ -146,7 +148,7 @@ func TestUnplannedFailoverRunbookRunsAsWritten(t *testing.T) {
 	lost := lab.OpID(r.runTask("before"), "lost")
 	r.f.AddEffect(lost, nil)
 	r.follow("Unplanned failover")
-	r.recoverOrphan(lost)
+	r.recoverOrphan(lost, "unrecorded effect")
 	r.runTask("after")
 }
 
@@ -186,7 +188,7 @@ func TestRestoreRunbookRunsAsWritten(t *testing.T) {
 		started <- err
 	}()
 	r.run(doctest.Section(t, restorePage, "Restore a whole server"))
-	r.recoverOrphan(lab.OpID(lost, "s1"))
+	r.recoverOrphan(lab.OpID(lost, "s1"), "lost or purged tasks")
 	if err := <-started; err != nil {
 		t.Fatal(err)
 	}

@@ -35,6 +35,10 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
                             cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
+  -- A task that had ended before the backup has an effect if it was retried since. Only a task in recovery is asked about.
+  INSERT INTO failover_tasks (task_id, incarnation)
+  SELECT t.task_id, e.incarnation FROM lost_effects e JOIN lost_history l USING (incarnation) JOIN agent_tasks t ON t.task_id = e.root_task
+  WHERE e.recorded_as IS NULL AND NOT inputs_are_confirmed() ON CONFLICT DO NOTHING;
   PERFORM lift_needless_holds(lock_operations(ARRAY(SELECT h.operation_id FROM held_by_lost_history() h WHERE h.tool_name = ANY (p_cleared)), 5000));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.record_lists TO leasehold_operator;

@@ -150,6 +150,7 @@ func TestLossyPromotionHoldsOperationsOfNonIdempotentTools(t *testing.T) {
 	}
 	// A release leaves out a task with a call in flight, so each call gets its response.
 	send := func(tool string) []store.ClaimedOperation {
+		after.FindNothing(tool)
 		claimed := after.Claim(dispatcher, tool, 5, waitLimit)
 		for _, c := range claimed {
 			if _, err := dispatcher.CompleteOperations(t.Context(), []store.OperationResult{lab.Success(c)}); err != nil {

@@ -123,6 +123,7 @@ func TestPointInTimeRecoveryClosesGateUntilAcknowledged(t *testing.T) {
 		t.Errorf("a write under a lease of the lost time: %v", r.Err)
 	}
 	// The tool deduplicates, so the operation is claimed again under the same id.
+	after.FindNothing("t")
 	if got := after.Claim(after.Open("dispatcher", nil), "t", 5, time.Minute); len(got) != 1 || got[0].Claim.OperationID != lab.OpID(run, "early") {
 		t.Errorf("claimed %v", got)
 	}

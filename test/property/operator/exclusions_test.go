@@ -21,6 +21,13 @@ var exclusions = []exception{
 	{"lost-failure-is-sent", func(v violation) bool {
 		return v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) && (v.lostFailure() || v.lostCancellation())
 	}},
+	// A call that had been rejected now times out while it is held, so its run goes on to steps that it had never reached.
+	{"timeout-takes-another-path", func(v violation) bool {
+		return v.rule == noEffectHolds && v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) &&
+			slices.ContainsFunc(v.events, func(r event) bool {
+				return r.kind == rejected && r.lostAt == v.earlier.lostAt && r.index < v.earlier.index && v.job.call(r.request.Step).Timeout
+			})
+	}},
 	// Without list.intent, nothing can restore the intent of a lost task.
 	{"lost-unlisted-intent-is-repeated", func(v violation) bool {
 		return (v.rule == effectOnce || v.rule == noEffectHolds) && v.job.clientRepeats() &&

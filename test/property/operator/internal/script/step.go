@@ -38,6 +38,8 @@ type Step struct {
 	Optional bool `json:"optional,omitempty"`
 	// Timeout lets the workflow go on if the call takes long.
 	Timeout bool `json:"timeout,omitempty"`
+	// TimeoutSeconds lengthens that timeout, for a case in which the response must come first even on a slow machine.
+	TimeoutSeconds int `json:"timeout_seconds,omitempty"`
 	// Revert compensates the call as soon as it has succeeded.
 	Revert bool `json:"revert,omitempty"`
 	// Rollback makes the workflow compensate its previous call when this one fails, and return an error of its own with the failure.

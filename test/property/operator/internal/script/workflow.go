@@ -122,7 +122,7 @@ func (e execution) send(ctx context.Context, s Step) (Receipt, error) {
 	}
 	if s.Timeout {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, callTimeout)
+		ctx, cancel = context.WithTimeout(ctx, max(callTimeout, time.Duration(s.TimeoutSeconds)*time.Second))
 		defer cancel()
 	}
 	return tool.Call(ctx, e.run, s.stepID(), Request{Step: s.ID, Amount: Amount})
