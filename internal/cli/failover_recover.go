@@ -77,7 +77,7 @@ func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tool
 	if err != nil {
 		return err
 	}
-	e.say("comparing with the services, and letting the runs catch up")
+	e.say("comparing with the services, and letting the runs catch up, which needs running workers and reconcilers")
 	a.SetPeriod(defaultAuditPeriod, false)
 	found, err := a.Run(ctx, o.wait)
 	if err != nil {

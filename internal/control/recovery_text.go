@@ -17,8 +17,8 @@ var answerMeanings = map[string]string{
 	answerHappened: "The service has executed the call. It is recorded, and not sent.",
 	answerRefused:  "The service had refused the call. It fails, and its workflow goes on to its fallback or its undos.",
 	"send":         "Send the call with its idempotency key, so that the service ignores a repeat. Not for a call that it had refused.",
-	"stopped":      "The task had stopped before this call, or in this wait. The call and all later ones are sent without further questions.",
-	"checked":      "You have compared this with the service. It is no longer held.",
+	"stopped":      "The task had stopped before this: the service has neither this call nor a later one. All are sent without further questions.",
+	"checked":      "You have done what the question says. The task or tool leaves the recovery.",
 	"repeated": "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released. " +
 		"If a lost input comes again later, calls and undos without a lookup can be repeated.",
 }
@@ -47,8 +47,8 @@ var findingAdvice = map[string]string{
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,
 	"id not found": "The service has nothing under these ids. But older code, a model or a retry may have used another id, other arguments or another tool, " +
 		"so look for each request at the service. " + lookForRefusals,
-	"has a key": "These need no answer: they are sent with their idempotency keys once you confirm the inputs. " +
-		"But if the service had refused one, say so first, or it may take effect beside its fallback or after the task's undos.",
+	"has a key": "If the service had refused one of these calls, say so now, or it may take effect beside its fallback or after the task's undos. " +
+		"The others need no answer: they are sent with their idempotency keys once you confirm the inputs.",
 	"id found": "The service has an effect under each of these ids, and happened takes its result. " +
 		"First compare the requests if a model, a deploy or changed data may have made the workflow choose another.",
 	"found": "The service has these calls, but they need a second operator, or a result that the workflow can read. If the tool has a list, repeating failover recover may supply that.",
@@ -57,17 +57,21 @@ var findingAdvice = map[string]string{
 	"undone": "The service has an undo of these tasks, so they had failed or were cancelled. " +
 		"If a task was cancelled, cancel it again before you answer. Otherwise its call was refused.",
 	"may have succeeded": "These tasks have now failed after a timeout, race or failed step, but may have succeeded in the lost period. " +
-		"Look for their later steps at the services. If those have happened, do not retry the task, and deny its undo.",
-	"rejected":       "The service has rejected a request under each of these ids.",
-	"key conflict":   "The service has another request under each of these ids. Look for each request under other ids.",
-	"in progress":    "The service is still working on these calls. The lookups are repeated, so you can wait.",
-	"lookup failed":  "Each operation's history has the error. The lookups are repeated, so you can fix it and wait. Otherwise look for each request at the service. " + lookForRefusals,
-	"other settings": "The tool's settings have changed since the backup, so its lookup may ask in the wrong place. Look for each request at the service. " + lookForRefusals,
-	"may be a repeat": "once_within has forgotten the tasks that were created in the lost period. " +
-		"Compare each held call with the service. Answer for the tool once no client will repeat a call of that period.",
+		"Look for their later steps at the services. If those have happened, do not retry the task. " +
+		"Answer refused for its undo, and then give that up in the inbox.",
+	"rejected":        "The service has rejected a request under each of these ids.",
+	"key conflict":    "The service has another request under each of these ids. Look for each request under other ids.",
+	"in progress":     "The service is still working on these calls. The lookups are repeated, so you can wait.",
+	"lookup failed":   "Each operation's history has the error. The lookups are repeated, so you can fix it and wait. Otherwise look for each request at the service. " + lookForRefusals,
+	"other settings":  "The tool's settings have changed since the backup, so its lookup may ask in the wrong place. Look for each request at the service. " + lookForRefusals,
+	"may be a repeat": "A task that is lost may have made the same call, and once_within has forgotten it. Look for each request at the service.",
+	"forgotten intents": "once_within has forgotten the tasks that were created in the lost period, so each new call is held. " +
+		"Answer once no client will repeat a call of that period. Such a repeat would then be sent.",
+	"still running": "These tasks poll, sleep or are held up, and have made no write for a minute. You can wait: their next write is held. " +
+		"Answer only for those that had made no further write in the lost period.",
 	"waiting": "These tasks have caught up to a wait. If one got its signal or approval in the lost period, repeat that first.",
 	"unrecorded effect": "The service has an effect of each task that no call accounts for. leasehold failover audit lists them. " +
-		"Repeat the signal, cancellation or retry that had led to it, or correct it at the service.",
+		"If it is an undo, cancel the task. Otherwise repeat the signal or retry that had led to it, or correct it at the service.",
 }
 
 func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
@@ -76,6 +80,7 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 	}
 	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
 		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
-		"Before you cancel or retry a task, answer for the calls that it had made.",
+		"Before you cancel or retry a task, answer for the calls that it had made. "+
+		"One that the gate stops at a read catches up only after you confirm, so cancel it then.",
 		textfmt.Timestamp(p.Since), textfmt.Timestamp(p.Until))
 }

@@ -146,3 +146,20 @@ func TestInconclusiveLookupBecomesAQuestion(t *testing.T) {
 	b.lookUp("moved", "absent")
 	b.wantQuestion(string(moved.ID), "other settings: happened refused stopped")
 }
+
+func TestFoundCallIsRecordedOnceItsResourceIsFree(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	const onAmount = `{"class":"operation_query","query":true,"resource_key":"/amount"}`
+	op := b.running().plan("s", "pay", onAmount)
+	b.startRecovery()
+	b.answer(lostInputs, "repeated")
+	b.running().plan("s", "pay", onAmount)
+	other := b.claim("pay", 1, ttl)[0]
+	b.lookUp("pay", "succeeded")
+	b.finish(other, protocol.OperationSucceeded)
+	b.lookUp("pay", "succeeded")
+	if status := b.status(op.ID); status != "succeeded" {
+		t.Errorf("the found call is %s", status)
+	}
+}

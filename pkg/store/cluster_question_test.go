@@ -217,7 +217,46 @@ func TestRecoveryEndsOnceEachIntentIsGuardedAgain(t *testing.T) {
 	b.wantRecoveryWork(true)
 	b.answer("unlisted", "checked")
 	b.wantRecoveryWork(false)
-	b.wantQuestion(string(unlisted.ID), "may be a repeat: happened checked")
-	b.answer(string(unlisted.ID), "checked")
+	b.wantQuestion(string(unlisted.ID), "may be a repeat: happened stopped")
+	b.answer(string(unlisted.ID), "stopped")
 	b.wantClaimed("unlisted", unlisted.ID)
+}
+
+func TestTaskThatOnlyReadsBecomesAQuestion(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("polls").plan("s", "peek", `{"class":"none","read_only":true}`)
+	b.runningAs("writes").plan("s", "pay", `{"class":"deterministic_id"}`)
+	b.startRecovery()
+	b.answer(lostInputs, "repeated")
+	b.wantQuestion("polls", "pending")
+	b.asSuperuser(`UPDATE leasehold.lost_history SET confirmed_at = now() - interval '1 hour'`)
+	b.wantQuestion("writes", "pending")
+	b.answer("polls", "stopped")
+	b.wantInRecovery("writes")
+}
+
+func TestRetryOfATaskThatEndedBeforeTheConfirmationIsHeld(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("early")
+	b.startRecovery()
+	b.cancel(h.lease.RunID)
+	b.answer(lostInputs, "repeated")
+	b.wantInRecovery("")
+	b.noError(b.retry(store.RetryTask{TaskID: "early"}))
+	b.wantHolds("failover", b.acquire(b.activeRun("early"), ttl).plan("s", "pay", classNone).ID)
+}
+
+func TestHolderOfAConcurrencyKeyLetsTheNextTaskCatchUp(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	first := b.task(withKey("account", 1, 0))
+	b.task(withKey("account", 1, 0))
+	h := b.starts(first)[0]
+	b.startRecovery()
+	h.must(store.WriteComplete, nil)
+	if status := b.text(`SELECT status FROM leasehold.agent_runs WHERE run_id = $1`, first.String()); status != "succeeded" {
+		t.Errorf("the holder is %s", status)
+	}
 }

@@ -46,7 +46,8 @@ GRANT EXECUTE ON FUNCTION leasehold.record_lists TO leasehold_operator;
 -- success_delay_ms returns for how long a run is parked instead of succeeding, or null. A task may have been cancelled
 -- during its last call. If the record of that call let it succeed, the cancellation could not be repeated.
 --
--- Children succeed at once, because their parents must catch up. So does a run that the wait could cost its deadline.
+-- A run succeeds at once if another must catch up after it: its parent, or one that waits for its concurrency key.
+-- So does a run that the wait could cost its deadline.
 -- The confirmation wakes the run. The delay only covers a park that commits at the same moment.
 CREATE OR REPLACE FUNCTION leasehold.success_delay_ms(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -54,7 +55,9 @@ BEGIN
   RETURN (
     SELECT milliseconds(least(interval '10 minutes', r.deadline - now() - interval '1 minute')) FROM agent_runs r, lost_history l, database_gate g
     WHERE r.run_id = p_run AND l.defers_success AND g.state <> 'open' AND lost_in_failover(p_run)
-      AND family_root(r.task_id) = r.task_id AND (r.deadline < now() + interval '2 minutes') IS NOT TRUE);
+      AND family_root(r.task_id) = r.task_id AND (r.deadline < now() + interval '2 minutes') IS NOT TRUE
+      AND NOT EXISTS (SELECT FROM run_slots own JOIN run_slots s USING (concurrency_key)
+                      WHERE own.run_id = p_run AND s.state = 'waiting' AND lost_in_failover(s.run_id)));
 END $$;
 
 CREATE OR REPLACE FUNCTION leasehold.wake_deferred_successes(p_tasks text[]) RETURNS void

@@ -136,7 +136,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT regexp_replace(p_id, '/([0-9]+)$', ':lost-' || left(encode(sha256(convert_to(p_intent, 'UTF8')), 'hex'), 8) || '/\1') $$;
 
 -- turn_is_recorded reports whether p is the turn of a lost effect that an operation of the same intent
--- has recorded. That operation's turn then counts in its place.
+-- has recorded, or that an operator has settled. That operation's turn then counts in its place.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_recorded(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -144,7 +144,8 @@ DECLARE
 BEGIN
   RETURN EXISTS (SELECT FROM lost_effects e
                  WHERE e.lineage = v_lineage AND lost_turn_id(e.operation_id, e.intent) = p.operation_id
-                   AND (SELECT i.intent FROM operation_intents i WHERE i.operation_id = e.recorded_as) = p.intent);
+                   AND (SELECT i.intent FROM operation_intents i WHERE i.operation_id = coalesce(
+                     e.recorded_as, (SELECT o.operation_id FROM find_operation(e.operation_id) o WHERE o.settled_at IS NOT NULL))) = p.intent);
 END $$;
 
 -- turn_is_overtaken reports whether a lost effect has taken a later turn of an open operation's intent.

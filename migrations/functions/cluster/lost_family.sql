@@ -93,9 +93,7 @@ DECLARE
 BEGIN
   RETURN CASE
     WHEN v_lag = 'runnable' OR EXISTS (SELECT FROM slot_updates u WHERE u.concurrency_key = v_slot.concurrency_key AND u.due_at <= now()) THEN 'moving'
-    WHEN v_lag = 'stuck' THEN 'behind'
-    -- A run that polls starts new timers for ever. It has caught up once it has run for as long as the lost period.
-    WHEN v_lag = 'timer' AND (SELECT (now() - (l.acknowledged_at - greatest(l.since, 'epoch')) > l.confirmed_at) IS NOT TRUE FROM lost_history l) THEN 'behind'
+    WHEN v_lag IN ('stuck','timer') THEN 'behind'
     WHEN v_slot.state = 'waiting' AND EXISTS (
       SELECT FROM run_slots s WHERE s.concurrency_key = v_slot.concurrency_key AND s.state = 'admitted' AND lost_in_failover(s.run_id)) THEN 'behind'
     ELSE 'waiting' END;

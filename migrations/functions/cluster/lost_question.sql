@@ -65,7 +65,7 @@ BEGIN
   answers := CASE
     WHEN finding = 'pending' THEN '{}'
     WHEN is_same_call(p, v_found) OR seen_succeeded(p.operation_id) THEN '{happened}'
-    WHEN finding = 'may be a repeat' THEN '{happened,checked}'
+    WHEN finding = 'may be a repeat' THEN '{happened,stopped}'
     WHEN finding IN ('has a key','undone','rejected') OR (p.status = 'prepared' AND key_is_used(p)) THEN '{happened,refused}'
     -- A call that is held again after the answer 'send' has met a dispatcher with other settings.
     WHEN finding IN ('no lookup','not found','id not found','lookup failed') AND p.status = 'prepared' AND h.answer IS NULL
@@ -76,20 +76,36 @@ BEGIN
   RETURN NEXT;
 END $$;
 
+-- has_stopped_writing reports whether tasks have been free to catch up for a minute, and have had no open write in it.
+-- One that polls would otherwise count as catching up for ever.
+CREATE OR REPLACE FUNCTION leasehold.has_stopped_writing(p_tasks text[]) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_since timestamptz := now() - interval '1 minute';
+BEGIN
+  RETURN inputs_are_confirmed() AND (SELECT coalesce(l.confirmed_at, l.acknowledged_at) < v_since FROM lost_history l) AND NOT EXISTS (
+    SELECT FROM agent_runs r, LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = r.run_id OFFSET 0) o
+    WHERE r.task_id = ANY (p_tasks) AND NOT o.capabilities @> '{"read_only":true}' AND o.settled_at IS NULL
+      AND (o.status NOT IN ('succeeded','failed_final','cancelled') OR o.updated_at >= v_since));
+END $$;
+
 -- task_question returns the question about a family that has no held call to ask about.
 CREATE OR REPLACE FUNCTION leasehold.task_question(p_root text) RETURNS TABLE (finding text, answers text[])
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_states text[] := family_states(family_tasks(p_root));
+  v_tasks  text[] := family_tasks(p_root);
+  v_states text[] := family_states(v_tasks);
 BEGIN
   IF v_states && '{asked,unapproved}' THEN
     RETURN;
   END IF;
   finding := CASE
+    WHEN v_states && '{moving,behind}' AND has_stopped_writing(v_tasks) THEN 'still running'
     WHEN v_states && '{moving,stopped}' THEN 'pending'
     WHEN 'behind' = ANY (v_states) AND inputs_are_confirmed() THEN 'behind'
     ELSE coalesce(family_finding(p_root), CASE WHEN v_states = '{}' THEN 'pending' ELSE 'waiting' END) END;
-  answers := CASE WHEN finding IN ('pending','behind') OR NOT inputs_are_confirmed() THEN '{}' WHEN finding = 'waiting' THEN '{stopped}' ELSE '{checked}' END;
+  answers := CASE WHEN finding IN ('pending','behind') OR NOT inputs_are_confirmed() THEN '{}'
+                  WHEN finding IN ('waiting','still running') THEN '{stopped}' ELSE '{checked}' END;
   RETURN NEXT;
 END $$;
 
@@ -112,7 +128,7 @@ BEGIN
     RETURN;
   END IF;
   RETURN QUERY
-    SELECT 'tool', t.name, question_version(t.name), '', '', t.name, 'may be a repeat', '{checked}'::text[], '', false
+    SELECT 'tool', t.name, question_version(t.name), '', '', t.name, 'forgotten intents', '{checked}'::text[], '', false
     FROM uncleared_tools() AS t(name) WHERE inputs_are_confirmed() AND NOT EXISTS (SELECT FROM failover_tasks) ORDER BY 2;
   RETURN QUERY
     SELECT 'call', o.operation_id, question_version(q.finding, o), t.task_id, CASE WHEN q.finding = 'may be a repeat' THEN '' ELSE t.workflow END,

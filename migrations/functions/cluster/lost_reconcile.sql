@@ -110,13 +110,16 @@ BEGIN
     RETURN;
   ELSIF v_op.status NOT IN ('prepared','unknown') OR v_op.settled_at IS NOT NULL THEN
     NULL;
-  ELSIF p_kind = 'succeeded' THEN
+  -- A call can be recorded only while its resource is free. Otherwise its lookup is repeated a few times, as a failed one is.
+  ELSIF p_kind = 'succeeded' AND (v_op.status = 'unknown' OR v_op.resource_key IS NULL OR v_failures >= v_max_failures
+                                  OR try_resource(v_op.tool_name, v_op.resource_key)) THEN
     PERFORM return_to_recovery(v_op);
     v_finding := record_find(v_op, p_remote_id, p_result, v_sender);
   ELSIF p_kind IN ('rejected','key_conflict') THEN
     PERFORM return_to_recovery(v_op);
     v_finding := replace(p_kind, '_', ' ');
   ELSIF p_kind <> 'absent' THEN
+    PERFORM return_to_recovery(v_op) WHERE p_kind IN ('succeeded','in_progress');
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
     SELECT p_id, v_op.revision, nextval('operation_evidence_seq'), 'query', v_op.status, p_evidence, clock_timestamp() WHERE v_failures = v_max_failures;
     -- The lookup is repeated even after it has become a question, so the end of an outage answers that.

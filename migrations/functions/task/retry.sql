@@ -66,8 +66,9 @@ BEGIN
   DELETE FROM stopped_compensations s WHERE s.run_id = (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = p_task)
     AND NOT EXISTS (SELECT FROM own_failed_undos(s.run_id));
   v_new := retry_run_id(v_active);
-  -- A lost history may have had this retry.
-  INSERT INTO failover_tasks (task_id, incarnation) SELECT p_task, l.incarnation FROM lost_history l WHERE NOT l.released ON CONFLICT DO NOTHING;
+  -- A lost history may have had this retry. And a run that has ended early in a recovery may lack the record of its calls.
+  INSERT INTO failover_tasks (task_id, incarnation) SELECT p_task, l.incarnation FROM lost_history l
+  WHERE NOT l.released OR (v_active <= l.last_survivor AND v_old.finished_at BETWEEN l.acknowledged_at AND l.confirmed_at) ON CONFLICT DO NOTHING;
   PERFORM drain_pending_signals(v_active, p_task);  -- before its unreceived signals are read or changed
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
                           resumed_from, created_at, updated_at, journal_format)

@@ -114,7 +114,7 @@ func (t *trial) callOf(s dbquery.Subject) (*activeJob, operation) {
 
 // truthAbout returns the answer that the service's log supports, or "".
 func (t *trial) truthAbout(q control.RecoveryQuestion, s dbquery.Subject) string {
-	if s.Kind == dbquery.SubjectInputs || len(s.Answers) == 0 {
+	if s.Kind == dbquery.SubjectInputs || len(s.Answers) == 0 || q.Finding == "still running" {
 		return ""
 	}
 	// The last answer is the one for something that has not happened.

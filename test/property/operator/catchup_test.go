@@ -40,11 +40,12 @@ func (j *activeJob) catchUp() bool {
 	return j.wasCompensated() && j.root().live() && j.actOnTask("cancel", j.root().Task) || j.behind() && j.closeEndedCalls()
 }
 
-// wasCompensated reports whether an orphan undo shows that the task had failed. In a family it may be a
-// child's, so the operator also asks the submitter.
+// wasCompensated reports whether an orphan undo shows that the task had failed. If it undoes a
+// child's call, the operator also asks the submitter.
 func (j *activeJob) wasCompensated() bool {
 	return slices.ContainsFunc(j.unrecorded(), func(undo event) bool {
-		return undo.lostAt > 0 && undo.ofCompensation() && (j.Kind == planJob || slices.ContainsFunc(j.events(), func(e event) bool {
+		own := slices.ContainsFunc(j.Steps, func(s script.Step) bool { return s.ID == undo.request.Step })
+		return undo.lostAt > 0 && undo.ofCompensation() && (own || slices.ContainsFunc(j.events(), func(e event) bool {
 			return e.lostAt == undo.lostAt && e.index > undo.index && e.caller == submitter && e.outcome == script.Undone
 		}))
 	})
@@ -203,7 +204,9 @@ func (j *activeJob) closeEndedCalls() bool {
 	retry, retried := find(j.lost, isRetry)
 	return len(filter(j.operations, func(o operation) bool {
 		effect, happened := j.effectOf(o)
-		return o.unknown() && !j.isLive(o.Run) && (!happened || retried && effect.index > retry.index) && j.stop(o)
+		// A settled call lets a compensation start, but still holds up a retry.
+		inTheWay := o.unknown() || retried && o.Status == "unknown"
+		return inTheWay && !j.isLive(o.Run) && (!happened || retried && effect.index > retry.index) && j.stop(o)
 	})) > 0
 }
 

@@ -28,6 +28,14 @@ var exclusions = []exception{
 				return r.kind == rejected && r.lostAt == v.earlier.lostAt && r.index < v.earlier.index && v.job.call(r.request.Step).Timeout
 			})
 	}},
+	// No list shows that the effect of a lost task was undone by hand, so its restored intent stops a repeat.
+	{"lost-settlement-of-a-lost-task-stops-a-repeat", func(v violation) bool {
+		created, _ := find(v.events, func(e event) bool {
+			return e.is("submit") && (e.task == "" || e.task == v.earlier.task) && e.lostAt == v.earlier.lostAt
+		})
+		return v.rule == successHolds && v.job.clientRepeats() && v.event.kind == told && v.earlier.is("settle") &&
+			v.earlier.lostBefore(v.event) && created.lostBefore(v.event)
+	}},
 	// Without list.intent, nothing can restore the intent of a lost task.
 	{"lost-unlisted-intent-is-repeated", func(v violation) bool {
 		return (v.rule == effectOnce || v.rule == noEffectHolds) && v.job.clientRepeats() &&
