@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"path"
 	"slices"
 
 	"github.com/leasehold/leasehold/test/property/operator/internal/script"
@@ -190,7 +189,9 @@ func (j *activeJob) readFailure(root run) {
 		}](j.get("/runs/"+r.ID)).Effects...)
 	}
 	for _, s := range script.Calls(j.Steps) {
-		stands := slices.ContainsFunc(standing, func(o operation) bool { return path.Base(path.Dir(o.ID)) == s.ID })
+		stands := slices.ContainsFunc(j.operations, func(o operation) bool {
+			return o.Request.Step == s.ID && slices.ContainsFunc(standing, func(effect operation) bool { return effect.ID == o.ID })
+		})
 		if s.Undo != "" && !stands && !j.gaveUp(s.ID) && !j.foundLater(s.ID) {
 			j.history.tell(j.name, submitter, script.Report{Step: s.ID, Outcome: script.Undone})
 		}
