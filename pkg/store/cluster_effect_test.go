@@ -371,3 +371,24 @@ func TestRepeatOfALostTaskIsMaskedIfAnyToolHidesAField(t *testing.T) {
 		b.requireHealthy()
 	}
 }
+
+func TestWaitingCallThatMayHaveBeenSentIsNotCancelled(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	const onAmount = `{"class":"none","resource_key":"/amount"}`
+	first, onBusyResource := h.plan("first", "ship", onAmount), h.plan("second", "ship", onAmount)
+	b.loseHistory()
+	// The model makes the call again under another id, so it waits as a repeat of its own effect.
+	lost := effectWithIntent(h.operation("call-1", "pay", oncePerInvoice, `{"invoice":1}`))
+	b.applyEffect(lost)
+	undecided := h.operation("call-2", "pay", oncePerInvoice, `{"invoice":1}`)
+	h.planWith(undecided, "")
+	b.wantHolds("failover repeat", undecided.ID)
+
+	b.cancel(h.lease.RunID)
+	b.wantHolds("failover withdrawn", first.ID, onBusyResource.ID, undecided.ID)
+	b.noError(b.markHappened(onBusyResource.ID, ""))
+	b.noError(b.markHappened(undecided.ID, lost.RemoteID))
+	b.requireHealthy()
+}

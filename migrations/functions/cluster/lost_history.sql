@@ -237,8 +237,16 @@ BEGIN
       AND CASE WHEN o.status = 'prepared' THEN has_hold(o.operation_id, 'failover') END
     FOR NO KEY UPDATE
   LOOP
-    CONTINUE WHEN NOT presume_sent(v_op, p_at);
+    IF v_op.hold = 'repeat' THEN
+      v_op := decide_repeat_now(v_op);
+    END IF;
+    CONTINUE WHEN v_op.status <> 'prepared' OR (v_op.capabilities ? 'once_within_ms' AND NOT had_turn(v_op.operation_id));
     PERFORM add_hold(v_op.operation_id, 'failover'), add_hold(v_op.operation_id, 'withdrawn');
+    IF NOT presume_sent(v_op, p_at) THEN
+      -- Another call has its resource. This one is never sent again, so it does not need the resource.
+      UPDATE tool_operations o SET resource_key = NULL WHERE o.operation_id = v_op.operation_id RETURNING * INTO v_op;
+      PERFORM presume_sent(v_op, p_at);
+    END IF;
     UPDATE tool_operations o SET next_attempt_at = NULL, attention = 'its run gave it up, but a failover may have lost the record of a send'
     WHERE o.operation_id = v_op.operation_id;
   END LOOP;

@@ -178,6 +178,19 @@ BEGIN
   RETURN 'stopped';
 END $$;
 
+-- decide_repeat_now is decide_repeat for a locked operation that cannot wait for decide_repeats. It returns the new row.
+CREATE OR REPLACE FUNCTION leasehold.decide_repeat_now(p_op leasehold.tool_operations) RETURNS leasehold.tool_operations
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_row operation_intents := (SELECT i FROM operation_intents i WHERE i.operation_id = p_op.operation_id);
+BEGIN
+  IF NOT lock_intent(v_row.tenant_id, v_row.tool_name, v_row.intent) THEN
+    RAISE serialization_failure USING MESSAGE = 'another transaction is deciding this intent';
+  END IF;
+  PERFORM decide_repeat(v_row, p_op);
+  RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_op.operation_id);
+END $$;
+
 -- repeat_awaits returns what a repeat waits for (repeat_wait.sql), or null if only decide_repeat can tell.
 CREATE OR REPLACE FUNCTION leasehold.repeat_awaits(p leasehold.operation_intents) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

@@ -238,12 +238,15 @@ CREATE OR REPLACE FUNCTION leasehold.has_flag(p leasehold.tool_operations, p_fla
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT (p.capabilities -> p_flag = 'true') IS TRUE OR EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.required ? p_flag) $$;
 
--- Only bind_prepared and apply_repeat_rules change these columns. The function is STABLE, so that it sees
+-- Only bind_prepared, apply_repeat_rules and withdraw_possible_sends change these columns. The function is STABLE, so that it sees
 -- the same rules as the UPDATE that it checks.
 CREATE OR REPLACE FUNCTION leasehold.tool_operations_rules() RETURNS trigger
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  IF OLD.status <> 'prepared' OR NEW.capabilities = OLD.capabilities
+  IF OLD.status = 'prepared' AND NEW.resource_key IS NULL AND has_hold(OLD.operation_id, 'withdrawn')
+     AND (NEW.capabilities, NEW.intent_key) IS NOT DISTINCT FROM (OLD.capabilities, OLD.intent_key) THEN
+    RETURN NEW;
+  ELSIF OLD.status <> 'prepared' OR NEW.capabilities = OLD.capabilities
      OR NEW.capabilities <> relaxed_capabilities(OLD) AND NEW.capabilities <> with_rules(OLD.capabilities, (
        SELECT jsonb_object_agg(m.key, m.value) FROM jsonb_each(NEW.capabilities) m
        WHERE (m.key IN ('approval','separate_approver','second_person') AND m.value = 'true')
