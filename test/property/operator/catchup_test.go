@@ -221,6 +221,8 @@ func (j *activeJob) prepare(e event) bool {
 	switch {
 	case isRetry(e):
 		return j.closeEndedCalls() || j.taskIsLive(e.task) && j.actOnTask("cancel", e.task)
+	case e.is("cancel", "cancel-by-filter") && len(j.lostEffects()) > 0:
+		return j.closeEndedCalls() // the run may wait for a cancelled child before it makes its next call
 	case e.is("settle") && open:
 		return j.cancelCaller(o) // only a call of an ended run is settled
 	case e.kind == acted && (e.operation == "" && e.task == "" || e.operation != "" && !open):

@@ -19,6 +19,8 @@ func about(verb string, o operation) event {
 // says that the call may have been sent. Otherwise that care would hide a missing hold.
 func (j *activeJob) decide(o operation) bool {
 	effect, happened := j.effectOf(o)
+	// An effect that was undone by hand in the lost history does not stand for a new call.
+	happened = happened && (effect.operation == o.ID || !j.wasSettled(effect.effect))
 	switch {
 	case o.SettledAt != "":
 		return false
