@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -79,7 +80,7 @@ type PurgeStore interface {
 // lookupStore is optional for a [Store]. Without it, the reconciler leaves a recovery to others.
 type lookupStore interface {
 	dbquery.Database
-	Senders(ctx context.Context, tools []string) *string
+	dbcall.HasSenders
 }
 
 // If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
@@ -129,7 +130,7 @@ func adaptStore(st Store) adaptedStore {
 	}
 	s.recovery, _ = st.(lookupStore)
 	if s.recovery == nil {
-		s.missing["Pool, Senders"] = "lookups after a restore"
+		s.missing["an embedded *store.Store"] = "lookups after a restore"
 	}
 	s.db, _ = st.(dbquery.Database)
 	if s.db == nil {

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -22,7 +23,7 @@ func (b *bundle) startRecovery() {
 }
 
 func (b *bundle) lookups() dbquery.Lookups {
-	return dbquery.Lookups{Pool: b.reconciler.Pool(), Senders: b.reconciler.Senders}
+	return dbquery.Lookups{Pool: b.reconciler.Pool(), Senders: dbcall.SendersOf(b.reconciler)}
 }
 
 func (b *bundle) takeLookups(tool string) []dbquery.Lookup {

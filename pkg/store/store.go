@@ -70,9 +70,11 @@ type Store struct {
 
 	creations *batch.Batcher[*creation]
 
-	// senders is from SetSenders. The pointer keeps Store comparable, as it was released.
-	senders *func(ctx context.Context, tools []string) *string
+	senders // from SetSenders
 }
+
+// senders gives the embedded field an unexported name.
+type senders = dbcall.Senders
 
 // Open connects. It fails if the database cannot be reached now.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
@@ -162,11 +164,8 @@ func (s *Store) Pool() *pgxpool.Pool { return s.pool }
 // SetSenders makes each claim tell the database how this process calls the tools. Package runner
 // calls it before the first claim. Other programs do not need it: the description's format is internal.
 func (s *Store) SetSenders(describe func(ctx context.Context, tools []string) *string) {
-	s.senders = &describe
+	s.senders = dbcall.NewSenders(describe)
 }
-
-// Senders calls the function of [Store.SetSenders]. A reconciler needs it for its lookups after a loss.
-func (s *Store) Senders(ctx context.Context, tools []string) *string { return (*s.senders)(ctx, tools) }
 
 // -- name: Ping
 const pingSQL = `SELECT leasehold.gate_state()`

@@ -3,6 +3,7 @@ package lab
 import (
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
@@ -10,7 +11,7 @@ import (
 func (w *World) FindNothing(tool string) {
 	w.T.Helper()
 	reconciler := w.Open("reconciler", nil)
-	lookups := dbquery.Lookups{Pool: reconciler.Pool(), Senders: reconciler.Senders}
+	lookups := dbquery.Lookups{Pool: reconciler.Pool(), Senders: dbcall.SendersOf(reconciler)}
 	taken, err := lookups.Take(w.Ctx, map[string]int{tool: 100}, time.Minute)
 	if err != nil {
 		w.T.Fatal(err)

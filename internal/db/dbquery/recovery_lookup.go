@@ -14,9 +14,8 @@ import (
 
 // Lookups has a reconciler's calls after a loss of commits (cluster/lost_reconcile.sql).
 type Lookups struct {
-	Pool *pgxpool.Pool
-	// Senders describes how this process calls the tools, or returns nil.
-	Senders func(ctx context.Context, tools []string) *string
+	Pool    *pgxpool.Pool
+	Senders dbcall.DescribeSenders
 }
 
 // -- name: LookupTools
