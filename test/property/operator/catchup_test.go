@@ -143,8 +143,8 @@ func (j *activeJob) reapply(e event) bool {
 	case e.is("give-up"):
 		return onOperation(func(o operation) bool { return o.undoFailed && o.Request == e.request }, (*activeJob).giveUpAgain)(j)
 	case !open:
-		if e.is("deny") {
-			j.pendingDenials = append(j.pendingDenials, e)
+		if e.is("deny") || e.is("amend") && j.Kind == agentJob {
+			j.pendingDecisions = append(j.pendingDecisions, e)
 		}
 		return false
 	case e.is("amend"):
@@ -158,18 +158,22 @@ func (j *activeJob) reapply(e event) bool {
 	return false
 }
 
-// pendingDenial returns the index of the lost denial that o must get again, or -1.
-func (j *activeJob) pendingDenial(o operation) int {
-	return slices.IndexFunc(j.pendingDenials, func(e event) bool { return e.tool == o.Tool && e.request.Step == o.Request.Step })
+// pendingDecision returns the index of the lost decision that o must get again, or -1.
+func (j *activeJob) pendingDecision(o operation) int {
+	return slices.IndexFunc(j.pendingDecisions, func(e event) bool { return e.tool == o.Tool && e.request.Step == o.Request.Step })
 }
 
-// denyAgain repeats a lost denial once its call is registered.
-func (j *activeJob) denyAgain(o operation) bool {
-	i := j.pendingDenial(o)
-	if !j.deny(o) {
+// decideAgain repeats a lost denial or amendment once its call is registered.
+func (j *activeJob) decideAgain(o operation) bool {
+	i := j.pendingDecision(o)
+	decide := j.deny
+	if j.pendingDecisions[i].is("amend") {
+		decide = j.amend
+	}
+	if !decide(o) {
 		return false
 	}
-	j.pendingDenials = without(j.pendingDenials, i)
+	j.pendingDecisions = without(j.pendingDecisions, i)
 	return true
 }
 

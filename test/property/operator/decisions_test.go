@@ -32,8 +32,8 @@ func (j *activeJob) decide(o operation) bool {
 		return j.confirm(o, effect)
 	case o.Status == "unknown", o.heldForLoss() && j.idIsTaken(o):
 		return j.deny(o)
-	case o.needsApproval() && j.pendingDenial(o) >= 0:
-		return j.denyAgain(o)
+	case o.needsApproval() && j.pendingDecision(o) >= 0:
+		return j.decideAgain(o)
 	case o.needsApproval() && run{Task: o.Task}.isUndo() && j.keepsEffects():
 		return j.deny(o)
 	case j.recovers && o.needsAnswer():
@@ -135,7 +135,7 @@ func (j *activeJob) allowRepeat(o operation) bool {
 
 // decideByFilter is decide with a filter. That cannot give the workflow the result of a call that happened.
 func (j *activeJob) decideByFilter(o operation) bool {
-	if _, happened := j.effectOf(o); happened || o.Request.Undoes != "" || j.pendingDenial(o) >= 0 {
+	if _, happened := j.effectOf(o); happened || o.Request.Undoes != "" || j.pendingDecision(o) >= 0 {
 		return false
 	}
 	if o.needsReview() {

@@ -50,10 +50,10 @@ type activeJob struct {
 	operations []operation
 	// lost holds the lost actions and rejections that the recovery has yet to reapply.
 	lost []event
-	// pendingDenials holds the lost denials of calls that the recovery did not reach. An agent, for
+	// pendingDecisions holds the lost denials and amendments of calls that the recovery did not reach. An agent, for
 	// example, registers a call only after the one before it has been sent.
-	pendingDenials []event
-	lastRefusal    string
+	pendingDecisions []event
+	lastRefusal      string
 	// withoutResult holds the steps of a plan that were marked succeeded without a result, which the plan does not read.
 	withoutResult map[string]bool
 
