@@ -260,3 +260,19 @@ func TestHolderOfAConcurrencyKeyLetsTheNextTaskCatchUp(t *testing.T) {
 		t.Errorf("the holder is %s", status)
 	}
 }
+
+// A model that is asked again can list its calls in another order, so an unregistered one may have been made first.
+func TestFamilyStaysInRecoveryUntilAllCallsOfANewReplyAreSeen(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("chat")
+	b.startRecovery()
+	b.answer(lostInputs, "repeated")
+	h.record(store.WriteStep, "reply", `{"role":"reply","do":{"raw":{},"calls":[{"kind":"tool"},{"function":"local"},{"kind":"tool"}]}}`)
+	first := h.needingApproval("first")
+	b.answer(string(first.ID), "stopped")
+	b.wantHolds("approval", first.ID)
+	b.wantQuestion("chat", "behind")
+	b.answer(string(h.plan("second", "mail", classNone).ID), "stopped")
+	b.wantInRecovery("")
+}

@@ -77,7 +77,7 @@ BEGIN
       WHEN c.lag IN ('sending','gate') THEN 'moving'
       ELSE 'behind' END
     FROM call c
-    UNION SELECT 'behind' FROM call c WHERE c.lag IN ('found','undone','ordered')
+    UNION SELECT 'behind' FROM call c WHERE c.lag IN ('found','undone')
     UNION SELECT run_state(r, r.run_id IN (SELECT c.run_id FROM call c)) FROM agent_runs r
           WHERE r.task_id = ANY (p_tasks) AND r.status NOT IN ('succeeded','failed','cancelled')
     UNION SELECT 'moving' FROM child_updates u WHERE u.task_id = ANY (p_tasks) AND NOT cancel_is_deferred(u.kind, u.task_id)
@@ -94,6 +94,7 @@ BEGIN
   RETURN CASE
     WHEN v_lag = 'runnable' OR EXISTS (SELECT FROM slot_updates u WHERE u.concurrency_key = v_slot.concurrency_key AND u.due_at <= now()) THEN 'moving'
     WHEN v_lag IN ('stuck','timer') THEN 'behind'
+    WHEN p.updated_at >= (SELECT l.since FROM lost_history l) AND has_unseen_calls(p.run_id) THEN 'behind'
     WHEN v_slot.state = 'waiting' AND EXISTS (
       SELECT FROM run_slots s WHERE s.concurrency_key = v_slot.concurrency_key AND s.state = 'admitted' AND lost_in_failover(s.run_id)) THEN 'behind'
     ELSE 'waiting' END;

@@ -73,9 +73,12 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_runs  uuid[] := ARRAY(SELECT a.run_id FROM run_ancestry(p_run) a);
   v_reply run_journal := (SELECT j FROM run_journal j WHERE j.run_id = ANY (v_runs) AND j.payload ->> 'role' = 'reply' ORDER BY j.created_at DESC LIMIT 1);
+  -- A framework makes the calls of a relayed reply as it likes. The built-in agent starts them together, unless it has
+  -- recorded an order.
+  v_calls jsonb := CASE WHEN v_reply.payload -> 'do' ? 'raw' THEN jsonb_path_query_array(v_reply.payload, '$.do.calls[*] ? (@.kind == "tool")')
+                        WHEN v_reply.payload ? 'extends' THEN v_reply.payload #> '{do,calls}' END;
 BEGIN
-  RETURN (v_reply.payload ? 'extends' AND v_reply.created_at >= (SELECT l.since FROM lost_history l)
-    AND jsonb_array_length(v_reply.payload #> '{do,calls}') > (
+  RETURN (v_reply.created_at >= (SELECT l.since FROM lost_history l) AND jsonb_array_length(v_calls) > (
       SELECT count(DISTINCT o.step_id) FROM tool_operations o WHERE o.run_id = ANY (v_runs) AND o.created_at > v_reply.created_at)) IS TRUE;
 END $$;
 
