@@ -4,6 +4,7 @@ package store_test
 
 import (
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -391,4 +392,37 @@ func TestWaitingCallThatMayHaveBeenSentIsNotCancelled(t *testing.T) {
 	b.noError(b.markHappened(onBusyResource.ID, ""))
 	b.noError(b.markHappened(undecided.ID, lost.RemoteID))
 	b.requireHealthy()
+}
+
+func TestDeliberateRepeatOfALostTaskIsNotMadeAgain(t *testing.T) {
+	t.Parallel()
+	for _, listed := range []string{"oldest first", "newest first"} {
+		t.Run(listed, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			h := b.runningPlan()
+			b.loseHistory()
+			first := refund{h, h.operation("refund", "refund", oncePerInvoice, `{"invoice":1}`)}
+			effects := []store.ListedEffect{effectWithIntent(first.NewOperation), effectWithIntent(first.NewOperation)}
+			effects[1].OperationID = "default/01900000-0000-7000-8000-000000000001/again/1"
+			if listed == "newest first" {
+				slices.Reverse(effects)
+			}
+			for _, e := range effects {
+				b.applyEffect(e)
+			}
+			h.planWith(first.NewOperation, "")
+			b.decideRepeats()
+			b.releaseTool("")
+
+			retried := b.refund(following(first))
+			b.decideRepeats()
+			if o := b.shown(retried.ID); !strings.Contains(string(o.Repeats), "again") {
+				t.Fatalf("the retried repeat is %s, and repeats %q", o.Status, o.Repeats)
+			}
+			b.noError(b.operator.AllowRepeat(b.ctx, retried.ID, ann))
+			b.refunded("")
+			b.requireHealthy()
+		})
+	}
 }

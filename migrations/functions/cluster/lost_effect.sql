@@ -148,6 +148,23 @@ BEGIN
                      e.recorded_as, (SELECT o.operation_id FROM find_operation(e.operation_id) o WHERE o.settled_at IS NOT NULL))) = p.intent);
 END $$;
 
+-- lost_successor returns the turn of a lost task that had repeated p's effect on purpose, or null. p's operation was
+-- registered after the audit, so p is the newer turn although its effect is the older one. If p held the intent, a client
+-- that retried the deliberate repeat would get a third effect.
+CREATE OR REPLACE FUNCTION leasehold.lost_successor(p leasehold.operation_intents) RETURNS leasehold.operation_intents
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_lineage uuid := lineage_of(split_part(p.operation_id, '/', 2)::uuid);
+BEGIN
+  RETURN (
+    SELECT h FROM lost_effects e
+    JOIN operation_intents own ON own.operation_id = lost_turn_id(e.operation_id, e.intent)
+    JOIN operation_intents h ON (h.tenant_id, h.tool_name, h.intent) = (p.tenant_id, p.tool_name, p.intent) AND h.turn < p.turn
+    WHERE e.lineage = v_lineage AND e.recorded_as = p.operation_id AND h.turn <> own.turn AND h.succeeded_at >= own.succeeded_at
+      AND h.expires_at > now() AND run_task(split_part(h.operation_id, '/', 2)::uuid) IS NULL
+    ORDER BY h.turn DESC LIMIT 1);
+END $$;
+
 -- turn_is_overtaken reports whether a lost effect has taken a later turn of an open operation's intent.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_overtaken(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

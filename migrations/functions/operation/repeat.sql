@@ -107,6 +107,9 @@ BEGIN
       WHEN v_op.status IS DISTINCT FROM 'succeeded' THEN 'open'
       WHEN v_op.updated_at + capability_ms(p_capabilities, 'once_within_ms') <= p_at THEN NULL
       ELSE CASE effect_state(v_op, v_turn.compensable) WHEN 'undone' THEN NULL WHEN 'being_undone' THEN 'undoing' ELSE 'done' END END;
+    IF state = 'done' AND v_turn.follows IS NOT NULL THEN
+      v_turn := coalesce(lost_successor(v_turn), v_turn);
+    END IF;
     IF state IS NOT NULL THEN
       RETURN QUERY SELECT v_turn.operation_id, state, v_turn.repeat_allowed;
       RETURN;
