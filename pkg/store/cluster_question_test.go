@@ -276,3 +276,26 @@ func TestFamilyStaysInRecoveryUntilAllCallsOfANewReplyAreSeen(t *testing.T) {
 	b.answer(string(h.plan("second", "mail", classNone).ID), "stopped")
 	b.wantInRecovery("")
 }
+
+// A held call can time out where it had been rejected, so that the run reaches its end without a question.
+func TestTaskWhoseUndoWasFoundDoesNotSucceed(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("order")
+	b.startRecovery()
+	undo := effectOf(h.operation("undo", "undo", classNone, `{}`))
+	undo.OperationID = protocol.OperationID(b.text(`SELECT 'default/' || leasehold.compensation_run_id($1) || '/undo/1'`, h.lease.RunID.String()))
+	b.applyEffect(undo)
+	b.answer(lostInputs, "repeated")
+	h.must(store.WriteComplete, nil)
+	_, err := b.recovery().ReleaseCaughtUp(b.ctx, "", false, ann.Name, ann.Reason)
+	b.noError(err)
+	b.wantInRecovery("order")
+	b.wantQuestion("order", "unrecorded effect: checked")
+
+	b.answer("order", "checked")
+	b.acquire(h.lease.RunID, ttl).must(store.WriteComplete, nil)
+	if status := b.text(`SELECT status FROM leasehold.agent_runs`); status != "succeeded" {
+		t.Errorf("after the answer the run is %s", status)
+	}
+}

@@ -87,6 +87,9 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CauseQuestion, f.Since, "needs an answer: "+f.Question.Text, "Answer the question.")
 	case f.Blocked != nil:
 		return blockedCause(f)
+	case f.UndoFound:
+		return newCause(store.CauseReview, f.Since, "has reached its end, but was undone in the lost period",
+			"Cancel it, so that its undos are recorded and finished. "+seeQuestions)
 	case f.DeferredSuccess && f.Gate != "open":
 		return newCause(store.CausePaused, f.Since, "succeeds once the inputs of the lost period are confirmed",
 			"Cancel it again only if it was cancelled in the lost period. "+seeQuestions)

@@ -63,6 +63,8 @@ type RunFacts struct {
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail"`
 	// DeferredSuccess is set if the run has reached its end, and a recovery has parked it.
 	DeferredSuccess bool `json:"deferred_success"`
+	// UndoFound adds that a service has an undo of the run from the lost period.
+	UndoFound bool `json:"undo_found"`
 	// Rules are the disputed rules of MissingTool.
 	Rules        []RuleSource       `json:"rules"`
 	MissingTool  string             `json:"missing_tool"`

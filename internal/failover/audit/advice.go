@@ -48,7 +48,7 @@ func LagAdvice(l dbquery.Lag) string {
 	case "found":
 		return "it has an effect that no call accounts for: answer the question about its held call"
 	case "undone":
-		return "the service has its undo, so it had failed or was cancelled: answer the question about its held call"
+		return "the service has its undo, so it had failed or was cancelled: answer the question about its held call, or cancel it if it has none"
 	case "timed_out":
 		return "it has failed after a timeout, race or failed step, but may have succeeded in the lost period: deny its undo if its later steps have happened, and otherwise approve it"
 	case "keyed":

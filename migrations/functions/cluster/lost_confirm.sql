@@ -43,8 +43,15 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.record_lists TO leasehold_operator;
 
+-- undo_was_found reports whether a service has an effect of the run's compensation that no operation accounts for.
+-- The run had then failed or was cancelled in the lost history.
+CREATE OR REPLACE FUNCTION leasehold.undo_was_found(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ BEGIN RETURN compensation_run_id(p_run) IN (SELECT e.run_id FROM unaccounted_effects(p_run) e); END $$;
+
 -- success_delay_ms returns for how long a run is parked instead of succeeding, or null. A task may have been cancelled
 -- during its last call. If the record of that call let it succeed, the cancellation could not be repeated.
+-- After the confirmation, only a run whose undo was found still waits, until it is cancelled or leaves the recovery.
 --
 -- A run succeeds at once if another must catch up after it: its parent, or one that waits for its concurrency key.
 -- So does a run that the wait could cost its deadline.
@@ -54,12 +61,14 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (
     SELECT milliseconds(least(interval '10 minutes', r.deadline - now() - interval '1 minute')) FROM agent_runs r, lost_history l, database_gate g
-    WHERE r.run_id = p_run AND l.defers_success AND g.state <> 'open' AND lost_in_failover(p_run)
+    WHERE r.run_id = p_run AND lost_in_failover(p_run)
+      AND ((l.defers_success AND g.state <> 'open') OR (l.last_survivor IS NOT NULL AND undo_was_found(p_run)))
       AND family_root(r.task_id) = r.task_id AND (r.deadline < now() + interval '2 minutes') IS NOT TRUE
       AND NOT EXISTS (SELECT FROM run_slots own JOIN run_slots s USING (concurrency_key)
                       WHERE own.run_id = p_run AND s.state = 'waiting' AND lost_in_failover(s.run_id)));
 END $$;
 
+-- wake_deferred_successes queues the parked runs of tasks that may now succeed.
 CREATE OR REPLACE FUNCTION leasehold.wake_deferred_successes(p_tasks text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -67,7 +76,7 @@ BEGIN
   PERFORM requeue_runs(ARRAY(
     SELECT q.run_id FROM run_queue q
     WHERE q.run_id = ANY (ARRAY(SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = ANY (p_tasks)))
-      AND q.available_at > now() AND (SELECT e.payload ? 'deferred_success' FROM last_entry(q.run_id) e)
+      AND q.available_at > now() AND (SELECT success_delay_ms(q.run_id) IS NULL FROM last_entry(q.run_id) e WHERE e.payload ? 'deferred_success')
     ORDER BY q.run_id FOR UPDATE), clock_timestamp());
 END $$;
 

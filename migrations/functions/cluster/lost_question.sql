@@ -170,6 +170,7 @@ BEGIN
     v_outcome := answer_call(lock_bound_operation(p_subject), p_version, p_answer, p_result, p_actor, p_reason);
   ELSIF p_kind = 'task' AND EXISTS (SELECT FROM task_question(p_subject) q WHERE question_version(q.finding) = p_version AND p_answer = ANY (q.answers)) THEN
     PERFORM release_family(family_tasks(p_subject));
+    PERFORM wake_deferred_successes(ARRAY[p_subject]);
   ELSIF (p_kind, p_version, p_answer) = ('tool', question_version(p_subject), 'checked') THEN
     UPDATE lost_history l SET cleared_tools = l.cleared_tools || p_subject;
   ELSIF (p_kind, p_version, p_answer) = ('inputs', question_version(''), 'repeated') AND NOT inputs_are_confirmed() THEN

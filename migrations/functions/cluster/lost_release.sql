@@ -100,7 +100,7 @@ BEGIN
     WHEN p.hold = 'repeat' THEN 'repeat'
     WHEN NOT keeps_holds THEN CASE
       WHEN p.status = 'unknown' AND NOT awaits_resend(p) THEN 'unknown'
-      WHEN compensation_run_id(p.run_id) IN (SELECT e.run_id FROM unaccounted_effects(p.run_id) e) THEN 'undone'
+      WHEN undo_was_found(p.run_id) THEN 'undone'
       WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'found'
       WHEN p_tool NOT IN ('', p.tool_name) AND p_tool IS DISTINCT FROM tool_pattern(p.tool_name) THEN 'other_tool'
       -- An operator may not have looked up a call that is safe to send twice, so it may have happened. Only plans and
@@ -127,6 +127,7 @@ BEGIN
     -- A run can keep its lease while it waits for a call, so only a running step shows that it is executing.
     WHEN p_has_open_call THEN (SELECT 'runnable' FROM running_steps s WHERE s.run_id = p.run_id AND s.revision = p.revision AND s.expires_at > now())
     WHEN EXISTS (SELECT FROM worker_leases l WHERE l.run_id = p.run_id AND l.owner IS NOT NULL) THEN 'runnable'
+    WHEN (SELECT e.payload ? 'deferred_success' FROM last_entry(p.run_id) e) THEN NULL
     -- The run waits for a signal, and has changed since the last audit. That signal may have been lost.
     WHEN p.updated_at > v_loss.audited_at AND EXISTS (SELECT FROM awaited_signals(p.run_id)) THEN 'unaudited'
     -- The run has started a timer since the loss. If that is shorter than the lost period, the lost history may have
@@ -157,6 +158,9 @@ BEGIN
       UNION ALL
       SELECT r.root, l.reason, NULL, l.reason <> 'timer'
       FROM run r, run_lag(r.whole, r.run_id IN (SELECT c.run_id FROM call c)) AS l(reason) WHERE r.live AND l.reason IS NOT NULL
+      UNION ALL
+      SELECT r.root, 'undone', NULL, false FROM run r, lost_history l
+      WHERE r.live AND NOT p_despite_audit AND l.last_survivor IS NOT NULL AND undo_was_found(r.run_id)
       UNION ALL
       SELECT r.root, 'runnable', NULL, true FROM run r WHERE r.root IN (
         SELECT family_root(u.task_id) FROM child_updates u WHERE NOT cancel_is_deferred(u.kind, u.task_id))
@@ -208,6 +212,7 @@ CREATE OR REPLACE FUNCTION leasehold.release_except(
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_again boolean := (SELECT p_tool = ANY (l.released_tools) FROM lost_history l);
+  v_tasks text[] := ARRAY(SELECT f.task_id FROM failover_tasks f);
   v_op    tool_operations;
   v_count bigint := 0;
 BEGIN
@@ -247,6 +252,7 @@ BEGIN
       SELECT o.operation_id FROM operation_holds h, find_operation(h.operation_id) o
       WHERE h.reason = 'lookup' AND p_tool IN ('', o.tool_name, tool_pattern(o.tool_name))), 5000)));
   END IF;
+  PERFORM wake_deferred_successes(v_tasks);
   PERFORM write_audit(p_actor, 'release', NULL, NULL, NULL, p_reason, jsonb_build_object(
     'tool', p_tool, 'operations', v_count, 'despite_audit', p_despite_audit, 'left_out', coalesce(cardinality(p_lagging), 0)));
   RETURN v_count;

@@ -85,7 +85,7 @@ BEGIN
     'holds_schedule_since', CASE WHEN starts_with(r.task_id, 'schedule/') THEN holds_schedule_since(r.task_id) END,
     'blocked', e.payload -> 'blocked', 'missing_tool', e.payload -> 'missing_tool', 'missing_model', e.payload -> 'missing_model',
     'missing_app', e.payload -> 'missing_app', 'missing_field', e.payload -> 'missing_field', 'blocked_detail', e.payload -> 'blocked_detail',
-    'deferred_success', e.payload -> 'deferred_success',
+    'deferred_success', e.payload -> 'deferred_success', 'undo_found', CASE WHEN e.payload ? 'deferred_success' THEN undo_was_found(f.run_id) END,
     'rules', (SELECT jsonb_agg(x) FROM rule_sources(e.payload ->> 'missing_tool', '{}') x),
     'since', coalesce(e.payload -> 'since', to_jsonb(coalesce(w.created_at, r.updated_at))),
     'failed_undo', CASE WHEN r.status IN ('pending','running') AND EXISTS (SELECT FROM stopped_compensations)

@@ -119,6 +119,9 @@ func (t *trial) truthAbout(q control.RecoveryQuestion, s dbquery.Subject) string
 	}
 	// The last answer is the one for something that has not happened.
 	unsent := s.Answers[len(s.Answers)-1]
+	if slices.ContainsFunc(t.jobs, func(j *activeJob) bool { return j.root().Task == s.ID && j.root().needsCancelling() }) {
+		return ""
+	}
 	if s.Kind != dbquery.SubjectCall {
 		return unsent
 	}

@@ -87,7 +87,7 @@ func (j *activeJob) lookUp(o operation) bool {
 }
 
 func (j *activeJob) cancelBlocked() bool {
-	return onRun("cancel", run.live, func(r run) bool { return r.Cause.Kind == "blocked" })(j)
+	return onRun("cancel", run.live, run.needsCancelling)(j)
 }
 
 // retryAsAdvised retries a failed task, and runs whatever each refusal prints. A restore loses only the retries

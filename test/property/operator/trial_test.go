@@ -180,7 +180,7 @@ func (j *activeJob) followAdvice(inbox []operation) bool {
 		return true
 	}
 	return onOperation(j.cannotBeUndone, (*activeJob).markUndone)(j) || slices.ContainsFunc(j.runs, func(r run) bool {
-		return r.Cause.Kind == "blocked" && j.actOnTask("cancel", r.Task) || r.isUndo() && r.failed() && j.undoCanPass(r) && j.actOnTask("retry", r.Task)
+		return r.needsCancelling() && j.actOnTask("cancel", r.Task) || r.isUndo() && r.failed() && j.undoCanPass(r) && j.actOnTask("retry", r.Task)
 	})
 }
 

@@ -28,6 +28,11 @@ func (r run) isChild() bool { return strings.HasPrefix(r.Task, "child/") }
 func (r run) isUndo() bool  { return strings.HasPrefix(r.Task, "compensate/") }
 func (r run) isRoot() bool  { return !r.isChild() && !r.isUndo() }
 
+// needsCancelling reports whether the run's cause advises that.
+func (r run) needsCancelling() bool {
+	return r.Cause.Kind == "blocked" || strings.Contains(r.Cause.Summary, "was undone in the lost period")
+}
+
 type operation struct {
 	ID                            string `json:"operation_id"`
 	Run                           string `json:"run_id"`
