@@ -59,9 +59,9 @@ BEGIN
     WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
     WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
     WHEN p_op.status = 'unknown' AND NOT none_executed(p_op.operation_id) THEN 'unknown'
-    -- Every attempt was refused. After the run's end, only a reconciler that already holds it can still send it.
+    -- Every attempt was refused. After the run's end, it can still be sent if a reconciler holds it, or its tool or an operator wants that.
     WHEN p_op.status = 'unknown' AND (coalesce(p_run_status, 'running') IN ('pending','running') OR p_op.reconcile_until > now()
-                                      OR p_op.capabilities ->> 'on_cancel' = 'complete') THEN 'pending'
+                                      OR outlives_run(p_op)) THEN 'pending'
     -- The run has yet to register its operation. If there is an earlier one, an operator has retried the task.
     WHEN p_run_status IN ('pending','running') AND p_op.run_id IS DISTINCT FROM p_run THEN 'pending'
     -- The run ended before it registered its operation, but the lost history may have sent the call.
@@ -148,7 +148,7 @@ BEGIN
     'run_id', v_run.run_id, 'operation_id', v_id, 'stopped', v_request IS NOT NULL,
     'tenant', coalesce(v_run.tenant_id, v_turn.tenant_id), 'tool', coalesce(v_run.tool, v_turn.tool_name),
     'unsent', v_run.status IN ('pending','running') AND v_status IN ('pending','awaiting_approval') AND (
-      coalesce(v_op.status, 'prepared') = 'prepared' OR (v_op.status = 'unknown' AND NOT v_op.capabilities @> '{"on_cancel":"complete"}')),
+      coalesce(v_op.status, 'prepared') = 'prepared' OR (v_op.status = 'unknown' AND NOT outlives_run(v_op))),
     'request', v_request, 'changed_by', CASE WHEN v_status = 'succeeded' THEN call_of(later_call(v_id, 'infinity')) END,
     'receipt', CASE WHEN v_status = 'succeeded' THEN turn_receipt(v_turn) END,
     'times_done', greatest((v_status = 'succeeded')::integer, (
