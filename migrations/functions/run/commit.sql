@@ -48,7 +48,7 @@ BEGIN
   IF 'complete' = ANY (p_kind) THEN
     FOR v_deferred IN
       SELECT i, d.ms FROM generate_subscripts(p_run, 1) i, success_delay_ms(p_run[i]) AS d(ms)
-      WHERE (SELECT l.last_survivor IS NOT NULL FROM lost_history l) AND entry_action(p_kind[i], p_step[i]) = 'complete' AND d.ms IS NOT NULL
+      WHERE EXISTS (SELECT FROM failover_tasks) AND entry_action(p_kind[i], p_step[i]) = 'complete' AND d.ms IS NOT NULL
     LOOP
       p_kind[v_deferred.i] := 'park';
       p_payload[v_deferred.i] := '{"deferred_success":true}';

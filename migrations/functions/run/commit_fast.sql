@@ -93,7 +93,7 @@ BEGIN
   IF 'complete' = ANY (p_kind) AND v_slow IS NOT TRUE THEN
     SELECT array_agg(q.run_id), bool_or(EXISTS (
              SELECT FROM (SELECT x.status FROM tool_operations x WHERE x.run_id = q.run_id OFFSET 0) o
-             WHERE o.status IN ('prepared','dispatching','unknown')) OR (EXISTS (SELECT FROM lost_history) AND lost_in_failover(q.run_id)))
+             WHERE o.status IN ('prepared','dispatching','unknown')) OR (EXISTS (SELECT FROM failover_tasks) AND lost_in_failover(q.run_id)))
     INTO v_ending, v_slow FROM unnest(p_run, p_kind) AS q(run_id, kind) WHERE q.kind = 'complete';
   END IF;
   IF v_slow THEN
