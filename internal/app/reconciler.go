@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/observe/telemetry"
 	"github.com/leasehold/leasehold/pkg/reconciler"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -57,7 +58,7 @@ func startReconciler(
 	m := telemetry.NewReconciler(env.Registry, reg.Groups()...)
 	stuck := &stuckWatch{metrics: telemetry.NewStuck(env.Registry)}
 	rc.Tracer = env.Tracer
-	r, err := reconciler.New(rc, env.Store, adopting(env.Rules, cfg, reg, keys), env.Log, reconciler.Hooks{
+	r, err := reconciler.New(rc, describedStore{env.Store, env.Rules}, adopting(env.Rules, cfg, reg, keys), env.Log, reconciler.Hooks{
 		Beat: env.Health.Beat,
 		Expired: func(tool string) {
 			m.Expired()
@@ -173,4 +174,10 @@ func Retention(c *config.Config) (store.Retention, error) {
 		out = append(out, store.RetentionRule(rule))
 	}
 	return out, nil
+}
+
+// describedStore lets the reconciler's lookups tell the database how this process calls its tools.
+type describedStore struct {
+	*store.Store
+	dbquery.SenderDescriber
 }

@@ -103,7 +103,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	})
 
 	var claiming sync.WaitGroup
-	if r.store.recovery != nil {
+	if r.store.db != nil {
 		claiming.Go(func() { r.recovery.intake(calls).Run(ctx) })
 		helpers.Go(func() { r.recovery.advance(ctx) })
 	}

@@ -6,7 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
@@ -37,7 +36,7 @@ func newRecovery(r *Reconciler) *recovery {
 }
 
 func (r *recovery) db() dbquery.Lookups {
-	return dbquery.Lookups{Pool: r.store.recovery.Pool(), Senders: dbcall.SendersOf(r.store.recovery)}
+	return dbquery.Lookups{Pool: r.store.db.Pool(), Describer: r.store.senders}
 }
 
 func (r *recovery) setDue(due bool) {

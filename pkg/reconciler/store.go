@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -77,12 +76,6 @@ type PurgeStore interface {
 	SampleStorage(ctx context.Context) error
 }
 
-// lookupStore is optional for a [Store]. Without it, the reconciler leaves a recovery to others.
-type lookupStore interface {
-	dbquery.Database
-	dbcall.HasSenders
-}
-
 // If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
 var _ interface {
 	Store
@@ -90,7 +83,6 @@ var _ interface {
 	FleetLimiter
 	ScheduleStore
 	PurgeStore
-	lookupStore
 	sending.TenantPauser
 	dbquery.Database
 } = (*store.Store)(nil)
@@ -103,7 +95,7 @@ type adaptedStore struct {
 	finder    ToolFinder
 	limiter   FleetLimiter
 	purger    PurgeStore
-	recovery  lookupStore
+	senders   dbquery.SenderDescriber
 	tenants   sending.TenantPauser
 	db        dbquery.Database
 	// missing maps the methods that the store lacks to the feature that needs them.
@@ -128,13 +120,10 @@ func adaptStore(st Store) adaptedStore {
 	if s.purger == nil {
 		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
 	}
-	s.recovery, _ = st.(lookupStore)
-	if s.recovery == nil {
-		s.missing["an embedded *store.Store"] = "lookups after a restore"
-	}
+	s.senders, _ = st.(dbquery.SenderDescriber) // only a process that reports its rules has one
 	s.db, _ = st.(dbquery.Database)
 	if s.db == nil {
-		s.missing["Pool"] = "probing with the newest call, and capabilities.attempts"
+		s.missing["Pool"] = "lookups after a restore, probing with the newest call, and capabilities.attempts"
 	}
 	s.tenants, _ = st.(sending.TenantPauser)
 	if s.tenants == nil {

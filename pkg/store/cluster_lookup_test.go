@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -23,8 +22,12 @@ func (b *bundle) startRecovery() {
 }
 
 func (b *bundle) lookups() dbquery.Lookups {
-	return dbquery.Lookups{Pool: b.reconciler.Pool(), Senders: dbcall.SendersOf(b.reconciler)}
+	return dbquery.Lookups{Pool: b.reconciler.Pool()}
 }
+
+type fixedSenders string
+
+func (f fixedSenders) Senders(context.Context, []string) *string { return new(string(f)) }
 
 func (b *bundle) takeLookups(tool string) []dbquery.Lookup {
 	b.t.Helper()
@@ -143,8 +146,8 @@ func TestInconclusiveLookupBecomesAQuestion(t *testing.T) {
 	b.lookUp("strict", "rejected")
 	b.wantQuestion(string(rejected.ID), "rejected: happened refused")
 	b.asSuperuser(`UPDATE leasehold.lost_history SET senders = '{"moved": ["old"]}'`)
-	b.reconciler.SetSenders(func(context.Context, []string) *string { return new(`{"moved": {"contract": "new"}}`) })
-	b.lookUp("moved", "absent")
+	elsewhere := dbquery.Lookups{Pool: b.reconciler.Pool(), Describer: fixedSenders(`{"moved": {"contract": "new"}}`)}
+	b.noError(elsewhere.Record(b.ctx, b.takeLookups("moved")[0], dbquery.LookupOutcome{Kind: "absent", Conclusive: true}))
 	b.wantQuestion(string(moved.ID), "other settings: happened refused stopped")
 }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
-	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -97,7 +96,7 @@ func (s *Store) claimColumnsOf(ctx context.Context, r ClaimRequest) (c claimColu
 			c.fleetRates = append(c.fleetRates, l.PerSecond)
 		}
 	}
-	c.senders = dbcall.SendersOf(s)(ctx, c.tools)
+	c.senders = (*s.senders)(ctx, c.tools)
 	return c
 }
 

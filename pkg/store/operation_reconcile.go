@@ -9,7 +9,6 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
-	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -68,7 +67,7 @@ func (s *Store) TakeDoubts(
 		return nil, nil
 	}
 	// After a lost reply, the claims simply expire after ttl.
-	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds(), dbcall.SendersOf(s)(ctx, tools)),
+	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds(), (*s.senders)(ctx, tools)),
 		func(row pgx.CollectableRow) (Doubt, error) { return scanUnknown(row, owner) })
 	if err != nil || len(list) == 0 {
 		return nil, err

@@ -70,11 +70,9 @@ type Store struct {
 
 	creations *batch.Batcher[*creation]
 
-	senders // from SetSenders
+	// senders is from SetSenders. The pointer keeps Store comparable, as it was released.
+	senders *func(ctx context.Context, tools []string) *string
 }
-
-// senders gives the embedded field an unexported name.
-type senders = dbcall.Senders
 
 // Open connects. It fails if the database cannot be reached now.
 func Open(ctx context.Context, cfg Config) (*Store, error) {
@@ -164,7 +162,7 @@ func (s *Store) Pool() *pgxpool.Pool { return s.pool }
 // SetSenders makes each claim tell the database how this process calls the tools. Package runner
 // calls it before the first claim. Other programs do not need it: the description's format is internal.
 func (s *Store) SetSenders(describe func(ctx context.Context, tools []string) *string) {
-	s.senders = dbcall.NewSenders(describe)
+	s.senders = &describe
 }
 
 // -- name: Ping

@@ -3,7 +3,6 @@ package lab
 import (
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbcall"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
@@ -11,7 +10,7 @@ import (
 func (w *World) FindNothing(tool string) {
 	w.T.Helper()
 	reconciler := w.Open("reconciler", nil)
-	lookups := dbquery.Lookups{Pool: reconciler.Pool(), Senders: dbcall.SendersOf(reconciler)}
+	lookups := dbquery.Lookups{Pool: reconciler.Pool()}
 	taken, err := lookups.Take(w.Ctx, map[string]int{tool: 100}, time.Minute)
 	if err != nil {
 		w.T.Fatal(err)

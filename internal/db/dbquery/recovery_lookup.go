@@ -14,8 +14,22 @@ import (
 
 // Lookups has a reconciler's calls after a loss of commits (cluster/lost_reconcile.sql).
 type Lookups struct {
-	Pool    *pgxpool.Pool
-	Senders dbcall.DescribeSenders
+	Pool *pgxpool.Pool
+	// Describer may be nil.
+	Describer SenderDescriber
+}
+
+// SenderDescriber tells the database how a process calls its tools.
+type SenderDescriber interface {
+	// Senders returns a JSON object by tool, or nil.
+	Senders(ctx context.Context, tools []string) *string
+}
+
+func (d Lookups) senders(ctx context.Context, tools []string) *string {
+	if d.Describer == nil {
+		return nil
+	}
+	return d.Describer.Senders(ctx, tools)
 }
 
 // -- name: LookupTools
@@ -43,7 +57,7 @@ func (d Lookups) Take(ctx context.Context, offer map[string]int, ttl time.Durati
 	for tool, n := range offer {
 		tools, slots = append(tools, tool), append(slots, n)
 	}
-	take := dbcall.Retried("take lookups", takeLookupsSQL, tools, slots, ttl.Milliseconds(), d.Senders(ctx, tools))
+	take := dbcall.Retried("take lookups", takeLookupsSQL, tools, slots, ttl.Milliseconds(), d.senders(ctx, tools))
 	return dbcall.Query(ctx, d.Pool, take, pgx.RowToStructByPos[Lookup])
 }
 
@@ -52,7 +66,7 @@ const readLookupSQL = `SELECT * FROM leasehold.read_lookup($1, $2)`
 
 // Read returns a zero value if the call needs no lookup any more.
 func (d Lookups) Read(ctx context.Context, l Lookup) (HeldCall, error) {
-	read := dbcall.Retried("read a call for its lookup", readLookupSQL, string(l.OperationID), d.Senders(ctx, []string{l.Tool}))
+	read := dbcall.Retried("read a call for its lookup", readLookupSQL, string(l.OperationID), d.senders(ctx, []string{l.Tool}))
 	return first(dbcall.Query(ctx, d.Pool, read, scanHeldCall))
 }
 
@@ -85,7 +99,7 @@ func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
 	result, _ := storableText(o.Result) // an operator supplies a result that cannot be stored
 	evidence, _ := storableText(o.Evidence)
 	record := dbcall.Retried("record a lookup", recordLookupSQL,
-		string(l.OperationID), l.Until, o.Kind, o.Conclusive, o.RemoteID, result, evidence, d.Senders(ctx, []string{l.Tool}))
+		string(l.OperationID), l.Until, o.Kind, o.Conclusive, o.RemoteID, result, evidence, d.senders(ctx, []string{l.Tool}))
 	_, err := dbcall.Query(ctx, d.Pool, record, pgx.RowTo[bool])
 	return err
 }
