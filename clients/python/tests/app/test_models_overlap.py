@@ -1,6 +1,7 @@
 """Local steps that run beside each other."""
 
 import asyncio
+import functools
 import threading
 from pathlib import Path
 
@@ -71,6 +72,25 @@ def test_no_call_overtakes_a_guardrail(env: Env, model: Server, first: str, guar
     assert (task.result(), len(env.calls)) == (("refused", 0) if verdict == "refused" else ("paid", 1))
     if verdict == "refused" and first == "guard":
         assert "agent.1" not in str(run_of(task, "/journal"))
+
+
+def test_agent_can_be_cancelled_at_any_moment_of_sending(env: Env, model: Server) -> None:
+    # On a replay a guardrail answers at once, so its agent may be connecting, writing or waiting.
+    async def cancels(turns: int, run: Run) -> str:
+        work = asyncio.create_task(post(run.model_url("agent", "main"), user="agent"))
+        for _ in range(turns):
+            await asyncio.sleep(0)
+        work.cancel()
+        await run.sleep("later", 0)
+        return "done"
+
+    over = threading.Event()
+    model.by_user = {"agent": lambda: says(str(over.wait(60)))}
+    try:
+        for turns in range(30):
+            assert start(env, functools.partial(cancels, turns)).result() == "done"
+    finally:
+        over.set()
 
 
 def test_url_takes_no_request_after_a_cancelled_one(env: Env, model: Server) -> None:

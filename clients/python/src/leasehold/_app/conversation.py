@@ -84,8 +84,7 @@ class Conversation:
             if self.execution.model_calls.forgotten(self._name):
                 await let_code_run()  # its task may be about to start
                 self.execution.check_awaited(self._name)
-            if client.withdrawn:
-                raise asyncio.CancelledError
+            await self.execution.drop_if_cancelled(client)
             digest = hashlib.sha256(posted.body).digest()
             # A client can also give up just after the reply was written, and then sends the same bytes again.
             unread = digest == self._previous

@@ -132,11 +132,25 @@ class Execution:
         If a task was cancelled, the code has stopped its agent, and no replay may act on the reply. Otherwise the
         client has timed out, and its retry must not be taken for the next turn.
         """
-        if client.withdrawn or self.cancellations > client.cancellations or any(t.cancelling() for t in self.tasks):
+        if self._was_cancelled(client):
             client.withdrawn = True
             self._withdraw(lambda entry: entry.request.client is client)
         else:
             self.restart(origin, f"{origin.what}: the client hangs up even before a recorded reply. Raise its timeout")
+
+    async def drop_if_cancelled(self, client: ModelClient) -> None:
+        """Stop a model request whose task was cancelled while the request was on its way here.
+
+        The code may have gone on to a sleep or to its end, and the late request must not count as an overlap.
+        """
+        if any(task.cancelling() for task in self.tasks):
+            await let_code_run()  # the task has yet to close its connection
+        if client.withdrawn or (client.has_hung_up() and self._was_cancelled(client)):
+            client.withdrawn = True
+            raise asyncio.CancelledError
+
+    def _was_cancelled(self, client: ModelClient) -> bool:
+        return client.withdrawn or self.cancellations > client.cancellations or any(t.cancelling() for t in self.tasks)
 
     def forget(self, task: asyncio.Task[Any]) -> None:
         self.tasks.discard(task)
