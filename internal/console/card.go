@@ -71,13 +71,11 @@ func waitsSince(o store.OperationView) time.Time {
 // maxSentences limits the inbox rows that show a summary. A longer inbox needs a filtered view.
 const maxSentences = 200
 
-// effects adds the summaries to the rows.
+// effects adds to each row its summary, or else its arguments.
 func (c *Console) effects(q *request, list []inboxRow) error {
 	var ids []protocol.OperationID
 	for _, i := range list[:min(len(list), maxSentences)] {
-		if t := c.toolOf(i.Tool); t.Card.Summary+t.Capabilities.ResourceKey != "" || i.Waiting == store.WaitingApproval {
-			ids = append(ids, i.OperationID)
-		}
+		ids = append(ids, i.OperationID)
 	}
 	if len(ids) == 0 {
 		return nil
@@ -94,7 +92,7 @@ func (c *Console) effects(q *request, list []inboxRow) error {
 			if i.Waiting == store.WaitingApproval {
 				list[n].Warnings = c.Control.CallWarnings(i.OperationView)
 			}
-			if i.Waiting == store.WaitingApproval && t.Card.Summary == "" {
+			if t.Card.Summary == "" {
 				list[n].Arguments = request
 			}
 		}

@@ -1,6 +1,8 @@
 package console_test
 
 import (
+	"cmp"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +11,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -124,4 +127,23 @@ func TestRunListHidesChildren(t *testing.T) {
 	// Hiding children selects too little for a bulk action.
 	s.expect("otto", "/runs?children=hide", "all 2", "order", "order", "!parcel", "!Older", "!matching runs")
 	s.expect("otto", "/runs?children=no", "Children must be hide")
+}
+
+func TestInboxShowsTheMaskedArgumentsOfAnUnknownCall(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	c := mail
+	c.Hidden = &tools.Hidden{Request: []string{"/card"}}
+	s.Doubt("letter", c, `{"card":"`+hidden+`","town":"Uppsala"}`)
+	s.expect("vera", "/inbox", "Uppsala", "!"+hidden)
+}
+
+func TestRunListNamesTheTaskOfACompensation(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	runtest.Finish(t, s.Scene, workflow.Define("order-17", func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+		_, err := workflow.Tool[int, struct{}]{Name: "pay", Compensate: &workflow.Compensation{Tool: "pay", Request: 2}}.Call(ctx, run, "pay", 1)
+		return 0, cmp.Or(err, workflow.Fail(errors.New("sold out")))
+	}))
+	s.expect("vera", "/runs", "undo of order-17", "!compensate/")
 }

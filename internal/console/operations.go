@@ -30,7 +30,7 @@ type inboxRow struct {
 	store.InboxItem
 
 	Effect string
-	// Arguments is the masked request of an approval, unless the tool's card has a summary.
+	// Arguments is the masked request, unless the tool's card has a summary.
 	Arguments []byte
 	Warnings  []string
 	Due       due

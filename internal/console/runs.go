@@ -54,6 +54,8 @@ type runsPage struct {
 	Next     string
 	Narrowed bool
 	Bulk     []tab
+	// Undone has the task that each compensation undoes.
+	Undone map[protocol.TaskID]protocol.TaskID
 }
 
 // sinces are the choices of the run list's age filter.
@@ -98,6 +100,10 @@ func (c *Console) runs(q *request) error {
 	if p.Page, err = c.Control.BrowseRuns(q.Context(), f); err != nil {
 		return err
 	}
+	p.Undone, err = c.Control.UndoneTasks(q.Context(), p.Page.Runs)
+	if err != nil {
+		return err
+	}
 	counts, err := c.Control.CountRuns(q.Context(), f)
 	if err != nil {
 		return err
@@ -118,6 +124,8 @@ type taskPage struct {
 	// Retry is nil until the operator asks for it.
 	Retry  *retryOffer
 	Family store.TaskEffects
+	// Undone has the task that each compensation undoes.
+	Undone map[protocol.TaskID]protocol.TaskID
 }
 
 func (c *Console) task(q *request) error {
@@ -136,6 +144,10 @@ func (c *Console) task(q *request) error {
 		}
 	}
 	if p.Runs, err = c.Control.TaskRuns(q.Context(), t.TaskID); err != nil {
+		return err
+	}
+	p.Undone, err = c.Control.UndoneTasks(q.Context(), p.Runs)
+	if err != nil {
 		return err
 	}
 	q.show(200, "task", p)

@@ -2,6 +2,7 @@ package control
 
 import (
 	"context"
+	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
@@ -214,4 +215,28 @@ func (s *Service) continueRun(ctx context.Context, id protocol.RunID, seen proto
 		return s.store.ContinueRunWithRepeat(ctx, id, seen, by)
 	}
 	return s.store.ContinueRun(ctx, id, seen, by)
+}
+
+// UndoneTasks maps the task id of each compensation among runs to the task whose effects it undoes.
+func (s *Service) UndoneTasks(ctx context.Context, runs []store.RunView) (map[protocol.TaskID]protocol.TaskID, error) {
+	const prefix = "compensate/"
+	var ended []protocol.RunID
+	for _, r := range runs {
+		text, compensates := strings.CutPrefix(string(r.TaskID), prefix)
+		if id, err := protocol.ParseRunID(text); compensates && err == nil {
+			ended = append(ended, id)
+		}
+	}
+	ctx, tenants, err := admitFiltered(ctx)
+	if err != nil || len(ended) == 0 {
+		return nil, err
+	}
+	found, err := dbquery.ReadScopes(ctx, s.store.Pool(), nil, ended)
+	undone := map[protocol.TaskID]protocol.TaskID{}
+	for _, v := range found {
+		if tenants.Allows(v.Tenant) {
+			undone[protocol.TaskID(prefix+v.RunID.String())] = v.TaskID
+		}
+	}
+	return undone, err
 }
