@@ -30,6 +30,8 @@ type Scope struct {
 	Workflows, Tools, Signals Names
 	// CancelOwn lets a submitter cancel the tasks that it created.
 	CancelOwn bool
+	// UnmaskOwn lets a submitter read the results and values of those tasks despite omit-from-logs.
+	UnmaskOwn bool
 }
 
 // parseScope reads the fields that follow a secret, such as tenants=acme,globex. An empty or
@@ -37,15 +39,16 @@ type Scope struct {
 func parseScope(role Role, fields []string) (Scope, error) {
 	var s Scope
 	limits := map[string]*Names{"tenants": &s.Tenants, "workflows": &s.Workflows, "tools": &s.Tools, "signals": &s.Signals}
+	rights := map[string]*bool{"cancel": &s.CancelOwn, "unmask": &s.UnmaskOwn}
 	for _, field := range fields {
 		key, value, _ := strings.Cut(field, "=")
-		switch limit := limits[key]; {
-		case key == "cancel" && (value != "own" || role != Submitter):
-			return s, errors.New("cancel must be cancel=own, and is only for the role submitter")
-		case key == "cancel":
-			s.CancelOwn = true
+		switch limit, right := limits[key], rights[key]; {
+		case right != nil && (value != "own" || role != Submitter):
+			return s, fmt.Errorf("%[1]s must be %[1]s=own, and is only for the role submitter", key)
+		case right != nil:
+			*right = true
 		case limit == nil:
-			return s, errors.New("a limit must begin with tenants=, workflows=, tools=, signals= or cancel=")
+			return s, errors.New("a limit must begin with tenants=, workflows=, tools=, signals=, cancel= or unmask=")
 		case *limit != "":
 			return s, fmt.Errorf("%s is given twice", key)
 		case key == "tools" && slices.ContainsFunc(strings.Split(value, ","), isInexactTool):

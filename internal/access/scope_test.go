@@ -20,6 +20,8 @@ func TestLimitsAreParsedStrictly(t *testing.T) {
 		{role: "submitter", limits: "tools=mail workflows=plan signals=paid", want: Scope{Workflows: "plan", Tools: "mail", Signals: "paid"}},
 		{role: "submitter", limits: "tools=mail,fs.*", want: Scope{Tools: "mail,fs.*"}},
 		{role: "submitter", limits: "cancel=own", want: Scope{CancelOwn: true}},
+		{role: "submitter", limits: "unmask=own", want: Scope{UnmaskOwn: true}},
+		{role: "viewer", limits: "unmask=own", problem: "only for the role submitter"},
 		{role: "submitter", limits: "cancel=all", problem: "must be cancel=own"},
 		{role: "viewer", limits: "cancel=own", problem: "only for the role submitter"},
 		{role: "submitter", limits: "tools=fs*", problem: "patterns such as fs.*"},

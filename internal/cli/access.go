@@ -190,7 +190,7 @@ func (e *env) readPassword() (string, error) {
 func (e *env) newTokenCommand() *cobra.Command {
 	limits := []string{"tenants", "workflows", "tools", "signals"}
 	names := make([][]string, len(limits))
-	var cancelOwn bool
+	var cancelOwn, unmaskOwn bool
 	cmd := &cobra.Command{
 		Use:   "new-token NAME ROLE",
 		Short: "Generate an API token and its console.tokens entry",
@@ -214,6 +214,9 @@ With -o json, standard output has name, role, token and entry.`,
 			if cancelOwn {
 				line += " cancel=own"
 			}
+			if unmaskOwn {
+				line += " unmask=own"
+			}
 			if _, err := access.ParseTokens(line); err != nil {
 				return usageError{err}
 			}
@@ -229,6 +232,7 @@ With -o json, standard output has name, role, token and entry.`,
 		cmd.Flags().StringSliceVar(&names[i], limit, nil, "allow only these "+limit+", separated by commas")
 	}
 	cmd.Flags().BoolVar(&cancelOwn, "cancel-own", false, "let a submitter cancel the tasks that it created")
+	cmd.Flags().BoolVar(&unmaskOwn, "unmask-own", false, "let a submitter read its tasks' results and values despite omit-from-logs")
 	return cmd
 }
 

@@ -15,10 +15,27 @@ import (
 const MaxResultWait = 20 * time.Second
 
 // maskedReason explains a document that is withheld whole.
-const maskedReason = "a tool's data policy, such as omit-from-logs, hides a field of this task or a related one, and copies of that field cannot be detected"
+const maskedReason = "a tool's data policy, such as omit-from-logs, hides a field of this task or a related one, and copies of that field cannot be detected. " +
+	"A submitter's token with unmask=own (leasehold console new-token --unmask-own) can get the result and values of its own tasks"
 
 // TaskResult returns a task's state when the task has finished, or after wait or MaxResultWait.
 func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
+	r, err := s.awaitResult(ctx, id, wait)
+	if err != nil || r.Masked == "" || r.Status != protocol.RunSucceeded {
+		return r, err
+	}
+	if allowed, err := s.mayUnmask(ctx, id); !allowed {
+		return r, err
+	}
+	run, err := s.store.GetRun(unlimited(ctx), r.RunID)
+	if err != nil {
+		return r, err
+	}
+	r.Result, r.Masked = maskDocument(run.Result, false), ""
+	return r, nil
+}
+
+func (s *Service) awaitResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
 	if wait <= 0 {
 		return s.readResult(ctx, id)
 	}

@@ -39,7 +39,8 @@ func WithCaller(ctx context.Context, p access.Person) context.Context {
 	case p.Scope == access.Scope{}:
 		return ctx
 	}
-	return dbconn.WithRefusal(context.WithValue(ctx, callerKey{}, caller{p.Scope, true, p.Role < access.Viewer, true}), refusal)
+	c := caller{Scope: p.Scope, name: p.Name, limited: true, submitter: p.Role < access.Viewer, hideShared: true}
+	return dbconn.WithRefusal(context.WithValue(ctx, callerKey{}, c), refusal)
 }
 
 // IsLimited reports whether the caller must not see data that covers all tenants, such as a cached sample.
@@ -49,6 +50,7 @@ func IsLimited(ctx context.Context) bool { return callerOf(ctx).limited }
 type caller struct {
 	access.Scope
 
+	name               string
 	limited, submitter bool
 	// hideShared stays set in an unlimited context. It removes text that may be about other tenants,
 	// such as the reason of a pause, from the caller's own work.

@@ -54,11 +54,26 @@ func (s *Service) admitCancel(ctx context.Context, id protocol.TaskID, actor str
 	switch {
 	case err != nil:
 		return ctx, err
-	// A child or a compensation inherits its creator, who must not be able to stop an undo.
-	case task.Creator != actor, task.Workflow == compensation.Name, hasReservedPrefix(id):
+	case !isSubmittedBy(task, actor):
 		return ctx, forbidden("%s can cancel only the tasks that it submitted", actor)
 	}
 	return unlimited(ctx), nil
+}
+
+// mayUnmask reports whether the caller may read the task's result and values despite omit-from-logs.
+func (s *Service) mayUnmask(ctx context.Context, id protocol.TaskID) (bool, error) {
+	c := callerOf(ctx)
+	if !c.UnmaskOwn {
+		return false, nil
+	}
+	task, err := s.findInScope(ctx, id, protocol.RunID{})
+	return err == nil && isSubmittedBy(task, c.name), err
+}
+
+// isSubmittedBy is false for a child or a compensation. Those inherit their creator, who must not be able to
+// stop an undo, or to read what a child tells only its parent.
+func isSubmittedBy(task dbquery.ScopeView, name string) bool {
+	return task.Creator == name && task.Workflow != compensation.Name && !hasReservedPrefix(task.TaskID)
 }
 
 // admitTenant returns the tenant that a request names, or else the caller's only one, or else "default".

@@ -37,7 +37,7 @@ func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after
 		}
 		isNew := found.Entry != nil && valueVersion(found.Entry.Run, found.Entry.Revision) != after
 		if isNew || found.Status.Terminal() || !u.at.Before(until) {
-			return s.maskValue(unlimited(ctx), id, found)
+			return s.maskValue(ctx, id, found)
 		}
 	}
 	return store.TaskValue{}, context.Cause(ctx)
@@ -48,12 +48,16 @@ func (s *Service) maskValue(ctx context.Context, id protocol.TaskID, found dbque
 	if e == nil {
 		return out, nil
 	}
-	private, err := s.hiddenTasks(ctx, []protocol.TaskID{id})
+	private, err := s.hiddenTasks(unlimited(ctx), []protocol.TaskID{id})
 	if err != nil {
 		return out, err
 	}
-	out.Value = newValue(store.JournalEntry{RunID: e.Run, Revision: e.Revision, Payload: e.Payload, CreatedAt: e.At}, len(private) > 0)
-	return out, nil
+	visible := len(private) == 0
+	if !visible {
+		visible, err = s.mayUnmask(ctx, id)
+	}
+	out.Value = newValue(store.JournalEntry{RunID: e.Run, Revision: e.Revision, Payload: e.Payload, CreatedAt: e.At}, !visible)
+	return out, err
 }
 
 func valueVersion(run protocol.RunID, revision protocol.Revision) string {
