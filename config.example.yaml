@@ -188,7 +188,7 @@ tools: []
 #     kind: http
 #     slots: 20 # concurrent calls per process
 #     rate: {per_second: 25, burst: 50} # per dispatcher
-#     fleet: {slots: 50, rate: {per_second: 80}} # across all processes
+#     fleet: {slots: 50, rate: {per_second: 80}, tenant_rate: {per_second: 5}} # across all processes
 #     data: # store (default), mask (not in requests), encrypt or omit-from-logs
 #       request: {/card/number: encrypt, /customer/name: omit-from-logs}
 #       result: {/client_secret: mask}

@@ -25,11 +25,12 @@ func readRate(n *yaml.Node) (tools.Rate, error) {
 // readFleet reads the fleet section of a tool.
 func readFleet(n *yaml.Node) (f tools.Fleet, err error) {
 	if n.Kind != yaml.MappingNode {
-		return f, errors.New("must be a section with slots or rate" + notThis(n))
+		return f, errors.New("must be a section with slots, rate or tenant_rate" + notThis(n))
 	}
 	var written struct {
-		Slots *int         `yaml:"slots"`
-		Rate  *writtenRate `yaml:"rate"`
+		Slots      *int         `yaml:"slots"`
+		Rate       *writtenRate `yaml:"rate"`
+		TenantRate *writtenRate `yaml:"tenant_rate"`
 	}
 	if err := decodeSettings(n, "fleet", &written); err != nil {
 		return f, err
@@ -43,6 +44,12 @@ func readFleet(n *yaml.Node) (f tools.Fleet, err error) {
 	if written.Rate != nil {
 		if f.Rate, err = written.Rate.rate(); err != nil {
 			return f, fmt.Errorf("rate.%w", err)
+		}
+	}
+	if written.TenantRate != nil {
+		f.TenantRate, err = written.TenantRate.rate()
+		if err != nil {
+			return f, fmt.Errorf("tenant_rate.%w", err)
 		}
 	}
 	return f, f.Validate()

@@ -178,7 +178,7 @@ func TestToolErrorsNameTheTool(t *testing.T) {
 			"tools[0].rate.per_minute (f:1): unknown key",
 		}},
 		{name: "fleet is no section", yaml: "tools: [{name: a, kind: fake, fleet: 5}]", want: []string{
-			`tools[0].fleet (f:1): must be a section with slots or rate, not "5"`,
+			`tools[0].fleet (f:1): must be a section with slots, rate or tenant_rate, not "5"`,
 		}},
 		{name: "zero fleet slots", yaml: "tools: [{name: a, kind: fake, fleet: {slots: 0}}]", want: []string{
 			"tools[0].fleet (f:1): slots: must be at least 1, not 0",
@@ -328,11 +328,11 @@ func TestRateBurstDefaultsToOneSecond(t *testing.T) {
 
 func TestFleetLimitsReachTheTool(t *testing.T) {
 	t.Parallel()
-	reg, faults := build1(t, "tools: [{name: a, kind: fake, fleet: {slots: 7, rate: {per_second: 2.5}}, config: {url: x}}]")
+	reg, faults := build1(t, "tools: [{name: a, kind: fake, fleet: {slots: 7, tenant_rate: {per_second: 0.5}, rate: {per_second: 2.5}}, config: {url: x}}]")
 	if len(faults) > 0 {
 		t.Fatal(faults)
 	}
-	if made, _ := reg.Get("a"); made.Fleet != (tools.Fleet{Slots: 7, Rate: tools.Rate{PerSecond: 2.5, Burst: 3}}) {
+	if made, _ := reg.Get("a"); made.Fleet != (tools.Fleet{Slots: 7, Rate: tools.Rate{PerSecond: 2.5, Burst: 3}, TenantRate: tools.Rate{PerSecond: 0.5, Burst: 1}}) {
 		t.Errorf("got %+v", made.Fleet)
 	}
 }

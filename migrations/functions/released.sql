@@ -339,3 +339,28 @@ CREATE OR REPLACE FUNCTION leasehold.continue_run(p_run uuid, p_seen jsonb, p_ac
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ BEGIN RETURN continue_run_v2(p_run, p_seen, false, p_actor, p_reason); END $$;
 GRANT EXECUTE ON FUNCTION leasehold.continue_run TO leasehold_operator;
+
+CREATE OR REPLACE FUNCTION leasehold.claim_operations_v3(
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
+  p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],
+  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[], p_senders jsonb
+) RETURNS TABLE (
+  operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
+  request_digest text, attempts integer, first_send_at timestamptz, remote_id text, prepared_at timestamptz,
+  waited_ms bigint, registered_incarnation bigint, registered_epoch bigint, request_body jsonb, capabilities jsonb,
+  lane text, lane_head timestamptz, limited_by text, retry_ms bigint
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN QUERY SELECT * FROM claim_operations_v4(p_owner, p_tools, p_slots, p_ttl_ms, p_repeat, p_lanes_end, p_lanes, p_since, p_last,
+    p_fleet_slots, p_fleet_rate, p_fleet_burst, p_senders, NULL, NULL);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v3 TO leasehold_dispatcher;
+
+CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend(
+  p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint,
+  p_slots integer, p_rate double precision, p_burst integer
+) RETURNS TABLE (outcome text, revision bigint, why text)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT * FROM grant_limited_resend_v2(p_id, p_owner, p_revision, p_call, p_ttl_ms, p_slots, p_rate, p_burst, 0, 0) $$;
+GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend TO leasehold_reconciler;

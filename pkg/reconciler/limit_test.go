@@ -72,3 +72,21 @@ func TestResendWaitsForAFleetSlot(t *testing.T) {
 	}
 	b.awaitStatus(id, protocol.OperationSucceeded)
 }
+
+func TestThrottledResendsNeedNoOperator(t *testing.T) {
+	t.Parallel()
+	b, c := setup(t), keyed()
+	for range 5 {
+		b.unknownOperation(t, "pay", c, tools.Unknown, false)
+	}
+	b.Exec(`UPDATE leasehold.tool_operations SET rounds = $1`, tools.RoundsBeforePerson)
+	tool := b.remote.Tool(t, "pay", c, 4, nil)
+	tool.Fleet.TenantRate = tools.Rate{PerSecond: 0.001}
+	ledgertest.Run(t, b.reconciler(t, fast(), b.Reconciler, tool))
+	b.Until("a refusal of each resend but the first", func() bool {
+		return b.Text(`SELECT count(DISTINCT operation_id)::text FROM leasehold.operation_journal WHERE evidence::text LIKE '%fleet.tenant_rate%'`) == "4"
+	})
+	if got := b.Text(`SELECT count(attention) || ' ' || sum(attempts) FROM leasehold.tool_operations`); got != "0 6" {
+		t.Errorf("decisions and attempts: %s", got)
+	}
+}

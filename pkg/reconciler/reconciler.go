@@ -28,6 +28,7 @@ type Reconciler struct {
 	writer   *ledgerwriter.Writer[conclusion]
 	notified chan struct{}
 	fleet    map[string]store.FleetLimits
+	waiting  tenantWaits
 
 	claimsDue, leasesDue, unknownDue, clockJumped *trigger
 	schedulesDue                                  *trigger

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
-	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -17,13 +15,12 @@ import (
 
 // resend sends the operation again with the same id, if the database grants it.
 func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, request tools.Request) (conclusion, bool) {
-	granted, requestGrant := protocol.Now(), r.store.GrantResend
-	if limits, ok := r.fleet[rd.op.Tool]; ok {
-		requestGrant = r.limitedGrant(limits, &granted)
-	}
-	claim, refused := r.grant(ctx, rd, "sending again", requestGrant)
+	granted := protocol.Now()
+	claim, refused := r.grantResend(ctx, rd, &granted)
 	if refused != nil {
-		refused.conclusion.Attention = step.Attention
+		if !refused.limited { // waiting for a limit needs no operator
+			refused.conclusion.Attention = step.Attention
+		}
 		return refused.conclusion, refused.claimHeld
 	}
 	rd.op.Claim = claim
@@ -56,33 +53,13 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 // grantFunc is a store method that grants a resend or a cancellation.
 type grantFunc = func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error)
 
-// fleetRetry is the delay between requests for a limited grant. A refusal reserves capacity for
-// one second, so it must be well below that.
-const fleetRetry = 100 * time.Millisecond
-
-// limitedGrant returns a function that requests a resend within fleet-wide limits. While the limits
-// leave no room, it retries for a short time. Each refusal proves that the grant starts later, so
-// it advances granted.
-func (r *Reconciler) limitedGrant(limits store.FleetLimits, granted *protocol.Instant) grantFunc {
-	// Retries must end before the call times out, which would leave the outcome unknown.
-	retryFor := min(r.cfg.StoreTimeout/2, r.cfg.ClaimTTL/4)
-	return func(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
-		for began := protocol.Now(); ; loops.Sleep(ctx, backoff.Spread(fleetRetry)) {
-			requested := protocol.Now()
-			claim, err := r.store.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
-			if !errors.Is(err, store.ErrFleetLimit) || began.Elapsed() >= retryFor {
-				return claim, err
-			}
-			*granted = requested
-		}
-	}
-}
-
 // refusal is the end of a round whose grant was refused. If claimHeld is false, the claim was lost
 // and there is nothing to store.
 type refusal struct {
 	conclusion conclusion
 	claimHeld  bool
+	// limited reports that a fleet-wide limit left no room.
+	limited bool
 }
 
 // grant requests the database's permission for a resend or cancellation.
@@ -106,7 +83,7 @@ func (r *Reconciler) grant(
 		r.hooks.Refused(rd.group)
 		r.log.InfoContext(ctx, "resend authorization was refused",
 			"operation_id", rd.op.Claim.OperationID, "owner", rd.op.Claim.Owner, "asked", what, "error", err)
-		return claim, &refusal{conclusion: rd.notGranted(what, err, r.backoff(rd)), claimHeld: true}
+		return claim, &refusal{conclusion: rd.notGranted(what, err, r.backoff(rd)), claimHeld: true, limited: errors.Is(err, store.ErrFleetLimit)}
 	}
 	return claim, nil
 }

@@ -127,18 +127,24 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 func (r *Reconciler) conclude(
 	ctx context.Context, rd round, facts tools.Facts, step tools.Step, reply sending.Verdict, request tools.Request,
 ) (conclusion, bool) {
+	if step.Do == tools.ActionResend {
+		r.logStep(ctx, rd, facts, tools.Step{Do: step.Do, Reason: step.Reason})
+		r.recordAbsence(ctx, rd, step, reply)
+		c, claimHeld := r.resend(ctx, rd, step, request)
+		if step.Attention != "" && c.Attention != "" { // the resend may have succeeded, or may only wait for a limit
+			r.logStep(ctx, rd, facts, step)
+		}
+		return c, claimHeld
+	}
 	r.logStep(ctx, rd, facts, step)
 	switch step.Do {
 	case tools.ActionConcludeSucceeded:
 		return rd.succeeded(facts, reply), true
 	case tools.ActionConcludeFailed:
 		return rd.failed(facts, step, reply), true
-	case tools.ActionResend:
-		r.recordAbsence(ctx, rd, step, reply)
-		return r.resend(ctx, rd, step, request)
 	case tools.ActionPerson:
 		return rd.forReview(facts, step, reply), true
-	case tools.ActionWait, tools.ActionQuery, tools.ActionPoll, tools.ActionCancel:
+	case tools.ActionWait, tools.ActionQuery, tools.ActionPoll, tools.ActionCancel, tools.ActionResend:
 	}
 	return rd.postpone(facts, step, reply, r.delay(rd, facts, step, reply.Took)), true
 }

@@ -17,6 +17,7 @@ var dynamic = map[string]string{}
 // and each qualifies its tables.
 var unpinned = map[string]string{
 	"signal_digest": "inlined", "stored_runs": "inlined", "stored_operations": "inlined", "waiting_repeats": "inlined",
+	"throttled_lane": "inlined", "is_throttled": "inlined", "usual_lane": "inlined", "throttled_calls": "inlined",
 	"lane_of":              "inlined into the insert of operations; reads no table",
 	"run_may_become":       "inlined into the trigger's expression; reads no table",
 	"operation_may_become": "inlined into the trigger's expression; reads no table",

@@ -14,7 +14,7 @@ import (
 const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name,
     request_digest, attempts, first_send_at, remote_id, waited_ms, registered_incarnation, registered_epoch,
     request_body, capabilities, lane, lane_head, limited_by, retry_ms
-  FROM leasehold.claim_operations_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13::text::jsonb)`
+  FROM leasehold.claim_operations_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13::text::jsonb, $14, $15)`
 
 // -- name: ReadClaimed
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
@@ -44,6 +44,7 @@ func (c *claimColumns) args(r ClaimRequest, repeat bool) []any {
 	return []any{
 		r.Owner.String(), orEmpty(c.tools), c.slots, r.TTL.Milliseconds(), repeat,
 		c.lanes.ends, orEmpty(c.lanes.names), c.lanes.since, c.lanes.last, c.fleetSlots, c.fleetRates, c.fleetBursts, c.senders,
+		c.tenantRates, c.tenantBursts,
 	}
 }
 
@@ -73,14 +74,14 @@ func (s *Store) claimed(ctx context.Context, r ClaimRequest, rows []claimRow) ([
 	return list, nil
 }
 
-// claimColumns holds the array arguments of claim_operations_v3.
+// claimColumns holds the array arguments of claim_operations_v4.
 type claimColumns struct {
-	tools                   []string
-	slots                   []int32
-	lanes                   laneColumns
-	fleetSlots, fleetBursts []int32
-	fleetRates              []float64
-	senders                 *string
+	tools                                 []string
+	slots                                 []int32
+	lanes                                 laneColumns
+	fleetSlots, fleetBursts, tenantBursts []int32
+	fleetRates, tenantRates               []float64
+	senders                               *string
 }
 
 func (s *Store) claimColumnsOf(ctx context.Context, r ClaimRequest) (c claimColumns) {
@@ -94,6 +95,7 @@ func (s *Store) claimColumnsOf(ctx context.Context, r ClaimRequest) (c claimColu
 			l := r.Limits[tool]
 			c.fleetSlots, c.fleetBursts = append(c.fleetSlots, int32(l.Slots)), append(c.fleetBursts, l.burst())
 			c.fleetRates = append(c.fleetRates, l.PerSecond)
+			c.tenantRates, c.tenantBursts = append(c.tenantRates, l.TenantPerSecond), append(c.tenantBursts, l.tenantBurst())
 		}
 	}
 	c.senders = (*s.senders)(ctx, c.tools)

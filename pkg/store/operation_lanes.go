@@ -48,7 +48,7 @@ var sweeps = [2]struct{ every, slack time.Duration }{
 
 func newLaneMarks() *laneMarks { return &laneMarks{tools: make(map[string]*toolMarks)} }
 
-// laneColumns holds the lane arguments of claim_operations_v3.
+// laneColumns holds the lane arguments of claim_operations_v4.
 type laneColumns struct {
 	ends  []int32
 	names []string

@@ -15,9 +15,13 @@ type FleetLimits struct {
 	// PerSecond and Burst describe a token bucket. Burst is at least 1.
 	PerSecond float64
 	Burst     int
+	// TenantPerSecond and TenantBurst describe a token bucket for each tenant.
+	TenantPerSecond float64
+	TenantBurst     int
 }
 
-func (l FleetLimits) burst() int32 { return int32(max(1, l.Burst)) }
+func (l FleetLimits) burst() int32       { return int32(max(1, l.Burst)) }
+func (l FleetLimits) tenantBurst() int32 { return int32(max(1, l.TenantBurst)) }
 
 // ToolLimit is the configuration key of a limit on a tool's calls.
 type ToolLimit string
@@ -29,6 +33,8 @@ const (
 	LimitDispatcherSlots ToolLimit = "dispatcher.slots"
 	LimitFleetSlots      ToolLimit = "fleet.slots"
 	LimitFleetRate       ToolLimit = "fleet.rate"
+	// LimitTenantRate holds back only some tenants, so it is never a [Bottleneck].
+	LimitTenantRate ToolLimit = "fleet.tenant_rate"
 )
 
 // ErrFleetLimit means that a fleet-wide limit refused a resend. Nothing may be sent.
@@ -37,14 +43,14 @@ var ErrFleetLimit = errors.New("fleet-wide limit reached")
 
 // -- name: GrantLimitedResend
 const grantLimitedResendSQL = `SELECT outcome, revision, why
-  FROM leasehold.grant_limited_resend($1, $2, $3, $4, $5, $6, $7, $8)`
+  FROM leasehold.grant_limited_resend_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 // GrantLimitedResend is [Store.GrantResend] for a tool with fleet-wide limits. If they
 // leave no room, the error wraps both ErrFleetLimit and ErrNotAllowed.
 func (s *Store) GrantLimitedResend(
 	ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration, l FleetLimits,
 ) (protocol.Claim, error) {
-	return s.grant(ctx, "re-send", grantLimitedResendSQL, c, call, ttl, l.Slots, l.PerSecond, l.burst())
+	return s.grant(ctx, "re-send", grantLimitedResendSQL, c, call, ttl, l.Slots, l.PerSecond, l.burst(), l.TenantPerSecond, l.tenantBurst())
 }
 
 // -- name: ReportBottlenecks

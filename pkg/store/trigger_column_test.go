@@ -44,6 +44,7 @@ var mutableColumns = map[string]map[string]string{
 	"retention_state":       {"*": "no history: counters and times of retention"},
 	"retention_failures":    {"*": "no history: a report"},
 	"storage_samples":       {"*": "no history: a measurement"},
+	"tenant_usage":          {"*": "no history: a token bucket"},
 	"tool_usage":            {"*": "no history: a token bucket"},
 	"worker_reports":        {"*": "no history: a report"},
 	"process_reports":       {"*": "no history: a report"},

@@ -9,6 +9,8 @@ type Fleet struct {
 	Slots int `yaml:"slots,omitempty"`
 	// Rate limits how often calls start.
 	Rate Rate `yaml:"rate,omitempty"`
+	// TenantRate limits how often the calls of each tenant start.
+	TenantRate Rate `yaml:"tenant_rate,omitempty"`
 }
 
 const maxFleetSlots = 1_000_000
@@ -23,6 +25,9 @@ func (f Fleet) Validate() error {
 	}
 	if err := f.Rate.Validate(); err != nil {
 		return fmt.Errorf("rate.%w", err)
+	}
+	if err := f.TenantRate.Validate(); err != nil {
+		return fmt.Errorf("tenant_rate.%w", err)
 	}
 	return nil
 }

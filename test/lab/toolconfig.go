@@ -14,6 +14,7 @@ type toolEntry struct {
 	Slots  int            `yaml:"slots"`
 	Config map[string]any `yaml:"config"`
 
+	Fleet    tools.Fleet    `yaml:"fleet,omitempty"`
 	Callback map[string]any `yaml:"callback,omitempty"`
 	Data     map[string]any `yaml:"data,omitempty"`
 }
@@ -87,6 +88,15 @@ func (w *World) Slots(tool string, n int) {
 	for i := range w.tools {
 		if w.tools[i].Name == tool {
 			w.tools[i].Slots = n
+		}
+	}
+}
+
+// Fleet sets a tool's limits across all processes.
+func (w *World) Fleet(tool string, limits tools.Fleet) {
+	for i := range w.tools {
+		if w.tools[i].Name == tool {
+			w.tools[i].Fleet = limits
 		}
 	}
 }

@@ -65,7 +65,8 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 			"The reconciler queries the tool or resends the call, and asks for a review if neither can settle it. If this lasts, check that the tool and a reconciler are running.")
 	case !o.Pause.ByOperator && o.Pause.Until.Add(probeTime).After(f.Now):
 		return cause(store.CauseToolDown, strings.TrimSuffix("tool "+o.Tool+" is unavailable: "+o.Pause.Reason, ": "), retried)
-	case o.LimitedBy != "" && o.Hold == "":
+	// A throttled call whose resource is busy stays throttled, however many tokens its tenant has.
+	case o.LimitedBy != "" && o.Hold == "" && (o.LimitedBy != string(store.LimitTenantRate) || !o.ResourceBusy):
 		return cause(store.CauseLimit, fmt.Sprintf("tool %s is at its limit (%s)", o.Tool, o.LimitedBy), "Wait, or raise the limit if the service allows it.")
 	case f.Now.Sub(later(o.Since, o.Pause.Until)) < patience:
 		return nil

@@ -179,7 +179,7 @@ CREATE OR REPLACE TRIGGER lease_journal_term AFTER INSERT ON leasehold.lease_jou
 
 CREATE OR REPLACE TRIGGER tool_operations_identity
   BEFORE UPDATE OF operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body, created_at,
-    registered_incarnation, registered_epoch, lane ON leasehold.tool_operations
+    registered_incarnation, registered_epoch ON leasehold.tool_operations
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
 CREATE OR REPLACE FUNCTION leasehold.tool_operations_transition() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
@@ -204,6 +204,15 @@ BEGIN
               AND CASE NEW.status WHEN 'cancelled' THEN OLD.status = 'prepared' WHEN 'failed_final' THEN leasehold.is_turned_away(OLD) END) IS NOT TRUE)
      OR (OLD.settled_at IS DISTINCT FROM NEW.settled_at AND (OLD.settled_at IS NOT NULL OR OLD.status <> 'unknown')) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the record of sends, unknown outcomes, amendments and compensation cannot be reverted');
+  END IF;
+  -- A call only moves between its usual and its throttled lane (operation/tenant_rate.sql). Any update moves it back.
+  -- Otherwise a call that was held meanwhile would stay in a lane that no claim reads.
+  IF NEW.lane <> OLD.lane OR leasehold.is_throttled(OLD.lane) THEN
+    IF leasehold.usual_lane(NEW.lane) <> leasehold.usual_lane(OLD.lane) THEN
+      PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an operation''s priority and tenant never change');
+    ELSIF leasehold.is_throttled(OLD.lane) THEN
+      NEW.lane := leasehold.usual_lane(OLD.lane);
+    END IF;
   END IF;
   -- Each status has its required columns.
   IF (NEW.status = 'dispatching') <> (NEW.dispatch_until IS NOT NULL)

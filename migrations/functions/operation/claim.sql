@@ -1,15 +1,17 @@
 -- Claims of prepared operations. lane.sql decides their order.
 
--- claim_operations_v3 claims at most p_slots[i] operations of each tool, and 100 in all. It never
+-- claim_operations_v4 claims at most p_slots[i] operations of each tool, and 100 in all. It never
 -- waits. With p_repeat, after a lost response, it first returns the claims that p_owner already holds.
 -- The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools (sender.sql).
 --
 -- A row without an operation_id says that a fleet-wide limit held its tool back, and when to try
--- again. Its limited_by is null if another transaction was using the limit.
-CREATE OR REPLACE FUNCTION leasehold.claim_operations_v3(
+-- again. Its limited_by is null if another transaction was using the limit. With 'fleet.tenant_rate', only some
+-- tenants wait, and a new call of another can be claimed sooner.
+CREATE OR REPLACE FUNCTION leasehold.claim_operations_v4(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
   p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],
-  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[], p_senders jsonb
+  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[], p_senders jsonb,
+  p_tenant_rate double precision[], p_tenant_burst integer[]
 ) RETURNS TABLE (
   operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
   request_digest text, attempts integer, first_send_at timestamptz, remote_id text, prepared_at timestamptz,
@@ -22,7 +24,8 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 #variable_conflict use_column
 DECLARE
   v_ttl   interval := checked_ttl(p_ttl_ms, 'claim ttl');
-  v_all   claim_batch := ROW('{}', '{}', '{}', '{}');
+  v_empty CONSTANT claim_batch := ROW('{}', '{}', '{}', '{}');
+  v_all   claim_batch := v_empty;
   v_batch claim_batch;
   v_want  integer;
   v_room  integer;
@@ -30,6 +33,9 @@ DECLARE
   v_to    integer := 0;
   v_skip  boolean;
   v_probe boolean;
+  v_picked      integer;
+  v_limited     boolean;
+  v_has_buckets boolean;
   -- The capabilities that each tool's rules require.
   v_required jsonb := '{}';
 BEGIN
@@ -50,31 +56,44 @@ BEGIN
            OR (r.disputed <> '{}' AND awaits_leading_sender(r, 'dispatcher', for_tool(p_senders, p_tools[i]))) IS TRUE OR EXISTS (
              SELECT FROM tool_state s WHERE s.tool_name IN (p_tools[i], tool_pattern(p_tools[i])) AND s.paused_until > clock_timestamp()),
            CASE WHEN r.required <> '{}' THEN jsonb_set(v_required, p_tools[i:i], r.required) ELSE v_required END,
-           EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = '' AND s.tool_name IN (p_tools[i], tool_pattern(p_tools[i])))
-    INTO v_skip, v_required, v_probe FROM (SELECT) one LEFT JOIN rules_of(p_tools[i]) r ON true;
+           EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = '' AND s.tool_name IN (p_tools[i], tool_pattern(p_tools[i]))),
+           EXISTS (SELECT FROM tenant_usage u WHERE u.tool_name = p_tools[i])
+    INTO v_skip, v_required, v_probe, v_has_buckets FROM (SELECT) one LEFT JOIN rules_of(p_tools[i]) r ON true;
     CONTINUE WHEN v_skip;
-    IF p_fleet_slots[i] > 0 OR p_fleet_rate[i] > 0 THEN
-      CONTINUE WHEN (next_open_lane(p_tools[i], '', p_lanes[v_from:v_to], p_since[v_from:v_to])).name IS NULL;
-      SELECT least(f.room, v_want), f.limited_by, f.retry_ms INTO v_room, limited_by, retry_ms
-      FROM try_fleet_room(p_tools[i], p_fleet_slots[i], p_fleet_rate[i], p_fleet_burst[i]) f;
-      IF v_room = 0 THEN
-        RETURN NEXT;
-        CONTINUE;
-      END IF;
+    IF v_has_buckets THEN
+      PERFORM unthrottle_due_tenants(p_tools[i], coalesce(p_tenant_rate[i], 0), p_tenant_burst[i]);
+      FOR k IN v_from .. v_to LOOP
+        p_since[k] := '-infinity';  -- a call that has moved back may be older than the caller's bound
+      END LOOP;
     END IF;
-    IF v_probe THEN
-      -- An idle poll must not lock the row.
-      CONTINUE WHEN (next_open_lane(p_tools[i], '', p_lanes[v_from:v_to], p_since[v_from:v_to])).name IS NULL;
-      v_batch := probe_turn(ROW('{}', '{}', '{}', '{}'), p_tools[i], NULL, v_room);
+    v_limited := p_fleet_slots[i] > 0 OR p_fleet_rate[i] > 0 OR p_tenant_rate[i] > 0;
+    -- An idle poll must take no lock.
+    IF (v_limited OR v_probe) IS TRUE AND (next_open_lane(p_tools[i], '', p_lanes[v_from:v_to], p_since[v_from:v_to])).name IS NULL THEN
+      v_batch := v_empty;
     ELSE
-      v_batch := lock_prepared(p_tools[i], v_room, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to]);
+      IF v_limited THEN
+        SELECT least(f.room, v_want), f.limited_by, f.retry_ms INTO v_room, limited_by, retry_ms
+        FROM try_fleet_room(p_tools[i], p_fleet_slots[i], p_fleet_rate[i], p_fleet_burst[i]) f;
+      END IF;
+      v_batch := CASE WHEN v_room = 0 THEN v_empty WHEN v_probe THEN probe_turn(v_empty, p_tools[i], NULL, v_room)
+                      ELSE lock_prepared(p_tools[i], v_room, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to]) END;
     END IF;
-    CONTINUE WHEN cardinality(v_batch.ids) = 0;
+    v_picked := cardinality(v_batch.ids);
+    IF p_tenant_rate[i] > 0 AND v_picked > 0 THEN
+      v_batch := spend_tenant_tokens(p_tools[i], v_batch, p_tenant_rate[i], p_tenant_burst[i]);
+    END IF;
     v_all := ROW(v_all.ids || v_batch.ids, v_all.lanes || v_batch.lanes, v_all.heads || v_batch.heads, v_all.resources);
-    IF p_fleet_rate[i] > 0 THEN
+    IF p_fleet_rate[i] > 0 AND cardinality(v_batch.ids) > 0 THEN
       PERFORM spend_tokens(p_tools[i], cardinality(v_batch.ids), p_fleet_rate[i], p_fleet_burst[i]);
     END IF;
     IF v_room < v_want AND cardinality(v_batch.ids) = v_room THEN
+      RETURN NEXT;
+    ELSIF p_tenant_rate[i] > 0 THEN
+      limited_by := 'fleet.tenant_rate';
+      -- Calls without a token may have taken the places of other tenants' calls.
+      retry_ms := CASE WHEN v_picked = v_room AND cardinality(v_batch.ids) < v_picked THEN 1
+                       ELSE next_tenant_due_ms(p_tools[i], p_tenant_rate[i], p_tenant_burst[i]) END;
+      CONTINUE WHEN retry_ms IS NULL;
       RETURN NEXT;
     END IF;
   END LOOP;
@@ -83,7 +102,7 @@ BEGIN
     RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM start_claims(p_owner, v_all, v_required, p_senders, v_ttl, clock_timestamp()) c;
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v3 TO leasehold_dispatcher;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v4 TO leasehold_dispatcher;
 
 -- start_claims claims the locked operations that send_fence lets through, and journals each claim as an attempt.
 --

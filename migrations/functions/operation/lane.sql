@@ -48,7 +48,7 @@ DECLARE
 BEGIN
   -- Each scan ends before a known lane, and the next one begins at that lane's bound.
   FOR k IN 1 .. cardinality(p_lanes) + 1 LOOP
-    v_to := coalesce(p_lanes[k], 'g');  -- 'g' is after every lane
+    v_to := coalesce(p_lanes[k], 'g');  -- 'g' is after every lane, except the throttled ones (tenant_rate.sql)
     CONTINUE WHEN v_to <= p_after COLLATE "C";
     SELECT o.lane, o.updated_at, o.resource_key IS NOT NULL INTO v_lane FROM tool_operations o
     WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool
@@ -62,25 +62,32 @@ BEGIN
   RETURN v_lane;
 END $$;
 
+-- next_on_resource returns the oldest operation that waits for a resource.
+--
+-- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
+CREATE OR REPLACE FUNCTION leasehold.next_on_resource(p_tool text, p_resource text, OUT id text, OUT throttled boolean)
+LANGUAGE plpgsql VOLATILE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_sort = off AS $$
+BEGIN
+  SELECT o.operation_id, is_throttled(o.lane) INTO id, throttled FROM tool_operations o
+  WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.resource_key = p_resource
+    AND (o.approved_until IS NULL OR o.approved_until > now())
+  ORDER BY o.updated_at, o.operation_id LIMIT 1;
+END $$;
+
 -- lock_resource locks the oldest operation on a free resource, or returns null. That operation
 -- may be in another lane: an urgent call speeds up the earlier calls on its resource.
 --
--- If the oldest operation is locked, no newer one takes its place.
---
--- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
+-- If the oldest operation is locked or throttled, no newer one takes its place.
 CREATE OR REPLACE FUNCTION leasehold.lock_resource(p_tool text, p_resource text) RETURNS text
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_sort = off AS $$
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_id text;
+  v_next record;
 BEGIN
   IF NOT try_resource(p_tool, p_resource) THEN
     RETURN NULL;
   END IF;
-  SELECT o.operation_id INTO v_id FROM tool_operations o
-  WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.resource_key = p_resource
-    AND (o.approved_until IS NULL OR o.approved_until > now())
-  ORDER BY o.updated_at, o.operation_id LIMIT 1;
-  RETURN (SELECT o.operation_id FROM tool_operations o WHERE o.operation_id = v_id FOR NO KEY UPDATE SKIP LOCKED);
+  v_next := next_on_resource(p_tool, p_resource);
+  RETURN (SELECT o.operation_id FROM tool_operations o WHERE o.operation_id = v_next.id AND NOT v_next.throttled FOR NO KEY UPDATE SKIP LOCKED);
 END $$;
 
 -- lock_by_resource locks up to p_limit operations that are not in p_locked, at most one for each

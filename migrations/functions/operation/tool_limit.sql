@@ -8,14 +8,13 @@ CREATE OR REPLACE FUNCTION leasehold.fleet_lock_key(p_tool text) RETURNS bigint
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT hashtextextended('leasehold fleet/' || p_tool, 0) $$;
 
--- tokens_at refills the bucket. With abs, a clock that was set back costs at most one extra
--- burst, and does not stop the tool until it has caught up.
-CREATE OR REPLACE FUNCTION leasehold.tokens_at(
-  p leasehold.tool_usage, p_rate double precision, p_burst integer, p_at timestamptz
-) RETURNS double precision
+-- refilled_tokens refills a bucket. Null tokens mean a full one. With abs, a clock that was set back costs at most one
+-- extra burst, and does not stop the tool until it has caught up.
+CREATE OR REPLACE FUNCTION leasehold.refilled_tokens(p_tokens double precision, p_elapsed interval, p_rate double precision, p_burst integer)
+RETURNS double precision
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  RETURN least(p_burst, p.tokens + abs(extract(epoch FROM p_at - p.counted_at)) * p_rate);
+  RETURN least(p_burst, p_tokens + abs(extract(epoch FROM p_elapsed)) * p_rate);
 END $$;
 
 -- live_resends returns the recorded resends whose grant has neither ended nor expired.
@@ -54,7 +53,7 @@ BEGIN
     retry_ms := 250;
   END IF;
   IF p_rate > 0 THEN
-    v_tokens := tokens_at(v_usage, p_rate, p_burst, v_at);
+    v_tokens := refilled_tokens(v_usage.tokens, v_at - v_usage.counted_at, p_rate, p_burst);
     IF room IS NULL OR floor(v_tokens) < room THEN
       room := floor(v_tokens);
       limited_by := 'fleet.rate';
@@ -65,7 +64,7 @@ BEGIN
   IF NOT p_resend AND v_usage.reserved_until BETWEEN v_at AND v_at + interval '1 second' THEN
     room := room - 1;
   END IF;
-  room := greatest(room, 0);
+  room := CASE WHEN room < 0 THEN 0 ELSE room END;  -- null if neither limit is set
 END $$;
 
 -- try_fleet_room is fleet_room for a claim, which does not wait for the tool's lock.
@@ -90,22 +89,23 @@ DECLARE
   v_at timestamptz := clock_timestamp();
 BEGIN
   INSERT INTO tool_usage AS u (tool_name, tokens, counted_at) VALUES (p_tool, p_burst - p_calls, v_at)
-  ON CONFLICT (tool_name) DO UPDATE SET tokens = tokens_at(u, p_rate, p_burst, v_at) - p_calls, counted_at = v_at;
+  ON CONFLICT (tool_name) DO UPDATE SET tokens = refilled_tokens(u.tokens, v_at - u.counted_at, p_rate, p_burst) - p_calls, counted_at = v_at;
 END $$;
 
--- grant_limited_resend is grant_resend within the tool's fleet-wide limits. The additional
--- outcome 'limited' reserves room for a second. Otherwise dispatchers with a backlog would
+-- grant_limited_resend_v2 is grant_resend within the tool's fleet-wide limits. The additional
+-- outcome 'limited' reserves room for the resend. Otherwise dispatchers with a backlog would
 -- take each slot and token first, until the remote has forgotten the key.
-CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend(
+CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend_v2(
   p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint,
-  p_slots integer, p_rate double precision, p_burst integer
+  p_slots integer, p_rate double precision, p_burst integer, p_tenant_rate double precision, p_tenant_burst integer
 ) RETURNS TABLE (outcome text, revision bigint, why text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '2s' AS $$
 #variable_conflict use_column
 DECLARE
-  v_tool  text;
-  v_fleet record;
+  v_tool   text;
+  v_fleet  record;
+  v_bucket tenant_usage;
 BEGIN
   -- The operation is locked first, so that nothing waits while it holds the tool's lock.
   -- A repeated call or a lost claim finds no row, and grant_resend grants nothing new for it.
@@ -114,6 +114,16 @@ BEGIN
   IF v_tool IS NOT NULL THEN
     PERFORM pg_advisory_xact_lock(fleet_lock_key(v_tool));
     PERFORM enter_gate(true);
+    IF p_tenant_rate > 0 THEN
+      v_bucket := tenant_bucket(v_tool, split_part(p_id, '/', 1), p_tenant_rate, p_tenant_burst);
+      IF v_bucket.tokens < 1 THEN
+        -- The reconciler asks again within the time of one token, plus its poll interval.
+        v_bucket.reserved_until := v_bucket.counted_at + interval '1 second' / p_tenant_rate + interval '10 seconds';
+        PERFORM save_tenant_bucket(v_bucket);
+        RETURN QUERY SELECT 'limited', p_revision, 'fleet.tenant_rate';
+        RETURN;
+      END IF;
+    END IF;
     INSERT INTO tool_usage (tool_name) VALUES (v_tool) ON CONFLICT DO NOTHING;
     v_fleet := fleet_room(v_tool, p_slots, p_rate, p_burst, true);
     IF v_fleet.room = 0 THEN
@@ -134,10 +144,15 @@ BEGIN
     IF p_rate > 0 THEN
       PERFORM spend_tokens(v_tool, 1, p_rate, p_burst);
     END IF;
+    IF p_tenant_rate > 0 THEN
+      v_bucket.tokens := v_bucket.tokens - 1;
+      v_bucket.reserved_until := NULL;
+      PERFORM save_tenant_bucket(v_bucket);
+    END IF;
   END IF;
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend TO leasehold_reconciler;
+GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend_v2 TO leasehold_reconciler;
 
 -- report_bottlenecks records which limit holds each tool back. No claim reads it, but waiting_calls does.
 CREATE OR REPLACE FUNCTION leasehold.report_bottlenecks(p_tools text[], p_limits text[], p_ttl_ms bigint) RETURNS void

@@ -108,7 +108,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (
     WITH operation AS NOT MATERIALIZED (
-      SELECT x.run_id, x.operation_id, x.revision, x.tool_name, x.status, x.hold, x.attention, x.resource_key, x.attempts,
+      SELECT x.run_id, x.operation_id, x.revision, x.tool_name, x.status, x.hold, x.attention, x.resource_key, x.attempts, x.lane,
              x.capabilities ? 'signature' AS has_signature, x.capabilities ? 'read_only' AS read_only, x.capabilities -> 'attempts' AS max_attempts,
              x.capabilities #> '{hidden,evidence}' ?| '{"",/status}' AS omits_status, coalesce(x.unknown_since, x.updated_at) AS since,
              CASE WHEN x.status = 'prepared' THEN needs_approval(x, now()) END AS needs_approval,
@@ -135,8 +135,10 @@ BEGIN
         CASE WHEN o.attention IS NOT NULL THEN decision_detail(o.operation_id, o.revision + 1) -> 'tool_error' END)),
       'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (
         SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')),
-      'limited_by', (SELECT b.limited_by FROM tool_bottlenecks b
-                     WHERE b.tool_name IN (o.tool_name, tool_pattern(o.tool_name)) AND b.expires_at > now() ORDER BY b.expires_at DESC LIMIT 1),
+      'limited_by', CASE WHEN o.status = 'prepared' AND (is_throttled(o.lane) OR (next_on_resource(o.tool_name, o.resource_key)).throttled)
+                         THEN 'fleet.tenant_rate' ELSE (
+        SELECT b.limited_by FROM tool_bottlenecks b
+        WHERE b.tool_name IN (o.tool_name, tool_pattern(o.tool_name)) AND b.expires_at > now() ORDER BY b.expires_at DESC LIMIT 1) END,
       'pause', CASE WHEN NOT p.resumed THEN to_jsonb(p) END))
     FROM (
       SELECT DISTINCT ON (y.attention IS NULL, y.hold, y.status, y.tool_name) y.* FROM (

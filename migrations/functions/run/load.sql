@@ -37,10 +37,10 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN QUERY
     SELECT o.operation_id FROM unnest(p_ids) AS i(id),
-      LATERAL (SELECT x.operation_id, x.tool_name, x.status, x.hold, x.attention, x.resource_key
+      LATERAL (SELECT x.operation_id, x.tool_name, x.status, x.hold, x.attention, x.resource_key, x.lane
                FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
     WHERE o.status IN ('prepared','unknown') AND (
-      coalesce(o.hold, o.attention) IS NOT NULL OR paused_until(o.tool_name, split_part(o.operation_id, '/', 1)) > now()
+      coalesce(o.hold, o.attention) IS NOT NULL OR is_throttled(o.lane) OR paused_until(o.tool_name, split_part(o.operation_id, '/', 1)) > now()
       OR (SELECT bool_or(x.status = 'unknown') FROM tool_operations x
           WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')));
 END $$;

@@ -10,8 +10,11 @@ func FleetLimits(reg *tools.Registry) map[string]store.FleetLimits {
 	limits := make(map[string]store.FleetLimits)
 	for _, name := range reg.Names() {
 		if tool, _ := reg.Get(name); tool.Fleet.Limited() {
-			rate := tool.Fleet.Rate.WithDefaults()
-			limits[name] = store.FleetLimits{Slots: tool.Fleet.Slots, PerSecond: rate.PerSecond, Burst: rate.Burst}
+			rate, tenant := tool.Fleet.Rate.WithDefaults(), tool.Fleet.TenantRate.WithDefaults()
+			limits[name] = store.FleetLimits{
+				Slots: tool.Fleet.Slots, PerSecond: rate.PerSecond, Burst: rate.Burst,
+				TenantPerSecond: tenant.PerSecond, TenantBurst: tenant.Burst,
+			}
 		}
 	}
 	return limits

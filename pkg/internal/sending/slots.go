@@ -31,7 +31,9 @@ type Slots struct {
 	// wake-up. The value true also ends a deferral for fleet slots.
 	woken    map[string]bool
 	deferred map[string]deferral
-	waits    limitWaits
+	// alarms has the time at which a throttled tenant of each tool can be served.
+	alarms map[string]time.Time
+	waits  limitWaits
 	// rates holds the tools with a rate limit, and held receives how long a limit blocked its tool.
 	// nextRetry is the time from the last offer until the first blocked tool can be offered again.
 	rates     map[string]*toolRate
@@ -62,6 +64,7 @@ func NewSlots(reg *tools.Registry, total int) *Slots {
 		active:   make(map[string]bool),
 		woken:    make(map[string]bool),
 		deferred: make(map[string]deferral),
+		alarms:   make(map[string]time.Time),
 	}
 	sum := 0
 	for _, name := range s.names {
@@ -143,6 +146,14 @@ func (s *Slots) Offer(most int, limit func(tool string) int) map[string]int {
 	clear(s.woken)
 	s.waits.settle(now)
 	s.nextRetry = 0
+	for name, at := range s.alarms {
+		if at.After(now) {
+			s.retryIn(at.Sub(now))
+			continue
+		}
+		s.active[name] = true
+		delete(s.alarms, name)
+	}
 	room := make(map[string]int, len(s.active))
 	for name := range s.active {
 		n, by := s.room(name, limit, now)
@@ -310,9 +321,14 @@ func (s *Slots) wake(tool string, released bool) {
 // maxDeferral bounds how long a tool whose backlog was cancelled counts as waiting.
 const maxDeferral = 5 * time.Second
 
-// Defer keeps a tool out of offers for d, because a fleet-wide limit held it back.
+// Defer keeps a tool out of offers for d, because a fleet-wide limit held it back. If that was a tenant's
+// rate, other tenants must not wait. The tool can then be woken as usual, and is woken after d at the latest.
 func (s *Slots) Defer(tool string, limit store.ToolLimit, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if limit == store.LimitTenantRate {
+		s.alarms[tool] = time.Now().Add(d)
+		return
+	}
 	s.deferred[tool] = deferral{limit, time.Now().Add(min(d, maxDeferral))}
 }
