@@ -115,6 +115,9 @@ func (d *devSession) run(ctx context.Context) (err error) {
 	if d.cluster, err = devdb.Start(ctx, opts); err != nil {
 		return err
 	}
+	if err := d.adaptToStubs(ctx); err != nil {
+		return err
+	}
 	disconnect, err := d.connect(ctx)
 	if err != nil {
 		return err
