@@ -37,7 +37,7 @@ func measureSmallChats(ctx context.Context, f *fleet) (measures, error) {
 	gap := f.opts.time(time.Minute, time.Second) / time.Duration(chats)
 	began := time.Now()
 	for i := range messages * chats {
-		if err := firstOf(wait(ctx, time.Duration(i)*gap-time.Since(began)), f.say(ctx, i%chats)); err != nil {
+		if err := firstOf(wait(ctx, time.Duration(i)*gap-time.Since(began)), f.say(ctx, i%chats, script{}.prompt())); err != nil {
 			return nil, err
 		}
 	}
@@ -76,9 +76,13 @@ func measureEvictedChat(ctx context.Context, f *fleet) (measures, error) {
 
 // timeEvictedChat brings the only chat to that many turns, and returns the median milliseconds of its next messages.
 func (f *fleet) timeEvictedChat(ctx context.Context, turns int) (float64, error) {
+	message := script{}.prompt()
+	if f.release != previousRelease { // the released example takes a plain signal
+		message = `{"reply_to":"reply.bench","data":` + message + "}"
+	}
 	turn := func() error {
 		replies := int(f.remote.replies.Load()) + 1
-		return firstOf(f.say(ctx, 0), f.awaitChats(ctx, 1, replies))
+		return firstOf(f.say(ctx, 0, message), f.awaitChats(ctx, 1, replies))
 	}
 	for f.remote.replies.Load() < int64(turns) {
 		if err := turn(); err != nil {
@@ -126,8 +130,8 @@ func (f *fleet) startApp(ctx context.Context, requirements, app string) error {
 	return nil
 }
 
-func (f *fleet) say(ctx context.Context, chat int) error {
-	_, err := f.operator.SendSignal(ctx, store.Signal{TaskID: taskID(chat), Name: "say", Data: []byte(script{}.prompt())}, store.Actor{Name: "bench"})
+func (f *fleet) say(ctx context.Context, chat int, data string) error {
+	_, err := f.operator.SendSignal(ctx, store.Signal{TaskID: taskID(chat), Name: "say", Data: []byte(data)}, store.Actor{Name: "bench"})
 	return err
 }
 

@@ -16,6 +16,7 @@ func main() {
 		workflow.Define("account", account),
 		workflow.Define("batch", batch),
 		workflow.Define("buy", buy),
+		workflow.Define("cart", cart),
 		workflow.Define("collect", collect),
 		workflow.Define("count_failures", countFailures),
 		workflow.Define("crawl", crawl),

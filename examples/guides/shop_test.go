@@ -74,3 +74,14 @@ func TestTrial(t *testing.T) {
 		t.Fatal(env.Elapsed(), err)
 	}
 }
+
+func TestCart(t *testing.T) {
+	t.Parallel()
+	env := setup(t)
+	reply := workflowtest.Request(env, time.Minute, addItem, "click-1", 750)
+	env.Cancel(time.Hour) // a cart never ends by itself
+	_, err := workflowtest.Run(env, workflow.Define("cart", cart), 100)
+	if got := workflowtest.Published[int](env, reply); len(got) != 1 || got[0] != 850 {
+		t.Fatal(got, err)
+	}
+}

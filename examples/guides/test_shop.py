@@ -3,7 +3,18 @@
 import leasehold
 import pytest
 from leasehold.testing import Env
-from shop import Order, app, charge, checkout, refund, review, ship, ship_checked, trial
+from shop import (
+    Order,
+    app,
+    cart,
+    charge,
+    checkout,
+    refund,
+    review,
+    ship,
+    ship_checked,
+    trial,
+)
 
 
 @pytest.fixture
@@ -51,5 +62,11 @@ def test_signal(env: Env) -> None:
 
 
 def test_trial(env: Env) -> None:
-    env.use(app, "leasehold.yaml", speed=5_000_000)  # 14 days take a quarter of a second
+    env.use(
+        app, "leasehold.yaml", speed=5_000_000
+    )  # 14 days take a quarter of a second
     assert env.start(trial, Order("a", 1200)).result() == "payment-1"
+
+
+def test_cart(env: Env) -> None:
+    assert env.start(cart, 100).request("add", 750) == 850

@@ -184,3 +184,17 @@ func rent(ctx context.Context, run *workflow.Run, deposit Order) (string, error)
 	}
 	return "returned", run.Compensate(ctx, "deposit")
 }
+
+var addItem = workflow.Signal[workflow.Request[int]]("add")
+
+func cart(ctx context.Context, run *workflow.Run, total int) (int, error) {
+	request, err := addItem.Receive(ctx, run, "item")
+	if err != nil {
+		return 0, err
+	}
+	total += request.Data
+	if err := workflow.Publish(ctx, run, "total", request.ReplyTo, total); err != nil {
+		return 0, err
+	}
+	return 0, workflow.ContinueAsNew(total)
+}

@@ -40,11 +40,12 @@ var (
 
 // people maps tokens to users.
 var people = map[string]access.Person{
-	"shop": {Name: "shop", Role: access.Submitter},
-	"vera": {Name: "vera", Role: access.Viewer},
-	"otto": {Name: "otto", Role: access.Operator},
-	"olga": {Name: "olga", Role: access.Operator},
-	"ada":  {Name: "ada", Role: access.Admin},
+	"shop":   {Name: "shop", Role: access.Submitter},
+	"mailer": {Name: "mailer", Role: access.Submitter, Scope: access.Scope{UnmaskOwn: true}},
+	"vera":   {Name: "vera", Role: access.Viewer},
+	"otto":   {Name: "otto", Role: access.Operator},
+	"olga":   {Name: "olga", Role: access.Operator},
+	"ada":    {Name: "ada", Role: access.Admin},
 }
 
 // scene is an API on a test ledger. It validates all traffic against the OpenAPI document.

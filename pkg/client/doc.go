@@ -2,6 +2,7 @@
 //
 // [Submit] creates a task, and [SendSignal] signals one, in the application's own
 // database transaction. [Wait] returns its result, from the [Database] or over HTTP.
+// [Request] sends a signal and waits for the workflow's reply.
 //
 // A [Client] calls the HTTP API (/api/v1).
 // Its methods mirror those of [store.Store] and return the same protocol errors.

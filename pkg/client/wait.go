@@ -7,10 +7,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -22,8 +24,8 @@ const longPoll = 20 * time.Second
 var (
 	// ErrCancelled means that the task's run was cancelled.
 	ErrCancelled = errors.New("the task was cancelled")
-	// ErrMasked means that the task succeeded, but a data policy hides all or part of its result.
-	ErrMasked = errors.New("the task succeeded, but its result is masked")
+	// ErrMasked means that the task has succeeded or replied, but a data policy hides all or part of the result or reply.
+	ErrMasked = errors.New("it is masked")
 	// ErrPurged means that the task succeeded, but its result has been purged.
 	ErrPurged = errors.New("the task succeeded, but its result is purged")
 )
@@ -78,31 +80,45 @@ func (d database) TaskResult(ctx context.Context, id TaskID, wait time.Duration)
 // [WaitFinished].
 // With ErrMasked, the visible part of the result is returned too.
 func Wait[T any](ctx context.Context, from Results, id TaskID) (result T, err error) {
-	r, err := WaitFinished(ctx, from, id)
+	r, err := waitSucceeded(ctx, from, id)
 	switch {
 	case err != nil:
 		return result, err
-	case r.Status == protocol.RunFailed:
-		return result, &FailedError{TaskID: id, RunID: r.RunID, Failure: r.Failure, Code: r.FailureCode}
-	case r.Status == protocol.RunCancelled:
-		return result, fmt.Errorf("task %q: %w", id, ErrCancelled)
 	case r.Purged:
 		return result, fmt.Errorf("task %q: %w", id, ErrPurged)
-	case len(r.Result) == 0:
-		return result, nil
 	}
-	err = json.Unmarshal(r.Result, &result)
-	// A mask decodes into a struct without an error, and would pass for zero values.
-	if bytes.Contains(r.Result, []byte(`{"$masked":`)) {
-		err = ErrMasked
-	}
-	if r.Masked != "" {
-		err = fmt.Errorf("%w: %s", ErrMasked, r.Masked)
-	}
+	result, err = decodeVisible[T](r.Result, r.Masked)
 	if err != nil {
-		return result, fmt.Errorf("decode result of task %q: %w", id, err)
+		return result, fmt.Errorf("task %q has succeeded; decode its result: %w", id, err)
 	}
 	return result, nil
+}
+
+func waitSucceeded(ctx context.Context, from Results, id TaskID) (store.TaskResult, error) {
+	r, err := WaitFinished(ctx, from, id)
+	switch {
+	case err != nil:
+	case r.Status == protocol.RunFailed:
+		err = &FailedError{TaskID: id, RunID: r.RunID, Failure: r.Failure, Code: r.FailureCode}
+	case r.Status == protocol.RunCancelled:
+		err = fmt.Errorf("task %q: %w", id, ErrCancelled)
+	}
+	return r, err
+}
+
+// decodeVisible decodes a result or a reply. masked is the server's reason for withholding all of it.
+func decodeVisible[T any](data json.RawMessage, masked string) (value T, err error) {
+	if len(data) == 0 {
+		return value, nil
+	}
+	err = json.Unmarshal(data, &value)
+	switch {
+	case masked != "":
+		err = fmt.Errorf("%w: %s", ErrMasked, masked)
+	case bytes.Contains(data, []byte(`{"$masked":`)): // a mask decodes into a struct, and would pass for zero values
+		err = ErrMasked
+	}
+	return value, err
 }
 
 // WaitFinished waits until a task has succeeded, failed or been cancelled. Once it has found the
@@ -113,24 +129,35 @@ func WaitFinished(ctx context.Context, from Results, id TaskID) (store.TaskResul
 	if err != nil {
 		return last, err
 	}
-	for failures := 0; !last.Status.Terminal(); {
-		r, err := from.TaskResult(ctx, id, longPoll)
-		if err == nil {
-			last, failures = r, 0
-			continue
+	for !last.Status.Terminal() {
+		r, err := throughOutages(ctx, func() (store.TaskResult, error) { return from.TaskResult(ctx, id, longPoll) })
+		if err != nil {
+			return last, fmt.Errorf("wait for task %q: %w", id, err)
 		}
-		if ctx.Err() != nil {
-			return last, fmt.Errorf("wait for task %q: %w", id, ctx.Err())
-		}
-		if errors.Is(err, ErrNotFound) || errors.Is(err, ErrInvalid) || errors.Is(err, ErrDenied) {
-			return last, err
-		}
-		select {
-		case <-ctx.Done():
-			return last, fmt.Errorf("wait for task %q: %w; last error: %w", id, ctx.Err(), err)
-		case <-time.After(backoff.Delay(100*time.Millisecond, 5*time.Second, failures)):
-			failures++
-		}
+		last = r
 	}
 	return last, nil
+}
+
+// throughOutages repeats a call until it succeeds, the server refuses it for good, or ctx ends.
+func throughOutages[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	refusals := []error{ErrNotFound, ErrInvalid, ErrDenied, ErrConflict, ErrTaskConflict, ErrTerminal, ErrNotAllowed}
+	var last error
+	for failures := 0; ; failures++ {
+		out, err := call()
+		if err == nil || slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) }) {
+			return out, err
+		}
+		if ctx.Err() == nil {
+			last = err
+		}
+		loops.Sleep(ctx, backoff.Delay(100*time.Millisecond, 5*time.Second, failures))
+		switch {
+		case ctx.Err() == nil:
+		case last == nil:
+			return out, ctx.Err()
+		default:
+			return out, fmt.Errorf("%w; last error: %w", ctx.Err(), last)
+		}
+	}
 }

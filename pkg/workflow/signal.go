@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/reply"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -20,6 +21,21 @@ import (
 // Signals of one name are buffered, and received in order of arrival. A signal whose data does not
 // fit T is journaled as invalid, and the step keeps waiting.
 type Signal[T any] string
+
+// Request is the data of a signal whose sender waits for a reply, as client.Request does. Receive it with a
+// Signal[Request[T]], and reply with [Publish] under the name ReplyTo. To reply after [ContinueAsNew], pass it on in the input.
+//
+// A signal without a valid ReplyTo is invalid, so the code never receives it.
+type Request[T any] struct {
+	Data    T      `json:"data"`
+	ReplyTo string `json:"reply_to"`
+}
+
+// requestType is implemented by every Request. An UnmarshalJSON method could validate one too, but would hide the
+// fields of T from the check for renamed fields.
+type requestType interface{ isRequest() }
+
+func (Request[T]) isRequest() {}
 
 // Receive waits for the next signal. A deadline on ctx is durable; a signal that arrives after it
 // stays buffered.
@@ -84,6 +100,11 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		}
 		if hosted {
 			return run.validateHosted(step, e.Data)
+		}
+		if src.data.Implements(reflect.TypeFor[requestType]()) {
+			if err := reply.Validate(e.Data); err != nil {
+				return err
+			}
 		}
 		dec := json.NewDecoder(bytes.NewReader(e.Data))
 		dec.UseNumber()

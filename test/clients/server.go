@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/test/lab"
 	"github.com/leasehold/leasehold/test/lab/labtest"
@@ -42,7 +43,7 @@ type Server struct {
 	config                string
 	shopToken, guideToken string
 	staffToken            string
-	console               *lab.Process
+	console, worker       *lab.Process
 }
 
 // StartServer starts a server that stops when the test ends.
@@ -53,7 +54,8 @@ func StartServer(t *testing.T, programs *lab.Programs) *Server {
 	staffToken, staffDigest := access.NewToken()
 	s := &Server{World: labtest.New(t, programs), Bank: lab.NewTool(t), t: t, programs: programs, shopToken: shopToken, guideToken: guideToken, staffToken: staffToken}
 	s.config = s.File(fmt.Sprintf(settings, s.DB.DSN("operator"), s.DB.DSN("worker"), s.DB.DSN("dispatcher"), shopDigest, guideDigest, staffDigest, s.Bank.URL+"/effects"))
-	s.start("process", "worker").AwaitLog("role started")
+	s.worker = s.start("process", "worker")
+	s.worker.AwaitLog("role started")
 	s.start("process", "dispatcher").AwaitLog("role started")
 	s.console = s.start("console")
 	return s
@@ -68,6 +70,22 @@ func (s *Server) url() string { return s.console.AwaitLog(`http://127\.0\.0\.1:[
 // GuideEnviron returns the variables that the programs of the application guide read.
 func (s *Server) GuideEnviron() []string {
 	return []string{"SERVER=" + s.url(), "TOKEN=" + s.guideToken}
+}
+
+// Client returns a Go client with an operator's token.
+func (s *Server) Client() *client.Client {
+	s.t.Helper()
+	c, err := client.New(s.url(), client.WithToken(s.staffToken))
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return c
+}
+
+// ReplaceWorker kills the worker, and starts another.
+func (s *Server) ReplaceWorker() {
+	s.worker.Kill()
+	s.worker = s.start("process", "worker")
 }
 
 // Approve approves an operation without the console.

@@ -31,8 +31,8 @@ func TestApplicationGuideRunsAsWritten(t *testing.T) {
 	page := doctest.Read(t, "../../docs/guides/applications.md")
 	submit := "```python file=submit.py\n" + strings.Join(doctest.Blocks(page, "python"), "") + "```\n" +
 		"```go file=submit.go\n" + fmt.Sprintf(goSubmitter, strings.Join(doctest.Blocks(page, "go"), "")) + "```\n" +
-		shellBlock(`test "$(python3 submit.py)" = parcel-17
-test "$(go run -C "$LEASEHOLD" "$PWD/submit.go")" = parcel-18
+		shellBlock(`test "$(python3 submit.py | xargs)" = "parcel-17 750"
+test "$(go run -C "$LEASEHOLD" "$PWD/submit.go" | xargs)" = "parcel-18 750"
 curl -s -H "Authorization: Bearer $TOKEN" $SERVER/api/v1/me | grep 'submitter.*cancel_own'`)
 	page = regexp.MustCompile("(?s)```(python|go)\n.*?```").ReplaceAllString(page, "")
 	page = insertBefore(t, page, "## Start a task", submit)

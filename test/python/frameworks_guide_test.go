@@ -27,7 +27,7 @@ func TestFrameworkGuide(t *testing.T) {
 	})
 	t.Run("example", func(t *testing.T) {
 		t.Parallel()
-		// pip installs the pinned versions, and a free port replaces the model's.
+		// pip installs the pinned versions, and free ports replace those of the guide.
 		const setUp = `unset PYTHONDONTWRITEBYTECODE $(compgen -e LEASEHOLD_)
 export PATH=$PROGRAMS:$PATH PIP_COMPILE=false PIP_CONSTRAINT=$LEASEHOLD/test/python/testdata/frameworks/requirements/all.txt
 python3 -m venv venv && . venv/bin/activate
@@ -40,6 +40,7 @@ trap 'kill $(jobs -p); wait' EXIT
 		blocks := doctest.Blocks(guide, "sh")
 		commands := blocks[0] + afterInstall + strings.Join(blocks[1:], "\n")
 		commands = strings.Replace(commands, "python3 model.py 8099", `sed -i "s/8099/$PORT/" leasehold.yaml; python3 model.py $PORT`, 1)
+		commands = strings.ReplaceAll(commands, "127.0.0.1:8088", pythontest.ReserveAddress(t))
 		_, port, _ := net.SplitHostPort(pythontest.ReserveAddress(t))
 		clients.Installation{Dir: t.TempDir()}.Start(t, setUp+commands+"\n"+`[[ $(cat refunds.log) == "$OUTPUT" ]]`,
 			"LEASEHOLD="+programs.Root, "PROGRAMS="+programs.Folder(t, "leasehold"),

@@ -62,6 +62,16 @@ class ReviewTest(unittest.TestCase):
             self.client.submit({"task_id": id, "workflow": "refund", "queue": "idle", "labels": {"batch": "a"}})
         self.assertEqual([task["task_id"] for task in self.client.tasks(labels={"batch": "a"})], ids[::-1])
 
+    def test_request_is_handled_once_and_gets_its_own_reply(self) -> None:
+        def say(key: str, text: str) -> object:
+            return self.lossy.request("chat", {"name": "say", "key": key, "data": text})
+
+        self.client.submit({"task_id": "chat", "workflow": "chat", "input": 0})
+        self.assertEqual([say("ü/1", "hello"), say("2", "more"), say("ü/1", "hello")], ["1 hello", "2 more", "1 hello"])
+        with self.assertRaises(leasehold.TimedOutError):
+            self.client.request("chat", {"name": "unread", "key": "3"}, timeout=0.2)
+        self.assertRaisesRegex(leasehold.LeaseholdError, "succeeded without a reply", say, "end", "")
+
     def test_app_names_its_extra(self) -> None:
         self.assertRaisesRegex(ImportError, r"same wheel or folder again with \[app\]", getattr, leasehold, "App")
 

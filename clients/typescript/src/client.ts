@@ -122,6 +122,28 @@ export class Client {
     return this.#json(this.#call(options), route(taskId, "signals"), signal);
   }
 
+  /**
+   * Sends a signal that the workflow receives as a request, and returns its reply. `timeoutMs` is a minute by default.
+   * A request that has timed out may still be handled. Repeat it with the same key and data to get its reply.
+   */
+  async request(
+    taskId: string,
+    request: api.NewSignal & { key: string },
+    { timeoutMs = 60_000, signal }: CallOptions = {},
+  ): Promise<unknown> {
+    const call = this.#call({ timeoutMs, signal });
+    const remaining = () => ({ timeoutMs: call.left(), signal });
+    const name = await replyName(request.name, request.key);
+    await this.signal(taskId, { ...request, data: { data: request.data ?? null, reply_to: name } }, remaining());
+    const reply = await this.value(taskId, name, remaining());
+    if (!reply) {
+      await this.wait(taskId, remaining());
+      throw new LeaseholdError(`task ${taskId} has succeeded without a reply`);
+    }
+    if (reply.masked) throw new LeaseholdError(`the reply of task ${taskId} is not available: ${reply.masked}`);
+    return reply.data;
+  }
+
   /** Cancels a task, unless it is cancelled already. One that has succeeded or failed gives an ApiError. */
   async cancel(taskId: string, reason: string, options: CallOptions = {}): Promise<api.CancelledTask> {
     const call = this.#call(options);
@@ -215,6 +237,12 @@ async function* parseEvents(read: () => Promise<ReadableStreamReadResult<string>
       if (line.startsWith("data:")) yield JSON.parse(line.slice(5)) as api.TaskEvent;
     }
   }
+}
+
+/** The Go and Python clients derive the same name. */
+async function replyName(signal: string, key: string): Promise<string> {
+  const digest = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(`${signal}/${key}`));
+  return `reply.${Array.from(new Uint8Array(digest, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("")}`;
 }
 
 function isLive(status: api.RunStatus): boolean {

@@ -22,8 +22,11 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.failure_code TO leasehold_operator, leasehold_auditor;
 
 -- published_value returns the active run of a task, and the unmasked journal entry with its latest value of a name.
--- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers
--- 20 runs. While p_seen_run is active, it covers only the entries after p_seen_revision.
+-- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers 20 runs.
+--
+-- A client that waits passes what its last search has seen. While p_seen_run is active, the search covers only the
+-- entries after p_seen_revision. Otherwise it goes back to that run, up to 1,000 runs, because a busy chat can continue
+-- more than 20 times between two searches.
 CREATE OR REPLACE FUNCTION leasehold.published_value(p_task text, p_name text, p_seen_run uuid, p_seen_revision bigint)
 RETURNS TABLE (run_id uuid, revision bigint, status text, entry jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -31,14 +34,21 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 DECLARE
   v_id     uuid;
   v_run    record;
+  v_limit  integer := 20;
   v_recent uuid[];
+  v_next   uuid[];  -- for each of v_recent, the id of its continuation
 BEGIN
   SELECT t.active_run_id, 0, t.purged_status INTO run_id, revision, status FROM agent_tasks t WHERE t.task_id = p_task;
   IF NOT FOUND THEN
     RETURN;
   END IF;
   v_id := run_id;
-  FOR i IN 1..20 LOOP
+  IF v_id <> p_seen_run THEN
+    SELECT greatest(v_limit, count(*)) INTO v_limit FROM (
+      SELECT FROM agent_runs x
+      WHERE x.task_id = p_task AND x.created_at >= (SELECT s.created_at FROM agent_runs s WHERE s.run_id = p_seen_run) LIMIT 1000) since;
+  END IF;
+  FOR i IN 1..v_limit LOOP
     SELECT x.status, x.revision, x.resumed_from, x.created_at INTO v_run FROM all_runs x WHERE x.run_id = v_id;
     EXIT WHEN NOT FOUND;
     IF i = 1 THEN
@@ -53,12 +63,13 @@ BEGIN
       AND j.kind = 'step' AND j.payload ->> 'publish' = p_name
     ORDER BY j.revision DESC LIMIT 1;
     EXIT WHEN FOUND OR run_id = p_seen_run;
-    v_recent := coalesce(v_recent, ARRAY(
-      SELECT r.run_id FROM (
-        (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task ORDER BY x.created_at DESC LIMIT 20)
-        UNION ALL SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task) r
-      ORDER BY r.created_at DESC LIMIT 20));
-    v_id := coalesce(v_run.resumed_from, (SELECT p.id FROM unnest(v_recent) p(id) WHERE derived_run_id(p.id, p_task) = v_id));
+    IF v_recent IS NULL THEN
+      SELECT array_agg(r.run_id), array_agg(derived_run_id(r.run_id, p_task)) INTO v_recent, v_next FROM (
+        (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task ORDER BY x.created_at DESC LIMIT v_limit)
+        UNION ALL SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task
+        ORDER BY 2 DESC LIMIT v_limit) r;
+    END IF;
+    v_id := coalesce(v_run.resumed_from, v_recent[array_position(v_next, v_id)]);
   END LOOP;
   RETURN NEXT;
 END $$;

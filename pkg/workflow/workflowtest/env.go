@@ -8,6 +8,7 @@
 package workflowtest
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
+	"github.com/leasehold/leasehold/pkg/internal/reply"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -50,6 +52,8 @@ type Env struct {
 	tasks      []*task
 	eventID    int64
 	lostFields *lostfield.Warner
+	// requests has the data of each delivered request, by the name of its reply.
+	requests map[string]json.RawMessage
 	// compensations are the unfinished ones.
 	compensations []*compensation
 	// turns has the holders of each once_within intent, oldest first. repeats are waiting for theirs.
@@ -80,6 +84,7 @@ func New(t testing.TB, children ...workflow.Workflow) *Env {
 	e := &Env{
 		Context: t.Context(), t: t, start: time.Unix(0, 0), now: time.Unix(0, 0), workflows: map[string]workflow.Workflow{},
 		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, turns: map[string][]*operation{}, lostFields: new(lostfield.Warner),
+		requests: map[string]json.RawMessage{},
 	}
 	for _, wf := range children {
 		e.workflows[wf.Name()] = wf
@@ -122,6 +127,22 @@ func (e *Env) Approve(step protocol.StepID) { e.approved[step] = true }
 func Send[T any](e *Env, after time.Duration, signal workflow.Signal[T], data T) {
 	event := protocol.Event{Name: string(signal), Data: encode(e.t, data)}
 	e.at(e.start.Add(after), func() { e.tasks[0].deliver(event) })
+}
+
+// Request sends a request to the task, the given time after its start. It returns the name of the reply, for [Published].
+// Requests with the same signal and key are delivered once, and other data under that key fails the test.
+func Request[T any](e *Env, after time.Duration, signal workflow.Signal[workflow.Request[T]], key string, data T) string {
+	request := reply.NewRequest(string(signal), key, encode(e.t, data))
+	e.at(e.start.Add(after), func() {
+		switch first, repeated := e.requests[request.ReplyTo]; {
+		case !repeated:
+			e.requests[request.ReplyTo] = request.Data
+			e.tasks[0].deliver(protocol.Event{Name: string(signal), Data: encode(e.t, request)})
+		case !bytes.Equal(first, request.Data):
+			e.t.Fatalf("the key %q of signal %s was already used with other data", key, signal)
+		}
+	})
+	return request.ReplyTo
 }
 
 // Cancel cancels the task, the given time after its start.

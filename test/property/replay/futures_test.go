@@ -59,7 +59,7 @@ func (e *execution) start(ctx context.Context, path string, s statement) started
 		return track(e, path, s, workflow.Timer(ctx, e.run, id, e.units(float64(s.N))), func(struct{}) {})
 	}
 	e.use("Signal.Next")
-	return track(e, path, s, workflow.Signal[int](s.Variant).Next(ctx, e.run, id), func(n int) { e.trace(path, fmt.Sprint(n)) })
+	return track(e, path, s, numberRequest(s.Variant).Next(ctx, e.run, id), func(r workflow.Request[int]) { e.trace(path, fmt.Sprint(r.Data)) })
 }
 
 // group starts futures, runs a block, and then waits for them in one of several ways.

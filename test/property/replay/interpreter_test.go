@@ -350,11 +350,13 @@ func (e *execution) do(ctx context.Context, path string, s statement) error {
 	return err
 }
 
-// signal waits for a limited time, so that every program ends.
+type numberRequest = workflow.Signal[workflow.Request[int]]
+
+// signal replies to a request. It waits for a limited time, so that every program ends.
 func (e *execution) signal(ctx context.Context, path string, s statement) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, e.timeout(path, 2.5))
 	defer cancel()
-	signal, id, got := workflow.Signal[int](s.Variant), workflow.StepID(path), 0
+	signal, id, got := numberRequest(s.Variant), workflow.StepID(path), workflow.Request[int]{}
 	switch s.N {
 	case 0:
 		e.use("Signal.Receive")
@@ -366,8 +368,15 @@ func (e *execution) signal(ctx context.Context, path string, s statement) (err e
 		e.use("Signal.TryReceive")
 		got, _, err = signal.TryReceive(ctx, e.run, id)
 	}
-	e.trace(path, fmt.Sprint(got))
-	return err
+	e.trace(path, fmt.Sprint(got.Data))
+	if err != nil || got.ReplyTo == "" {
+		return err
+	}
+	if err := workflow.Publish(e.root, e.run, id+".reply", got.ReplyTo, path); err != nil {
+		return err
+	}
+	e.report.Published = append(e.report.Published, path)
+	return nil
 }
 
 func (e *execution) local(ctx context.Context, path string, s statement) error {

@@ -273,7 +273,9 @@ func runInMemory(tb testing.TB, p program, edition int, perturbation uint64) (t 
 	}
 	env.OnceWithin("once", "/Intent", 10_000*t.unit)
 	for i, s := range p.Signals {
-		workflowtest.Send(env, time.Duration(s.At*float64(t.unit)), workflow.Signal[int](s.Name), i+1)
+		for range 2 {
+			workflowtest.Request(env, time.Duration(s.At*float64(t.unit)), numberRequest(s.Name), fmt.Sprint("key", i), i+1)
+		}
 	}
 	var running sync.WaitGroup
 	running.Go(func() {

@@ -379,7 +379,8 @@ func (w *world) run(p program, m mode, edition int, unit time.Duration) (t *tria
 			w.pause(time.Until(start.Add(time.Duration(at * float64(unit)))))
 		}
 		for i, s := range p.Signals {
-			if s.At == at && w.signal(store.Signal{TaskID: protocol.TaskID(t.name), Name: s.Name, Data: mustJSON(i + 1)}) {
+			data := mustJSON(workflow.Request[int]{Data: i + 1, ReplyTo: fmt.Sprint("reply.", i)})
+			if s.At == at && w.signal(store.Signal{TaskID: protocol.TaskID(t.name), Name: s.Name, Data: data}) {
 				accepted++
 			}
 		}

@@ -27,6 +27,7 @@ __all__ = [
     "PermanentError",
     "RejectedError",
     "RepeatError",
+    "Request",
     "Run",
     "Step",
     "StepError",
@@ -69,6 +70,7 @@ if _typing.TYPE_CHECKING:
         StepError,
         StepTimeoutError,
     )
+    from ._app.reply import Request
     from ._app.reporting import progress
     from ._app.run import Run, safe_id
     from ._app.steps import Future, Step
@@ -77,9 +79,10 @@ else:
     # A client needs no Pydantic, even with `from leasehold import *`. So these names are imported on first use.
     _OF_APP = set(__all__) - set(globals())
     __all__ = sorted(set(__all__) - _OF_APP)
+    _MODULES = ["errors", "current_call", "reporting", "reply", "steps", "definition", "tool", "app", "run"]
 
     def __getattr__(name: str) -> object:
         if name not in _OF_APP:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        modules = map(_import_app, ["errors", "current_call", "reporting", "steps", "definition", "tool", "app", "run"])
+        modules = map(_import_app, _MODULES)
         return globals().setdefault(name, next(getattr(module, name) for module in modules if hasattr(module, name)))

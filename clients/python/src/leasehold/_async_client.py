@@ -3,7 +3,7 @@ import math
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import aclosing, asynccontextmanager
-from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, cast, overload
 
 import httpx
 
@@ -227,6 +227,25 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
             ApiError: The task does not exist (404), or it has ended or got other data under this key (409).
         """
         return await self._run(methods.signal(task_id, signal), timeout)
+
+    async def request(self, task_id: str, signal: api.NewSignal, *, timeout: float = 60) -> Any:
+        """Send a signal that the workflow receives as a request, and wait for its reply.
+
+        Args:
+            task_id: The task's id.
+            signal: Its `name`, `key` and `data`. Requests with the same name and key are handled once.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The reply, as plain JSON.
+
+        Raises:
+            TimedOutError: The request may still be handled. Repeat it with the same key and data to get its reply.
+            TaskFailedError: The task has failed without a reply.
+            TaskCancelledError: The task was cancelled without a reply.
+            LeaseholdError: It has succeeded without a reply, or the reply is masked.
+        """
+        return await self._run(methods.request(task_id, signal), timeout)
 
     async def cancel(self, task_id: str, reason: str, *, timeout: float | None = None) -> api.CancelledTask:
         """Cancel a task and start its undos, unless it is cancelled already.

@@ -1,7 +1,7 @@
 import time
 from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, Self, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, cast, overload
 
 import httpx
 
@@ -243,6 +243,28 @@ class Client(BaseClient[httpx.Client]):
             client.signal("order-17", {"name": "paid", "key": payment.id, "data": payment})
         """
         return self._run(methods.signal(task_id, signal), timeout)
+
+    def request(self, task_id: str, signal: api.NewSignal, *, timeout: float = 60) -> Any:
+        """Send a signal that the workflow receives as a request, and wait for its reply.
+
+        Args:
+            task_id: The task's id.
+            signal: Its `name`, `key` and `data`. Requests with the same name and key are handled once.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            The reply, as plain JSON.
+
+        Raises:
+            TimedOutError: The request may still be handled. Repeat it with the same key and data to get its reply.
+            TaskFailedError: The task has failed without a reply.
+            TaskCancelledError: The task was cancelled without a reply.
+            LeaseholdError: It has succeeded without a reply, or the reply is masked.
+
+        Example:
+            answer = client.request("chat-1", {"name": "say", "key": "message-81", "data": "Where is my order?"})
+        """
+        return self._run(methods.request(task_id, signal), timeout)
 
     def cancel(self, task_id: str, reason: str, *, timeout: float | None = None) -> api.CancelledTask:
         """Cancel a task and start its undos, unless it is cancelled already.

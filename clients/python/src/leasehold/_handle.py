@@ -1,9 +1,10 @@
 """Handles of the tasks of Python workflows."""
 
-from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, cast, overload
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, Generic, TypeVar, Unpack, cast, overload
 
 from . import types as api
+from ._methods import StartOptions
 
 if TYPE_CHECKING:
     from ._async_client import AsyncClient
@@ -22,6 +23,7 @@ class _Handle:
 
         self.id = id
         self._methods = TypedTask(workflow, id)
+        self.versions: Mapping[str, str] = self._methods.versions
 
 
 class TaskHandle(_Handle, Generic[T_co]):
@@ -29,6 +31,7 @@ class TaskHandle(_Handle, Generic[T_co]):
 
     Attributes:
         id: The task's id.
+        versions: By name, the version of the last value that `value` has returned.
 
     Example:
         task = client.handle(checkout, "order-17")
@@ -91,16 +94,80 @@ class TaskHandle(_Handle, Generic[T_co]):
         """
         return self._client._run(self._methods.signal(name, data, key), timeout)
 
+    def signal_with_start(
+        self,
+        name: str,
+        data: object = None,
+        *,
+        key: str,
+        input: object = None,
+        timeout: float | None = None,
+        **options: Unpack[StartOptions],
+    ) -> api.SentSignal:
+        """Create the task unless it exists, and send it a signal, in one transaction.
+
+        Args:
+            name: The name in the workflow's `run.signal`.
+            data: A value of the type that the workflow expects.
+            key: Signals with the same name and key are delivered once.
+            input: The workflow's input. It must be the same in each call.
+            timeout: The limit of the whole call, in seconds.
+            **options: Other fields of the task, as for `start`.
+
+        Returns:
+            The run that got the signal, and whether it was a `duplicate`.
+
+        Raises:
+            ApiError: The task has ended, has another definition, or got other data under this key (409).
+
+        Example:
+            client.handle(await_payment, "order-17").signal_with_start("paid", payment, key=payment.id, input=order)
+        """
+        return self._client._run(self._methods.signal_with_start(name, data, key, input, options), timeout)
+
     @overload
-    def value(self, name: str, type: type[V], *, timeout: float | None = None) -> V | None: ...
+    def request(self, name: str, data: object, type: type[V], *, key: str, timeout: float = 60) -> V: ...
     @overload
-    def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any: ...
-    def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any:
+    def request(self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60) -> Any: ...
+    def request(self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60) -> Any:
+        """Send a signal that the workflow receives as a `leasehold.Request`, and wait for its reply.
+
+        Args:
+            name: The name in the workflow's `run.signal`.
+            data: A value of the type that the workflow expects.
+            type: The reply's type. Without one, it is plain JSON.
+            key: Requests with the same name and key are handled once, and get the same reply.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            What the workflow has published under the request's `reply_to`.
+
+        Raises:
+            TimedOutError: The request may still be handled. Repeat it with the same key and data to get its reply.
+            TaskFailedError: The task has failed without a reply.
+            TaskCancelledError: The task was cancelled without a reply.
+            LeaseholdError: It has succeeded without a reply, or the reply is masked or of another type.
+
+        Example:
+            answer = task.request("say", "Where is my order?", str, key="message-81")
+        """
+        return self._client._run(self._methods.request(name, data, type, key), timeout)
+
+    @overload
+    def value(
+        self, name: str, type: type[V], *, after: str | None = None, timeout: float | None = None
+    ) -> V | None: ...
+    @overload
+    def value(
+        self, name: str, type: object = Any, *, after: str | None = None, timeout: float | None = None
+    ) -> Any: ...
+    def value(self, name: str, type: object = Any, *, after: str | None = None, timeout: float | None = None) -> Any:
         """Wait for a published value.
 
         Args:
             name: The name in the workflow's `run.publish`.
             type: The value's type. Without one, it is plain JSON.
+            after: A version from `versions`, to wait for a newer value. For the answer to a signal, use `request`.
             timeout: The limit of the whole call, in seconds.
 
         Returns:
@@ -111,8 +178,9 @@ class TaskHandle(_Handle, Generic[T_co]):
 
         Example:
             cents = task.value("quote", int, timeout=10)
+            revised = task.value("quote", int, after=task.versions["quote"], timeout=10)
         """
-        return self._client._run(self._methods.value(name, type), timeout)
+        return self._client._run(self._methods.value(name, type, after), timeout)
 
     def cancel(self, reason: str, *, timeout: float | None = None) -> api.CancelledTask:
         """Cancel the task and start its undos, unless it is cancelled already.
@@ -138,6 +206,7 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
 
     Attributes:
         id: The task's id.
+        versions: By name, the version of the last value that `value` has returned.
 
     Example:
         task = await client.start(checkout, order, id="order-17")
@@ -192,16 +261,80 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
         """
         return await self._client._run(self._methods.signal(name, data, key), timeout)
 
+    async def signal_with_start(
+        self,
+        name: str,
+        data: object = None,
+        *,
+        key: str,
+        input: object = None,
+        timeout: float | None = None,
+        **options: Unpack[StartOptions],
+    ) -> api.SentSignal:
+        """Create the task unless it exists, and send it a signal, in one transaction.
+
+        Args:
+            name: The name in the workflow's `run.signal`.
+            data: A value of the type that the workflow expects.
+            key: Signals with the same name and key are delivered once.
+            input: The workflow's input. It must be the same in each call.
+            timeout: The limit of the whole call, in seconds.
+            **options: Other fields of the task, as for `start`.
+
+        Returns:
+            The run that got the signal, and whether it was a `duplicate`.
+
+        Raises:
+            ApiError: The task has ended, has another definition, or got other data under this key (409).
+        """
+        return await self._client._run(self._methods.signal_with_start(name, data, key, input, options), timeout)
+
     @overload
-    async def value(self, name: str, type: type[V], *, timeout: float | None = None) -> V | None: ...
+    async def request(self, name: str, data: object, type: type[V], *, key: str, timeout: float = 60) -> V: ...
     @overload
-    async def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any: ...
-    async def value(self, name: str, type: object = Any, *, timeout: float | None = None) -> Any:
+    async def request(
+        self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60
+    ) -> Any: ...
+    async def request(
+        self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60
+    ) -> Any:
+        """Send a signal that the workflow receives as a `leasehold.Request`, and wait for its reply.
+
+        Args:
+            name: The name in the workflow's `run.signal`.
+            data: A value of the type that the workflow expects.
+            type: The reply's type. Without one, it is plain JSON.
+            key: Requests with the same name and key are handled once, and get the same reply.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            What the workflow has published under the request's `reply_to`.
+
+        Raises:
+            TimedOutError: The request may still be handled. Repeat it with the same key and data to get its reply.
+            TaskFailedError: The task has failed without a reply.
+            TaskCancelledError: The task was cancelled without a reply.
+            LeaseholdError: It has succeeded without a reply, or the reply is masked or of another type.
+        """
+        return await self._client._run(self._methods.request(name, data, type, key), timeout)
+
+    @overload
+    async def value(
+        self, name: str, type: type[V], *, after: str | None = None, timeout: float | None = None
+    ) -> V | None: ...
+    @overload
+    async def value(
+        self, name: str, type: object = Any, *, after: str | None = None, timeout: float | None = None
+    ) -> Any: ...
+    async def value(
+        self, name: str, type: object = Any, *, after: str | None = None, timeout: float | None = None
+    ) -> Any:
         """Wait for a published value.
 
         Args:
             name: The name in the workflow's `run.publish`.
             type: The value's type. Without one, it is plain JSON.
+            after: A version from `versions`, to wait for a newer value. For the answer to a signal, use `request`.
             timeout: The limit of the whole call, in seconds.
 
         Returns:
@@ -210,7 +343,7 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
         Raises:
             LeaseholdError: The value is masked, or of another type.
         """
-        return await self._client._run(self._methods.value(name, type), timeout)
+        return await self._client._run(self._methods.value(name, type, after), timeout)
 
     async def cancel(self, reason: str, *, timeout: float | None = None) -> api.CancelledTask:
         """Cancel the task and start its undos, unless it is cancelled already.

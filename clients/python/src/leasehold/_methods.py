@@ -1,5 +1,6 @@
 """The clients' methods, without I/O. Client and AsyncClient send and retry the requests."""
 
+import hashlib
 import json
 from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
@@ -82,6 +83,26 @@ def signal(task_id: str, signal: api.NewSignal, dumps: _Dumps = _json.dumps) -> 
     if not signal.get("key"):
         raise ValueError("key must be given: it makes the signal safe to repeat")
     return cast(api.SentSignal, (yield Request(_route(task_id, "signals"), dumps(signal))))
+
+
+def as_request(given: api.NewSignal) -> tuple[api.NewSignal, str]:
+    """Return a signal that asks for a reply, and the reply's name. The Go and TypeScript clients derive the same."""
+    name = "reply." + hashlib.sha256(f"{given.get('name')}/{given.get('key')}".encode()).hexdigest()[:32]
+    return {**given, "data": {"data": given.get("data"), "reply_to": name}}, name
+
+
+def request(
+    task_id: str, given: api.NewSignal, dumps: _Dumps = _json.dumps, loads: _Loads = json.loads
+) -> Method[object]:
+    wrapped, name = as_request(given)
+    yield from signal(task_id, wrapped, dumps)
+    reply = yield from value(task_id, name, None, loads)
+    if reply is None:
+        yield from wait(task_id)
+        raise LeaseholdError(f"task {task_id} has succeeded without a reply")
+    if reason := reply.get("masked"):
+        raise LeaseholdError(f"the reply of task {task_id} is not available: {reason}")
+    return reply["data"]
 
 
 def cancel(task_id: str, reason: str) -> Method[api.CancelledTask]:

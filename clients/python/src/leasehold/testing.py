@@ -19,14 +19,16 @@ from ._app.execution import invoke
 from ._app.run import Run
 from ._app.steps import UNTYPED
 from ._app.tool import Tool
-from ._app.values import Codec
+from ._app.values import Codec, codec
 from ._errors import ApiError, TaskCancelledError, TaskFailedError
+from ._methods import as_request
 
 __all__ = ["Env", "Task", "tool_call"]
 
 _P = ParamSpec("_P")
 _T = TypeVar("_T")
 _In = TypeVar("_In")
+_Reply = TypeVar("_Reply")
 
 
 class Env:
@@ -131,12 +133,12 @@ class Env:
         own = find_workflow(self._app, workflow)
         if not self._engine:
             self._engine = self._engines.get(self._app, self._config, frozenset(self._by_name - set(self._app._tools)))
-            self._engine.binders[self._tenant] = self._bind
-            self._engine.server.speed = self._speed
-            self._engine.server.replay = self._replay
+            self._engine.servers.binders[self._tenant] = self._bind
+            self._engine.servers.workflows.speed = self._speed
+            self._engine.servers.workflows.replay = self._replay
         id = f"{own.name}-{uuid.uuid4().hex}"
         task = {"task_id": id, "tenant_id": self._tenant, "workflow": own.name, "input": own.input.encode(input)}
-        self._engine.request("/tasks", task)
+        self._engine.request("/tasks", task, as_submitter=True)
         return Task(self, self._engine, id, own.result)
 
     def _bind(self, name: str, lookup: bool, request: object, digest: str) -> Invocation:
@@ -168,7 +170,7 @@ class Env:
 
     def _close(self) -> None:
         if self._engine:
-            del self._engine.binders[self._tenant]
+            del self._engine.servers.binders[self._tenant]
             for run in self._live_runs():
                 with contextlib.suppress(ApiError):  # it has ended meanwhile
                     self._engine.request(f"/runs/{run['run_id']}/cancel", {"reason": "the test is over"})
@@ -180,6 +182,7 @@ class Task(Generic[_T]):
 
     Attributes:
         id: The task's id.
+        versions: By name, the version of the last value that `value` has returned.
 
     Example:
         task = leasehold_env.start(checkout, order)
@@ -187,6 +190,7 @@ class Task(Generic[_T]):
 
     def __init__(self, env: Env, engine: Engine, id: str, result: Codec) -> None:
         self.id = id
+        self.versions: dict[str, str] = {}
         self._env = env
         self._request = engine.request
         self._result = result
@@ -244,20 +248,40 @@ class Task(Generic[_T]):
         """
         self._request(f"/tasks/{self.id}/signals", {"name": name, "data": UNTYPED.encode(data)})
 
-    def value(self, name: str) -> Any:
+    @overload
+    def request(self, name: str, data: object, type: type[_Reply], *, key: str | None = None) -> _Reply: ...
+    @overload
+    def request(self, name: str, data: object = None, type: object = Any, *, key: str | None = None) -> Any: ...
+    def request(self, name: str, data: object = None, type: object = Any, *, key: str | None = None) -> Any:
+        """Send a signal that the workflow receives as a `leasehold.Request`, and return its reply.
+
+        Args:
+            name: The signal's name.
+            data: Its data.
+            type: The reply's type. Without one, it is plain JSON.
+            key: Requests with the same name and key are handled once. By default each has a new key.
+
+        Example:
+            assert leasehold_env.start(quote).request("price", order, int) == order.cents
+        """
+        signal, reply_to = as_request({"name": name, "key": key or uuid.uuid4().hex, "data": UNTYPED.encode(data)})
+        self._request(f"/tasks/{self.id}/signals", signal)
+        return codec(type).decode(self._await_value(reply_to, None, f"a reply to {name}")["data"])
+
+    def value(self, name: str, *, after: str | None = None) -> Any:
         """Wait for a published value, and return the latest.
 
         Args:
             name: The name that the workflow has given to `run.publish`.
+            after: A version from `versions`, to wait for a newer value.
 
         Example:
             task = leasehold_env.start(await_payment, order)
             assert task.value("quote") == order.cents
         """
-        states = (
-            self._request(f"/tasks/{self.id}/values/{quote(name)}?wait=0s") for _ in self._states(f"value {name}")
-        )
-        return next(state["value"]["data"] for state in states if "value" in state)
+        value = self._await_value(name, after, f"value {name}")
+        self.versions[name] = value["version"]
+        return value["data"]
 
     def cancel(self) -> None:
         """Cancel the task, which starts its undos.
@@ -269,6 +293,11 @@ class Task(Generic[_T]):
                 task.result()
         """
         self._request(f"/tasks/{self.id}/cancel", {"reason": "a test"})
+
+    def _await_value(self, name: str, after: str | None, awaited: str) -> Any:
+        path = f"/tasks/{self.id}/values/{quote(name)}?wait=0s"
+        values = (self._request(path, as_submitter=True).get("value") for _ in self._states(awaited))
+        return next(value for value in values if value and value["version"] != after)
 
     def _is_over(self, state: Any) -> bool:
         if state["status"] in ("pending", "running", "succeeded"):
@@ -292,7 +321,7 @@ class Task(Generic[_T]):
         """Yield the task's state again and again, and raise once waiting is of no use."""
         deadline = time.monotonic() + self._env._timeout
         while True:
-            state = self._request(f"/tasks/{self.id}/result?wait=50ms")
+            state = self._request(f"/tasks/{self.id}/result?wait=50ms", as_submitter=True)
             over = self._is_over(state)
             self._env._check()
             yield state

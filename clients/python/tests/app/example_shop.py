@@ -124,3 +124,9 @@ async def ship_if_approved(run: leasehold.Run, order: Order) -> str:
 async def await_payment(run: leasehold.Run, order: Order) -> Payment:
     await run.publish("quoted", "quote", order.cents)
     return await run.signal("payment", "paid", Payment)
+
+
+@app.workflow
+async def quote(run: leasehold.Run) -> None:
+    request = await run.signal("request", "price", leasehold.Request[Order])
+    await run.publish("reply", request.reply_to, request.data.cents)

@@ -76,7 +76,7 @@ def parked(task: Task[Any]) -> None:
 def evict(env: Env) -> None:
     """End the parked executions, as a deploy does."""
     assert env._engine
-    server = env._engine.server
+    server = env._engine.servers.workflows
     old = set(server.connections)
     for execution in old:
         server.loops.code.put(execution.drain)

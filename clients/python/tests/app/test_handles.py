@@ -63,6 +63,14 @@ async def private(run: leasehold.Run) -> dict[str, str]:
     return {"name": "Ann Smith"}
 
 
+@app.workflow
+async def quotes(run: leasehold.Run, rental: Rental) -> None:
+    request = await run.signal("request", "quote", leasehold.Request[Order])
+    await run.publish("reply", request.reply_to, rental)
+    await run.publish("price", "price", request.data.unit_price)
+    run.continue_as_new(Rental(rental.count + 1, rental.period))
+
+
 @pytest.fixture(scope="module")
 def login(tmp_path_factory: pytest.TempPathFactory) -> Iterator[tuple[str, str]]:
     """Run this module's app, and give the console's URL and a token."""
@@ -110,12 +118,34 @@ def test_async_handle_does_the_same(login: tuple[str, str]) -> None:
             task = await client.start(rent, ORDER, id="async")
             assert await task.value("order", Order) == ORDER
             await task.signal("terms", RENTAL, key="k")
+            assert (await task.signal_with_start("terms", RENTAL, key="k", input=ORDER))["duplicate"]
+            asked = await client.start(quotes, RENTAL, id="async-quotes")
+            assert await asked.request("quote", ORDER, Rental, key="a") == RENTAL
             assert await client.handle(rent, task.id).result() == RENTAL
             other = await client.start(rent, ORDER, id="async-cancelled")
             await other.cancel("withdrawn")
             assert (await other.status())["status"] == "cancelled"
 
     asyncio.run(main())
+
+
+def test_request_gets_a_typed_reply_and_value_waits_for_a_newer_one(client: leasehold.Client) -> None:
+    task = client.start(quotes, RENTAL, id="quotes")
+    assert task.request("quote", ORDER, Rental, key="a") == RENTAL
+    assert task.value("price", Decimal, timeout=60) == ORDER.unit_price
+    with pytest.raises(leasehold.TimedOutError):
+        task.value("price", after=task.versions["price"], timeout=0.3)
+    assert task.request("quote", Order(unitPrice=Decimal(5)), Rental, key="b").count == RENTAL.count + 1
+    assert task.value("price", Decimal, after=task.versions["price"], timeout=60) == 5
+    assert task.request("quote", ORDER, Rental, key="a") == RENTAL
+
+
+def test_signal_starts_its_task_once(client: leasehold.Client) -> None:
+    task = client.handle(rent, "started")
+    sent = [task.signal_with_start("terms", RENTAL, key="k", input=ORDER, labels={"by": "signal"}) for _ in range(2)]
+    assert [signal["duplicate"] for signal in sent] == [False, True]
+    assert task.result(timeout=60) == RENTAL
+    assert [task["task_id"] for task in client.tasks(labels={"by": "signal"})] == ["started"]
 
 
 def test_result_raises_unless_the_task_has_succeeded(client: leasehold.Client) -> None:
@@ -129,7 +159,7 @@ def test_result_raises_unless_the_task_has_succeeded(client: leasehold.Client) -
 
 def test_mask_is_not_taken_for_a_value(client: leasehold.Client) -> None:
     task = client.start(private, id="private")
-    with pytest.raises(leasehold.LeaseholdError, match="result of task private is not available"):
+    with pytest.raises(leasehold.LeaseholdError, match=r"result of task private is not available.*unmask=own"):
         task.result(timeout=60)
     with pytest.raises(leasehold.LeaseholdError, match="value who of task private is not available"):
         task.value("who", timeout=60)

@@ -8,7 +8,7 @@ from server import Server
 from shared import app, roles, until
 
 import leasehold
-from leasehold._app.engine import Engine
+from leasehold._app.engine import AppServers
 from leasehold.testing import Env
 
 
@@ -46,7 +46,7 @@ async def unreachable(role: str) -> AsyncIterator[None]:
 
 def test_fixture_raises_the_error_of_a_lifespan() -> None:
     with pytest.raises(ConnectionError, match="no database"):
-        Engine(leasehold.App(lifespan=contextlib.asynccontextmanager(unreachable)), None, frozenset())
+        AppServers(leasehold.App(lifespan=contextlib.asynccontextmanager(unreachable)))
 
 
 def test_wrong_lifespan_names_the_cure() -> None:

@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -56,36 +57,27 @@ def _find_program() -> str:
     return program
 
 
-class Engine:
-    def __init__(self, app: App, config: Path | None, other_tools: frozenset[str]) -> None:
+class AppServers:
+    """Serves an app's workflows, and the stubs of its tools, inside one lifespan."""
+
+    def __init__(self, app: App) -> None:
         self.binders: dict[str, Binder] = {}
         """By tenant. Each test has its own."""
-        program = _find_program()
-        description = describe(app)
-        description["tools"] += [{"name": name} for name in sorted(other_tools)]
+        self.app = app
         with contextlib.ExitStack() as self._cleanup:
             folder = Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="leasehold-")))
-            (folder / "app.json").write_bytes(exact.dumps(description | self._start_servers(app, folder / "token")))
-            command = [program, "dev", "--ephemeral", f"--dir={folder}", f"--stubbed-app={folder}/app.json"]
-            command += [f"--set={setting}" for setting in _SETTINGS] + ([f"--config={config}"] if config else [])
-            self._start_dev(command, folder / "dev.log")
+            self.addresses = self._start(app, folder / "token")
             self._cleanup = self._cleanup.pop_all()
 
     def close(self) -> None:
         self._cleanup.close()
-
-    def request(self, path: str, body: object = None) -> Any:
-        response = self._http.get(path) if body is None else self._http.post(path, content=exact.dumps(body))
-        if not response.is_success:
-            raise ApiError(response.status_code, json.loads(response.content))
-        return exact.loads(response.content)
 
     def _bind(self, name: str, lookup: bool, request: object, digest: str) -> Invocation | None:
         binder = self.binders.get(current_call.get().tenant)
         # The undos of a finished test must not pause the tool for the next.
         return binder(name, lookup, request, digest) if binder else Invocation(lambda: None, UNTYPED)
 
-    def _start_servers(self, app: App, token_file: Path) -> dict[str, object]:
+    def _start(self, app: App, token_file: Path) -> dict[str, object]:
         token_file.write_text(secrets.token_hex())
         workflows = listen("127.0.0.1:0")
         tools = listen("127.0.0.1:0")
@@ -106,13 +98,44 @@ class Engine:
 
         thread = threading.Thread(target=asyncio.run, args=[serve()], name="leasehold app", daemon=True)
         thread.start()
-        self.server = started.result(_START_TIMEOUT)
+        self.workflows = started.result(_START_TIMEOUT)
         self._cleanup.callback(thread.join, 30)
-        self._cleanup.callback(self.server.loops.stop)
+        self._cleanup.callback(self.workflows.loops.stop)
         return {
             "workflow_server": {"address": f"127.0.0.1:{workflows.getsockname()[1]}", "token_file": str(token_file)},
             "tool_server": {"address": f"http://127.0.0.1:{tools.getsockname()[1]}", "token_file": str(token_file)},
         }
+
+
+class Engine:
+    def __init__(self, servers: AppServers, config: Path | None, other_tools: frozenset[str]) -> None:
+        self.servers = servers
+        self._token = f"lsh_{secrets.token_urlsafe()}"
+        entry = f"pytest submitter {hashlib.sha256(self._token.encode()).hexdigest()} unmask=own"
+        description = describe(servers.app)
+        description["tools"] += [{"name": name} for name in sorted(other_tools)]
+        with contextlib.ExitStack() as self._cleanup:
+            folder = Path(self._cleanup.enter_context(tempfile.TemporaryDirectory(prefix="leasehold-")))
+            (folder / "app.json").write_bytes(exact.dumps(description | servers.addresses))
+            command = [_find_program(), "dev", "--ephemeral", f"--dir={folder}", f"--stubbed-app={folder}/app.json"]
+            command += [f"--set={setting}" for setting in [*_SETTINGS, f"console.tokens={entry}"]]
+            command += [f"--config={config}"] if config else []
+            self._start_dev(command, folder / "dev.log")
+            self._cleanup = self._cleanup.pop_all()
+
+    def close(self) -> None:
+        self._cleanup.close()
+
+    def request(self, path: str, body: object = None, *, as_submitter: bool = False) -> Any:
+        """Call the API as an admin, or as an application that can read the masked results of its own tasks."""
+        headers = {"Authorization": f"Bearer {self._token}"} if as_submitter else {}
+        if body is None:
+            response = self._http.get(path, headers=headers)
+        else:
+            response = self._http.post(path, headers=headers, content=exact.dumps(body))
+        if not response.is_success:
+            raise ApiError(response.status_code, json.loads(response.content))
+        return exact.loads(response.content)
 
     def _start_dev(self, command: list[str], log: Path) -> None:
         # The shell's settings could point the engine at a real database.
@@ -135,23 +158,36 @@ class Engine:
 
 
 class Engines:
-    """Keeps the last engine for the tests that follow, because a start takes seconds."""
+    """Keeps the last engine for the tests that follow, because a start takes seconds.
+
+    The app's servers outlast an engine. A lifespan often closes a module's client, and then cannot be entered again.
+    """
 
     def __init__(self) -> None:
+        self._servers: AppServers | None = None
         self._engine: Engine | None = None
         self._key: object = None
         self._other_tools: frozenset[str] = frozenset()
 
     def get(self, app: App, config: Path | None, other_tools: frozenset[str]) -> Engine:
+        if not self._servers or app is not self._servers.app:
+            self.close()
+            self._servers = AppServers(app)
         key = (app, list(app._workflows), list(app._tools), config and config.read_bytes())
         if not self._engine or key != self._key or not other_tools <= self._other_tools:
-            self.close()
+            self._close_engine()
             self._other_tools = other_tools | self._other_tools if key == self._key else other_tools
             self._key = key
-            self._engine = Engine(app, config, self._other_tools)
+            self._engine = Engine(self._servers, config, self._other_tools)
         return self._engine
 
     def close(self) -> None:
+        self._close_engine()
+        if self._servers:
+            self._servers.close()
+            self._servers = None
+
+    def _close_engine(self) -> None:
         if self._engine:
             self._engine.close()
             self._engine = None

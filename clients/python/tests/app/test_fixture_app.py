@@ -1,0 +1,95 @@
+"""The fixture, with an app and a configuration as the guides have them."""
+
+import contextlib
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import pytest
+
+import leasehold
+from leasehold._app.engine import Engines
+from leasehold.testing import Env
+
+CONFIG = """
+tools:
+  - {name: mail, data: {request: {/to: omit-from-logs}}}
+  - {name: book, config: {capabilities: {class: operation_query, absence_is_proof: true, attempts: 3}}}
+"""
+entered: list[str] = []
+
+
+@contextlib.asynccontextmanager
+async def lifespan(role: str) -> AsyncIterator[None]:
+    entered.append(role)
+    yield
+
+
+app = leasehold.App(lifespan=lifespan)
+
+
+@app.tool
+async def mail(to: str) -> None: ...
+
+
+@app.tool
+async def book(seat: int) -> str:
+    return "booked"
+
+
+@book.lookup
+async def find_booking(seat: int) -> str:
+    raise leasehold.AbsentError
+
+
+@app.workflow
+async def booking(run: leasehold.Run) -> str:
+    return await book(1)
+
+
+@app.workflow
+async def mailing(run: leasehold.Run, sent: int) -> str:
+    request = await run.signal("request", "mail", leasehold.Request[str])
+    if not request.data:
+        return f"{sent} sent"
+    await mail(request.data)
+    await run.publish("reply", request.reply_to, f"mailed {request.data}")
+    await run.publish("count", "sent", sent + 1)
+    run.continue_as_new(sent + 1)
+
+
+@pytest.fixture
+def env(leasehold_env: Env, tmp_path: Path) -> Env:
+    (tmp_path / "leasehold.yaml").write_text(CONFIG)
+    leasehold_env.use(app, tmp_path / "leasehold.yaml")
+    return leasehold_env
+
+
+def test_replies_values_and_result_are_read_despite_an_omitted_field(env: Env) -> None:
+    env.stub(mail, lambda to: None)
+    task = env.start(mailing, 0)
+    for name in ("status", "reply.a b", "reply.a\n", "reply." + "a" * 123, None):
+        task.signal("mail", {"data": "eve", "reply_to": name})
+    assert [task.request("mail", "ann", str, key="k") for _ in range(2)] == ["mailed ann"] * 2
+    assert task.value("sent") == 1
+    task.signal("mail", {"data": "bob", "reply_to": "reply.bob"})
+    assert task.value("sent", after=task.versions["sent"]) == 2
+    with pytest.raises(AssertionError, match="ended without a reply to mail"):
+        task.request("mail", "")
+    assert task.result() == "2 sent"
+
+
+def test_write_uses_up_its_attempts_without_waiting_for_a_service(env: Env) -> None:
+    async def fail(seat: int) -> str:
+        raise ConnectionError
+
+    env.stub(book, fail, lookup=find_booking)
+    with pytest.raises(leasehold.TaskFailedError):
+        env.start(booking).result()
+    assert len(env.calls) == 3
+
+
+def test_stub_of_a_further_tool_does_not_enter_the_lifespan_again() -> None:
+    entered.clear()
+    with contextlib.closing(Engines()) as engines:
+        assert engines.get(app, None, frozenset()) is not engines.get(app, None, frozenset(["github.create_issue"]))
+    assert entered == ["workflows"]

@@ -1,0 +1,119 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/testutil/runtest"
+	"github.com/leasehold/leasehold/pkg/client"
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// sum replies with the sum of the requests so far. It succeeds at 0, and fails at a negative number.
+var sum = workflow.Define("job", func(ctx context.Context, run *workflow.Run, total int) (int, error) {
+	request, err := workflow.Signal[workflow.Request[int]]("add").Receive(ctx, run, "request")
+	switch {
+	case err != nil || request.Data == 0:
+		return total, err
+	case request.Data < 0:
+		return 0, workflow.Fail(errors.New(hidden))
+	}
+	if err := workflow.Publish(ctx, run, "reply", request.ReplyTo, total+request.Data); err != nil {
+		return 0, err
+	}
+	return 0, workflow.ContinueAsNew(total + request.Data)
+})
+
+func addition(task client.TaskID, key string, n int) client.Signal {
+	return client.Signal{Name: "add", Key: key, Data: []byte(strconv.Itoa(n)), Start: &client.NewTask{TaskID: task, Workflow: "job", Input: []byte("0")}}
+}
+
+func (s *scene) wantReply(token string, request client.Signal, want int, wantErr error) {
+	s.t.Helper()
+	if got, err := client.Request[int](s.t.Context(), s.as(token), request); got != want || !errors.Is(err, wantErr) {
+		s.t.Fatalf("request %q: got %d, %v; want %d, %v", request.Key, got, err, want, wantErr)
+	}
+}
+
+func TestRequestIsHandledOnceAndGetsItsOwnReply(t *testing.T) {
+	t.Parallel()
+	s := setup(t, nil)
+	runtest.Start(t, s.Scene, sum)
+	s.wantReply("shop", addition("sum", "a", 1), 1, nil)
+	for _, invalid := range []string{`7`, ``, `{"data":7}`, `{"data":7,"reply_to":"status"}`, `{"data":7,"reply_to":"reply.a b"}`, `{"data":7,"reply_to":1}`} {
+		_, err := s.as("shop").SendSignal(t.Context(), client.Signal{TaskID: "sum", Name: "add", Data: []byte(invalid)}, client.Actor{})
+		s.check(err)
+	}
+	s.wantReply("shop", addition("sum", "b", 2), 3, nil)
+	s.wantReply("shop", addition("sum", "a", 1), 1, nil)
+	s.wantReply("shop", addition("sum", "a", 5), 0, client.ErrConflict)
+	s.wantReply("shop", addition("sum", "", 5), 0, client.ErrInvalid)
+	s.wantReply("shop", addition("sum", "end", 0), 0, client.ErrTerminal)
+	s.wantReply("shop", addition("sum", "b", 2), 3, nil)
+	s.wantReply("shop", addition("sum", "late", 2), 0, client.ErrTerminal)
+	_, err := client.Request[int](t.Context(), s.as("shop"), addition("fails", "a", -1))
+	if _, failed := errors.AsType[*client.FailedError](err); !failed {
+		t.Errorf("a failed task: %v", err)
+	}
+}
+
+func TestOldReplyReachesOnlyAClientThatWasWaiting(t *testing.T) {
+	t.Parallel()
+	s, ctx := setup(t, nil), t.Context()
+	runtest.Start(t, s.Scene, sum)
+	s.wantReply("shop", addition("sum", "first", 1), 1, nil)
+	seen, err := dbquery.FindValue(ctx, s.Operator.Pool(), "sum", "reply.0", dbquery.ValueSearch{})
+	s.check(err)
+	for i := range 25 {
+		_, err := s.as("shop").SendSignal(ctx, client.Signal{TaskID: "sum", Name: "add", Data: fmt.Appendf(nil, `{"data":1,"reply_to":"reply.%d"}`, i)}, client.Actor{})
+		s.check(err)
+	}
+	s.wantReply("shop", addition("sum", "last", 1), 27, nil)
+	if found, err := dbquery.FindValue(ctx, s.Operator.Pool(), "sum", "reply.0", seen); found.Entry == nil {
+		t.Errorf("the task has outrun a waiting client: %v", err)
+	}
+	limited, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
+	defer cancel()
+	if got, err := client.Request[int](limited, s.as("shop"), addition("sum", "first", 1)); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("a late repeat: got %d, %v", got, err)
+	}
+	s.wantReply("shop", addition("sum", "next", 1), 28, nil)
+}
+
+func TestUnmaskOwnCoversOnlyResultsAndValuesOfOwnTasks(t *testing.T) {
+	t.Parallel()
+	s := setup(t, nil)
+	runtest.Start(t, s.Scene, sum)
+	const secret = 918273645
+	for _, token := range []string{"mailer", "shop"} {
+		s.wantReply(token, addition(client.TaskID(token), "a", secret), secret, nil)
+		s.wantReply(token, addition(client.TaskID(token), "end", 0), 0, client.ErrTerminal)
+	}
+	if _, err := client.Request[int](t.Context(), s.as("mailer"), addition("fails", "a", -1)); !strings.Contains(fmt.Sprint(err), hidden) {
+		t.Fatal(err)
+	}
+	s.hide()
+	s.wantReply("mailer", addition("mailer", "a", secret), secret, nil)
+	if got, err := client.Wait[int](t.Context(), s.as("mailer"), "mailer"); got != secret {
+		t.Errorf("its own result: %d, %v", got, err)
+	}
+	for token, task := range map[string]client.TaskID{"mailer": "shop", "shop": "shop", "ada": "mailer"} {
+		s.wantReply(token, addition(task, "a", secret), 0, client.ErrMasked)
+		if _, err := client.Wait[int](t.Context(), s.as(token), task); !errors.Is(err, client.ErrMasked) || !strings.Contains(err.Error(), "unmask=own") {
+			t.Errorf("%s reads the result of %s: %v", token, task, err)
+		}
+	}
+	for _, path := range []string{"mailer/stream?progress=true", "fails/result"} {
+		got := s.say("mailer", http.MethodGet, "/api/v1/tasks/"+path, "", nil).body
+		if strings.Contains(got, hidden) || strings.Contains(got, strconv.Itoa(secret)) || !strings.Contains(got, "$masked") {
+			t.Errorf("%s: %s", path, got)
+		}
+	}
+}
