@@ -2,8 +2,8 @@ package control
 
 import (
 	"context"
-	"errors"
 	"iter"
+	"log/slog"
 	"slices"
 	"sync"
 	"time"
@@ -243,13 +243,8 @@ func (s *Service) Run(ctx context.Context) error {
 }
 
 func (s *Service) listen(ctx context.Context, channel string) {
-	for ctx.Err() == nil {
+	loops.Listen(ctx, slog.New(slog.DiscardHandler), store.ErrNoHints, func() error {
 		// A notification without names is left to the polls, because it would make every client due.
-		err := s.store.Listen(ctx, channel, func(h store.Hint) { s.watcher.notify(h.Names()) })
-		pause := time.Second
-		if errors.Is(err, store.ErrNoHints) { // the store has logged it
-			pause = time.Minute
-		}
-		loops.Sleep(ctx, backoff.Spread(pause))
-	}
+		return s.store.Listen(ctx, channel, func(h store.Hint) { s.watcher.notify(h.Names()) })
+	})
 }

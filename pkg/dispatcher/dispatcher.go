@@ -2,7 +2,6 @@ package dispatcher
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -140,20 +139,7 @@ func (d *Dispatcher) operationListener() func(store.Hint) {
 	}
 }
 
-// listen passes notifications to f, and reconnects until ctx ends. They only reduce latency: polling
-// finds the same work, for example behind a pooler that does not support LISTEN.
+// listen passes notifications to f until ctx ends.
 func (d *Dispatcher) listen(ctx context.Context, channel string, f func(store.Hint)) {
-	for failures := 1; ctx.Err() == nil; failures++ {
-		err := d.store.Listen(ctx, channel, func(h store.Hint) {
-			failures = 0
-			f(h)
-		})
-		pause := backoff.Delay(d.cfg.Poll, time.Minute, failures)
-		if errors.Is(err, store.ErrNoHints) { // the store has logged it
-			pause = backoff.Spread(time.Minute)
-		} else if err != nil && ctx.Err() == nil {
-			d.log.DebugContext(ctx, "listening interrupted", "channel", channel, "error", err)
-		}
-		loops.Sleep(ctx, pause)
-	}
+	loops.Listen(ctx, d.log.With("channel", channel), store.ErrNoHints, func() error { return d.store.Listen(ctx, channel, f) })
 }

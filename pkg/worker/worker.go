@@ -35,7 +35,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/loops"
-	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/contexts"
 	"github.com/leasehold/leasehold/pkg/internal/leader"
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
@@ -203,19 +202,9 @@ func (w *Worker) onResults(h store.Hint) {
 	}
 }
 
-// listen passes notifications to f, and reconnects until ctx ends. Notifications only reduce
-// latency: polling finds the same work.
+// listen passes notifications to f until ctx ends.
 func (w *Worker) listen(ctx context.Context, channel string, f func(store.Hint)) {
-	for ctx.Err() == nil {
-		err := w.store.Listen(ctx, channel, f)
-		pause := time.Second
-		if errors.Is(err, store.ErrNoHints) { // the store has logged it
-			pause = time.Minute
-		} else if err != nil && ctx.Err() == nil {
-			w.log.DebugContext(ctx, "listening interrupted", "channel", channel, "error", err)
-		}
-		loops.Sleep(ctx, backoff.Spread(pause))
-	}
+	loops.Listen(ctx, w.log.With("channel", channel), store.ErrNoHints, func() error { return w.store.Listen(ctx, channel, f) })
 }
 
 // signal sends on c without blocking. Signals coalesce while one is pending.
