@@ -8,11 +8,10 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/client"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -64,27 +63,34 @@ func TestRequestIsHandledOnceAndGetsItsOwnReply(t *testing.T) {
 	}
 }
 
-func TestOldReplyReachesOnlyAClientThatWasWaiting(t *testing.T) {
+func TestReplyOutlastsManyRunsButNotAFreshRetry(t *testing.T) {
 	t.Parallel()
 	s, ctx := setup(t, nil), t.Context()
 	runtest.Start(t, s.Scene, sum)
+	continueOften := func() {
+		for i := range 25 {
+			_, err := s.as("shop").SendSignal(ctx, client.Signal{TaskID: "sum", Name: "add", Data: fmt.Appendf(nil, `{"data":1,"reply_to":"reply.%d"}`, i)}, client.Actor{})
+			s.check(err)
+		}
+	}
+	old := client.Signal{TaskID: "sum", Name: "add", Key: "old", Data: []byte(`{"data":1,"reply_to":"reply.old"}`)}
 	s.wantReply("shop", addition("sum", "first", 1), 1, nil)
-	seen, err := dbquery.FindValue(ctx, s.Operator.Pool(), "sum", "reply.0", dbquery.ValueSearch{})
+	_, err := s.as("shop").SendSignal(ctx, old, client.Actor{})
 	s.check(err)
-	for i := range 25 {
-		_, err := s.as("shop").SendSignal(ctx, client.Signal{TaskID: "sum", Name: "add", Data: fmt.Appendf(nil, `{"data":1,"reply_to":"reply.%d"}`, i)}, client.Actor{})
-		s.check(err)
+	continueOften()
+	s.wantReply("shop", addition("sum", "last", 1), 28, nil)
+	s.wantReply("shop", addition("sum", "first", 1), 1, nil)
+
+	if _, err := client.Request[int](ctx, s.as("shop"), addition("sum", "fail", -1)); err == nil {
+		t.Fatal("the task has not failed")
 	}
-	s.wantReply("shop", addition("sum", "last", 1), 27, nil)
-	if found, err := dbquery.FindValue(ctx, s.Operator.Pool(), "sum", "reply.0", seen); found.Entry == nil {
-		t.Errorf("the task has outrun a waiting client: %v", err)
+	_, err = s.Operator.RetryTask(ctx, store.RetryTask{TaskID: "sum", Fresh: true, Actor: store.Actor{Name: "test", Reason: "test"}})
+	s.check(err)
+	continueOften()
+	s.wantReply("shop", addition("sum", "first", 1), 54, nil)
+	if found, err := s.as("shop").TaskValue(ctx, "sum", "reply.old", "", 0); err != nil || found.Value != nil {
+		t.Errorf("a reply from before the fresh retry: %+v, %v", found.Value, err)
 	}
-	limited, cancel := context.WithTimeout(ctx, 500*time.Millisecond)
-	defer cancel()
-	if got, err := client.Request[int](limited, s.as("shop"), addition("sum", "first", 1)); !errors.Is(err, context.DeadlineExceeded) {
-		t.Errorf("a late repeat: got %d, %v", got, err)
-	}
-	s.wantReply("shop", addition("sum", "next", 1), 28, nil)
 }
 
 func TestUnmaskOwnCoversOnlyResultsAndValuesOfOwnTasks(t *testing.T) {

@@ -16,7 +16,7 @@ const MaxResultWait = 20 * time.Second
 
 // maskedReason explains a document that is withheld whole.
 const maskedReason = "a tool's data policy, such as omit-from-logs, hides a field of this task or a related one, and copies of that field cannot be detected. " +
-	"A submitter's token with unmask=own (leasehold console new-token --unmask-own) can get the result and values of its own tasks"
+	"A submitter's token with unmask=own (leasehold console new-token --unmask-own) can get the result and values of the tasks that were created under its name"
 
 // TaskResult returns a task's state when the task has finished, or after wait or MaxResultWait.
 func (s *Service) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {

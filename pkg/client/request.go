@@ -18,7 +18,7 @@ const requestTimeout = time.Minute
 // The signal needs a TaskID or a Start, and a Key. It retries through outages until the deadline of ctx, or for a minute without one.
 //
 // A request that has timed out may still be handled. Repeat it with the same key and data: it is handled once,
-// and gets the same reply as long as that is in one of the task's last 20 runs.
+// and gets the same reply at least until the run that handled it is archived.
 //
 // If the task ends without a reply, the error is a [*FailedError], or matches [ErrCancelled] or [ErrTerminal].
 // Otherwise it matches [ErrMasked] or the error of ctx, or is one of [Client.SendSignal].

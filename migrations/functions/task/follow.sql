@@ -21,12 +21,41 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.failure_code TO leasehold_operator, leasehold_auditor;
 
+-- value_entry returns the last journal entry after revision p_after in which a run has published a name, or null.
+CREATE OR REPLACE FUNCTION leasehold.value_entry(p_run uuid, p_name text, p_after bigint) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT to_jsonb(j) FROM (SELECT x.run_id, x.revision, x.kind, x.payload, x.created_at FROM all_run_journal x) j
+    -- The first two conditions repeat the definition of run_journal_value_idx.
+    WHERE left(j.run_id::text || (j.payload ->> 'publish'), 200) COLLATE "C" = left(p_run::text || p_name, 200) AND j.payload ? 'publish'
+      AND j.revision > p_after AND j.kind = 'step' AND j.payload ->> 'publish' = p_name
+    ORDER BY j.revision DESC LIMIT 1);
+END $$;
+
+-- old_reply returns the journal entry with the reply to a request, or null. A busy chat can continue many times before
+-- the sender looks. So this searches 20 runs from the one that has received the request, until that run is archived.
+CREATE OR REPLACE FUNCTION leasehold.old_reply(p_task text, p_name text) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_since timestamptz;
+BEGIN
+  SELECT max((SELECT r.created_at FROM agent_runs r WHERE r.run_id = e.run_id)) INTO v_since FROM (
+    -- The conditions repeat the definition of run_events_reply_idx.
+    SELECT x.run_id, x.task_id, x.key FROM run_events x
+    WHERE left(x.task_id || ' ' || (x.data ->> 'reply_to'), 600) COLLATE "C" = left(p_task || ' ' || p_name, 600)
+      AND starts_with(x.data ->> 'reply_to', 'reply.') OFFSET 0) e
+  WHERE e.task_id = p_task AND e.key IS NOT NULL;  -- a fresh retry clears the keys, and its task answers again
+  RETURN (
+    SELECT entry
+    FROM (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task AND x.created_at >= v_since ORDER BY x.created_at LIMIT 20) r,
+         value_entry(r.run_id, p_name, 0) entry
+    WHERE entry IS NOT NULL ORDER BY r.created_at DESC LIMIT 1);
+END $$;
+
 -- published_value returns the active run of a task, and the unmasked journal entry with its latest value of a name.
--- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers 20 runs.
---
--- A client that waits passes what its last search has seen. While p_seen_run is active, the search covers only the
--- entries after p_seen_revision. Otherwise it goes back to that run, up to 1,000 runs, because a busy chat can continue
--- more than 20 times between two searches.
+-- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers
+-- 20 runs, and older replies. While p_seen_run is active, it covers only the entries after p_seen_revision.
 CREATE OR REPLACE FUNCTION leasehold.published_value(p_task text, p_name text, p_seen_run uuid, p_seen_revision bigint)
 RETURNS TABLE (run_id uuid, revision bigint, status text, entry jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -34,42 +63,31 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 DECLARE
   v_id     uuid;
   v_run    record;
-  v_limit  integer := 20;
   v_recent uuid[];
-  v_next   uuid[];  -- for each of v_recent, the id of its continuation
 BEGIN
   SELECT t.active_run_id, 0, t.purged_status INTO run_id, revision, status FROM agent_tasks t WHERE t.task_id = p_task;
   IF NOT FOUND THEN
     RETURN;
   END IF;
   v_id := run_id;
-  IF v_id <> p_seen_run THEN
-    SELECT greatest(v_limit, count(*)) INTO v_limit FROM (
-      SELECT FROM agent_runs x
-      WHERE x.task_id = p_task AND x.created_at >= (SELECT s.created_at FROM agent_runs s WHERE s.run_id = p_seen_run) LIMIT 1000) since;
-  END IF;
-  FOR i IN 1..v_limit LOOP
+  FOR i IN 1..20 LOOP
     SELECT x.status, x.revision, x.resumed_from, x.created_at INTO v_run FROM all_runs x WHERE x.run_id = v_id;
     EXIT WHEN NOT FOUND;
     IF i = 1 THEN
       status := v_run.status;
       revision := v_run.revision;
     END IF;
-    SELECT to_jsonb(j) INTO entry FROM (
-      SELECT x.run_id, x.revision, x.kind, x.payload, x.created_at FROM all_run_journal x) j
-    -- The first two conditions repeat the definition of run_journal_value_idx.
-    WHERE left(j.run_id::text || (j.payload ->> 'publish'), 200) COLLATE "C" = left(v_id::text || p_name, 200) AND j.payload ? 'publish'
-      AND j.revision > CASE WHEN i = 1 AND v_id = p_seen_run THEN p_seen_revision ELSE 0 END
-      AND j.kind = 'step' AND j.payload ->> 'publish' = p_name
-    ORDER BY j.revision DESC LIMIT 1;
-    EXIT WHEN FOUND OR run_id = p_seen_run;
-    IF v_recent IS NULL THEN
-      SELECT array_agg(r.run_id), array_agg(derived_run_id(r.run_id, p_task)) INTO v_recent, v_next FROM (
-        (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task ORDER BY x.created_at DESC LIMIT v_limit)
-        UNION ALL SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task
-        ORDER BY 2 DESC LIMIT v_limit) r;
+    entry := value_entry(v_id, p_name, CASE WHEN i = 1 AND v_id = p_seen_run THEN p_seen_revision ELSE 0 END);
+    EXIT WHEN entry IS NOT NULL OR run_id = p_seen_run;
+    v_recent := coalesce(v_recent, ARRAY(
+      SELECT r.run_id FROM (
+        (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task ORDER BY x.created_at DESC LIMIT 20)
+        UNION ALL SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task) r
+      ORDER BY r.created_at DESC LIMIT 20));
+    v_id := coalesce(v_run.resumed_from, (SELECT p.id FROM unnest(v_recent) p(id) WHERE derived_run_id(p.id, p_task) = v_id));
+    IF i = 20 THEN
+      entry := old_reply(p_task, p_name);
     END IF;
-    v_id := coalesce(v_run.resumed_from, v_recent[array_position(v_next, v_id)]);
   END LOOP;
   RETURN NEXT;
 END $$;
