@@ -17,7 +17,7 @@ var answerMeanings = map[string]string{
 	answerHappened: "The service has executed the call. It is recorded, and not sent.",
 	answerRefused:  "The service had refused the call. It fails, and its workflow goes on to its fallback or its undos.",
 	"send":         "Send the call with its idempotency key, so that the service ignores a repeat. Not for a call that it had refused.",
-	"stopped":      "The task had stopped before this: the service has neither this call nor a later one. All are sent without further questions.",
+	"stopped":      "The task had stopped before this: the service has neither this call nor a later one. All are sent, but an agent's other calls of the same reply still need answers.",
 	"checked":      "You have done what the question says. The task or tool leaves the recovery.",
 	"repeated": "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released. " +
 		"If a lost input comes again later, calls and undos without a lookup can be repeated.",
@@ -45,12 +45,12 @@ const lookForRefusals = "A refused call leaves no effect, so also look for its f
 var findingAdvice = map[string]string{
 	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,
-	"id not found": "The service has nothing under these ids. But older code, a model or a retry may have used another id, other arguments or another tool, " +
+	"id not found": "The service has nothing under these ids. But older code, a model, a retry or another order of signals may have used another id, other arguments or another tool, " +
 		"so look for each request at the service. " + lookForRefusals,
 	"has a key": "If the service had refused one of these calls, say so now, or it may take effect beside its fallback or after the task's undos. " +
 		"The others need no answer: they are sent with their idempotency keys once you confirm the inputs.",
 	"id found": "The service has an effect under each of these ids, and happened takes its result. " +
-		"First compare the requests if a model, a deploy or changed data may have made the workflow choose another.",
+		"First compare the requests if a model, a deploy, changed data or another order of signals may have made the workflow choose another.",
 	"found": "The service has these calls, but they need a second operator, or a result that the workflow can read. If the tool has a list, repeating failover recover may supply that.",
 	"other effect": "The service has an effect of the same task that no call accounts for. leasehold failover audit lists it. " +
 		"If it is this request, mark that operation succeeded with the effect's remote id. If it is this call's fallback, the call was refused.",
@@ -69,7 +69,7 @@ var findingAdvice = map[string]string{
 		"Answer once no client will repeat a call of that period. Such a repeat would then be sent.",
 	"still running": "These tasks poll, sleep or are held up, and have made no write for a minute. You can wait: their next write is held. " +
 		"Answer only for those that had made no further write in the lost period.",
-	"waiting": "These tasks have caught up to a wait. If one got its signal or approval in the lost period, repeat that first.",
+	"waiting": "These tasks have repeated their lost steps, and now wait. If one got its signal or approval in the lost period, repeat that first.",
 	"unrecorded effect": "The service has an effect of each task that no call accounts for. leasehold failover audit lists them. " +
 		"If it is an undo, cancel the task. Otherwise repeat the signal or retry that had led to it, or correct it at the service.",
 }
@@ -80,7 +80,8 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 	}
 	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
 		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
+		"Keep each task's signals in their order, and send it no new one before them. "+
 		"Before you cancel or retry a task, answer for the calls that it had made. "+
-		"One that the gate stops at a read catches up only after you confirm, so cancel it then.",
+		"A task that waits for a read-only tool shows its later calls only after you confirm, so cancel it then.",
 		textfmt.Timestamp(p.Since), textfmt.Timestamp(p.Until))
 }

@@ -299,3 +299,16 @@ func TestTaskWhoseUndoWasFoundDoesNotSucceed(t *testing.T) {
 		t.Errorf("after the answer the run is %s", status)
 	}
 }
+
+func TestKeyDoesNotCoverACallAfterSignalsThatMayHaveChangedOrder(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("cart")
+	b.startRecovery()
+	b.asSuperuser(`UPDATE leasehold.lost_history SET since = now() - interval '1 minute'`)
+	b.signal(h.lease.RunID, "add")
+	call := string(h.plan("ship", "pay", `{"class":"idempotency_key","retention_ms":3600000}`).ID)
+	b.wantQuestion(call, "no lookup: happened refused send stopped")
+	b.signal(h.lease.RunID, "add")
+	b.wantQuestion(call, "no lookup: happened refused stopped")
+}

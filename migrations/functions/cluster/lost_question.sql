@@ -17,6 +17,10 @@ BEGIN
   RETURN (NOT p.capabilities ? 'once_within_ms' OR l.released OR p.tool_name = ANY (l.cleared_tools)) AND (has_certain_id(p) OR (
     p.effect_version = 1 AND p.step_id !~ v_derived AND NOT undoes_uncertain_id(p)
     AND NOT EXISTS (SELECT FROM parent_edges(run_task(p.run_id)) e WHERE e.child ~ v_derived)
+    -- Signals may have come in another order. Each id then belongs to another signal's request.
+    AND NOT EXISTS (
+      SELECT FROM unnest(family_tasks(root_task(p.run_id))) AS t(id)
+      WHERE (SELECT count(*) FROM run_events e WHERE e.task_id = t.id AND e.child_run_id IS NULL AND e.created_at >= l.since) > 1)
     AND NOT EXISTS (
       SELECT FROM family_runs(root_task(p.run_id)) f, LATERAL (SELECT x.payload, x.created_at FROM run_journal x WHERE x.run_id = f.run_id OFFSET 0) j
       WHERE j.created_at >= l.since AND j.payload ->> 'role' = 'reply')));
