@@ -27,7 +27,9 @@ echo "$report"
 
 # The other modules are not shipped, so their findings are only listed.
 for module in $(.ci/modules.sh | tail -n +2); do
-	found=$(scan -C "$module" -scan module "$@" | advisories)
+	# The scan must start in a package, and the root of a module may have none.
+	package=$(go -C "$module" list -e -f '{{.Dir}}' ./... | sed -n 1p)
+	found=$(scan -C "${package:-$module}" -scan module "$@" | advisories)
 	# shellcheck disable=SC2086 # it joins the lines
 	echo "not shipped: $module:" ${found:-none}
 done
