@@ -2,6 +2,7 @@ package tracing_test
 
 import (
 	"context"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -58,10 +59,11 @@ func BenchmarkOff(b *testing.B) {
 func TestOneInSamplesAtConfiguredRate(t *testing.T) {
 	t.Parallel()
 	const runs = 20_000
+	random := rand.NewChaCha8([32]byte{}) // with a random seed, about one sample in 200 is outside the bounds
 	for _, n := range []int{1, 2, 10, 100} {
 		kept := 0
 		for range runs {
-			id, err := uuid.NewV7()
+			id, err := uuid.NewV7FromReader(random)
 			if err != nil {
 				t.Fatal(err)
 			}
