@@ -31,10 +31,7 @@ class StockChange(Base):
 
 @asynccontextmanager
 async def connect() -> AsyncIterator[None]:
-    engine = create_async_engine(
-        os.environ.get("SHOP_DATABASE", "sqlite+aiosqlite:///shop.db"),
-        pool_pre_ping=True,
-    )
+    engine = create_async_engine(os.environ.get("SHOP_DATABASE", "sqlite+aiosqlite:///shop.db"), pool_pre_ping=True)
     Session.configure(bind=engine)
     try:
         yield

@@ -35,24 +35,18 @@ class Receipt(BaseModel):
 @app.workflow
 async def checkout(run: leasehold.Run, order: Order) -> Receipt:
     await reserve(order)
-    cents = await run.do("price", read_price, order).retry(
-        attempts=5, backoff=1, timeout=10
-    )
+    cents = await run.do("price", read_price, order).retry(attempts=5, backoff=1, timeout=10)
     await run.publish("quote", "cents", cents)
     async with run.timeout("pay-by", timedelta(hours=1)):
         payment = await run.signal("payment", "authorized", str)
     await capture(payment, cents)
-    await ship(
-        order
-    )  # waits for approval; a denial fails the run, which refunds and releases
+    await ship(order)  # waits for approval; a denial fails the run, which refunds and releases
     return Receipt(payment=payment, cents=cents)
 
 
 @app.workflow
 async def stock_report(run: leasehold.Run) -> None:
-    await mail_stock(
-        await run.do("stock", read_stock).retry(attempts=5, backoff=1, timeout=10)
-    )
+    await mail_stock(await run.do("stock", read_stock).retry(attempts=5, backoff=1, timeout=10))
 
 
 async def read_price(order: Order) -> int:
@@ -62,10 +56,7 @@ async def read_price(order: Order) -> int:
 
 async def read_stock() -> dict[str, int]:
     async with Session() as session:
-        return {
-            product.sku: product.stock
-            for product in await session.scalars(select(Product))
-        }
+        return {product.sku: product.stock for product in await session.scalars(select(Product))}
 
 
 async def change_stock(sku: str, amount: int) -> None:
@@ -76,9 +67,7 @@ async def change_stock(sku: str, amount: int) -> None:
             return
         session.add(StockChange(key=key, sku=sku, amount=amount))
         stock = Product.stock + amount
-        change = (
-            update(Product).where(Product.sku == sku, stock >= 0).values(stock=stock)
-        )
+        change = update(Product).where(Product.sku == sku, stock >= 0).values(stock=stock)
         if not await session.scalar(change.returning(Product.sku)):
             raise leasehold.RejectedError(f"{sku} is out of stock")
 
@@ -107,10 +96,7 @@ async def refund(payment: str) -> None:
 
 @app.tool
 async def ship(order: Order) -> None:
-    await provider.send(
-        f"ship {order.quantity} {order.sku} to {order.address}",
-        key=leasehold.idempotency_key(),
-    )
+    await provider.send(f"ship {order.quantity} {order.sku} to {order.address}", key=leasehold.idempotency_key())
 
 
 @app.tool

@@ -33,12 +33,7 @@ api = FastAPI(lifespan=lifespan)
 async def refused(request: Request, error: ApiError) -> Response:
     if error.status not in (404, 409):
         raise error
-    return Response(
-        "Not found"
-        if error.status == 404
-        else "This conflicts with an earlier request",
-        error.status,
-    )
+    return Response("Not found" if error.status == 404 else "This conflicts with an earlier request", error.status)
 
 
 @api.exception_handler(TimedOutError)
@@ -61,10 +56,7 @@ async def place_order(id: UUID, order: Order) -> dict[str, int]:
 async def show_order(id: UUID) -> dict[str, str | Receipt | None]:
     task = client.handle(checkout, f"order-{id}")
     status = (await task.status())["status"]
-    return {
-        "status": status,
-        "receipt": await task.result() if status == "succeeded" else None,
-    }
+    return {"status": status, "receipt": await task.result() if status == "succeeded" else None}
 
 
 class Authorization(BaseModel):
@@ -72,12 +64,8 @@ class Authorization(BaseModel):
     payment: str
 
 
-async def check_signature(
-    request: Request, signature: Annotated[str, Header()]
-) -> None:
-    expected = hmac.new(
-        os.environ["WEBHOOK_SECRET"].encode(), await request.body(), "sha256"
-    ).hexdigest()
+async def check_signature(request: Request, signature: Annotated[str, Header()]) -> None:
+    expected = hmac.new(os.environ["WEBHOOK_SECRET"].encode(), await request.body(), "sha256").hexdigest()
     if not hmac.compare_digest(signature.encode(), expected.encode()):
         raise HTTPException(401)
 
@@ -86,9 +74,7 @@ async def check_signature(
 async def payment_authorized(event: Authorization) -> None:
     """The provider repeats an event until it gets a 2xx, so respond only once the signal is stored."""
     try:
-        await client.handle(checkout, f"order-{event.order}").signal(
-            "authorized", event.payment, key=event.payment
-        )
+        await client.handle(checkout, f"order-{event.order}").signal("authorized", event.payment, key=event.payment)
     except ApiError as error:
         if error.status == 404:
             raise HTTPException(503, "The order does not exist yet") from error
@@ -97,18 +83,11 @@ async def payment_authorized(event: Authorization) -> None:
             raise
 
 
-def check_staff(
-    request: Request, login: Annotated[HTTPBasicCredentials, Depends(HTTPBasic())]
-) -> str:
+def check_staff(request: Request, login: Annotated[HTTPBasicCredentials, Depends(HTTPBasic())]) -> str:
     """Replace this with your own login and CSRF protection."""
-    if not hmac.compare_digest(
-        login.password.encode(), os.environ["STAFF_PASSWORD"].encode()
-    ):
+    if not hmac.compare_digest(login.password.encode(), os.environ["STAFF_PASSWORD"].encode()):
         raise HTTPException(401, headers={"WWW-Authenticate": "Basic"})
-    if (
-        request.method == "POST"
-        and request.headers.get("Sec-Fetch-Site") != "same-origin"
-    ):
+    if request.method == "POST" and request.headers.get("Sec-Fetch-Site") != "same-origin":
         raise HTTPException(403)
     return login.username
 
@@ -121,9 +100,7 @@ async def list_shipments() -> str:
             continue  # it may have been sent before, as after a failover: an operator decides that in the console
         order = Order.model_validate(call["request"]["order"])
         # The form carries the digest, so the decision applies only to the request that this page shows.
-        shown = escape(
-            urlencode({"id": call["operation_id"], "digest": call["request_digest"]})
-        )
+        shown = escape(urlencode({"id": call["operation_id"], "digest": call["request_digest"]}))
         page += f"""<form method="post">{order.quantity} {escape(order.sku)} to {escape(order.address)}
             <button formaction="/staff/approve?{shown}">Approve</button>
             <button formaction="/staff/deny?{shown}">Deny</button></form>"""
@@ -132,10 +109,7 @@ async def list_shipments() -> str:
 
 @api.post("/staff/{decision}")
 async def decide(
-    decision: Literal["approve", "deny"],
-    id: str,
-    digest: str,
-    user: Annotated[str, Depends(check_staff)],
+    decision: Literal["approve", "deny"], id: str, digest: str, user: Annotated[str, Depends(check_staff)]
 ) -> Response:
     send = staff_client.approve if decision == "approve" else staff_client.deny
     await send(id, request_digest=digest, reason=f"{user}, on the staff page")

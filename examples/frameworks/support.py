@@ -36,20 +36,10 @@ def refund(customer: str, order: int) -> str:
 @app.workflow
 async def chat(run: leasehold.Run, state: Chat) -> None:
     request = await run.signal("message", "say", leasehold.Request[str])
-    provider = OpenAIProvider(
-        base_url=run.model_url("reply", "main"), api_key="unused", http_client=http
-    )
+    provider = OpenAIProvider(base_url=run.model_url("reply", "main"), api_key="unused", http_client=http)
     tools = [refund.for_model_with(customer=state.customer)]
-    agent = Agent(
-        OpenAIChatModel("main", provider=provider),
-        instructions="Help the customer.",
-        tools=tools,
-    )
-    history = [
-        message
-        for turn in state.turns
-        for message in ModelMessagesTypeAdapter.validate_json(turn)
-    ]
+    agent = Agent(OpenAIChatModel("main", provider=provider), instructions="Help the customer.", tools=tools)
+    history = [message for turn in state.turns for message in ModelMessagesTypeAdapter.validate_json(turn)]
     result = await agent.run(request.data, message_history=history)
     await run.publish("answer", request.reply_to, result.output)
     turns = [*state.turns, result.new_messages_json().decode()]

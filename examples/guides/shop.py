@@ -146,9 +146,7 @@ async def ship_when_paid(run: leasehold.Run, order_id: str) -> str:
 async def review(run: leasehold.Run, order_id: str) -> bool:
     try:
         async with run.timeout("limit", timedelta(days=2)):
-            return await run.signal(
-                "review", "decision", bool, question=f"Accept order {order_id}?"
-            )
+            return await run.signal("review", "decision", bool, question=f"Accept order {order_id}?")
     except leasehold.StepTimeoutError:
         return False
 
@@ -156,32 +154,19 @@ async def review(run: leasehold.Run, order_id: str) -> bool:
 @app.workflow
 async def remind(run: leasehold.Run, address: str) -> int:
     paid = await run.start(run.signal("payment", "paid", int))
-    if (
-        await run.first("race", paid, run.sleep("patience", timedelta(days=1)))
-        is not paid
-    ):
+    if await run.first("race", paid, run.sleep("patience", timedelta(days=1))) is not paid:
         await run.call("reminder", "mail", {"to": address})
     return await paid
 
 
 @app.workflow
 async def batch(run: leasehold.Run, orders: list[Order]) -> list[str]:
-    return await run.all(
-        *(
-            run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order)
-            for order in orders
-        )
-    )
+    return await run.all(*(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order) for order in orders))
 
 
 @app.workflow
 async def count_failures(run: leasehold.Run, orders: list[Order]) -> int:
-    children = [
-        await run.start(
-            run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order)
-        )
-        for order in orders
-    ]
+    children = [await run.start(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order)) for order in orders]
     failures = 0
     for child in children:
         try:

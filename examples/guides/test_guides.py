@@ -69,25 +69,16 @@ def test_agent_runs_as_a_child(env: Env, tmp_path: Path) -> None:
     class Echo(http.server.BaseHTTPRequestHandler):
         def do_POST(self) -> None:
             request = json.loads(self.rfile.read(int(self.headers["Content-Length"])))
-            message = {
-                "role": "assistant",
-                "content": request["messages"][-1]["content"],
-            }
+            message = {"role": "assistant", "content": request["messages"][-1]["content"]}
             self.send_response(200)
             self.send_header("Content-Type", "application/json")
             self.end_headers()
-            self.wfile.write(
-                json.dumps(
-                    {"choices": [{"message": message, "finish_reason": "stop"}]}
-                ).encode()
-            )
+            self.wfile.write(json.dumps({"choices": [{"message": message, "finish_reason": "stop"}]}).encode())
 
     with http.server.HTTPServer(("127.0.0.1", 0), Echo) as server:
         threading.Thread(target=server.serve_forever, daemon=True).start()
         config = tmp_path / "leasehold.yaml"
-        config.write_text(
-            f"models: [{{name: main, model: echo, base_url: 'http://127.0.0.1:{server.server_port}'}}]"
-        )
+        config.write_text(f"models: [{{name: main, model: echo, base_url: 'http://127.0.0.1:{server.server_port}'}}]")
         env.use(shop.app, config)
         result = env.start(shop.triage, "lost parcel").result()
         server.shutdown()
@@ -100,9 +91,7 @@ def test_status_is_published(env: Env) -> None:
 
 
 def test_unsent_charge_falls_back(env: Env, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(
-        shop, "charge", shop.charge.options(approval=True)
-    )  # keeps the call unsent
+    monkeypatch.setattr(shop, "charge", shop.charge.options(approval=True))  # keeps the call unsent
     assert env.start(shop.collect, ORDERS[0]).result() == "transfer-a"
     assert called(env) == ["transfer"]
 
@@ -113,9 +102,7 @@ def test_handled_rejection_is_refunded(env: Env) -> None:
 
 
 def test_repeat_gets_the_earlier_result(env: Env) -> None:
-    assert [env.start(shop.pay_invoice, "7").result() for _ in range(2)] == [
-        "transfer-7"
-    ] * 2
+    assert [env.start(shop.pay_invoice, "7").result() for _ in range(2)] == ["transfer-7"] * 2
     assert called(env) == ["transfer"]
 
 

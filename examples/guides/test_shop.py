@@ -3,18 +3,7 @@
 import leasehold
 import pytest
 from leasehold.testing import Env
-from shop import (
-    Order,
-    app,
-    cart,
-    charge,
-    checkout,
-    refund,
-    review,
-    ship,
-    ship_checked,
-    trial,
-)
+from shop import Order, app, cart, charge, checkout, refund, review, ship, ship_checked, trial
 
 
 @pytest.fixture
@@ -62,9 +51,7 @@ def test_signal(env: Env) -> None:
 
 
 def test_trial(env: Env) -> None:
-    env.use(
-        app, "leasehold.yaml", speed=5_000_000
-    )  # 14 days take a quarter of a second
+    env.use(app, "leasehold.yaml", speed=5_000_000)  # 14 days take a quarter of a second
     assert env.start(trial, Order("a", 1200)).result() == "payment-1"
 
 

@@ -12,12 +12,8 @@ set_tracing_disabled(True)
 
 async def main(url: str, token: str | None, prompt: str) -> None:
     headers = {"Authorization": f"Bearer {token}"} if token else {}
-    async with MCPServerStreamableHttp(
-        {"url": url, "headers": headers}, client_session_timeout_seconds=30
-    ) as tools:
-        agent = Agent(
-            name="Support", instructions="You handle refunds.", mcp_servers=[tools]
-        )
+    async with MCPServerStreamableHttp({"url": url, "headers": headers}, client_session_timeout_seconds=30) as tools:
+        agent = Agent(name="Support", instructions="You handle refunds.", mcp_servers=[tools])
         print((await Runner.run(agent, prompt)).final_output)
 
 

@@ -18,9 +18,7 @@ async def charge(order: Order) -> str:
     """Charge the customer's card, and return the payment's id."""
     if order.cents <= 0:
         raise leasehold.RejectedError("the amount must be positive")
-    return await provider.charge(
-        order.id, order.cents, reference=leasehold.idempotency_key()
-    )
+    return await provider.charge(order.id, order.cents, reference=leasehold.idempotency_key())
 
 
 @charge.lookup
