@@ -127,17 +127,26 @@ func TestCallToAToolThatIsDownIsWithdrawnAtOnce(t *testing.T) {
 func TestRetryOfAnAmendedCallNeedsApprovalAfterItsPurge(t *testing.T) {
 	t.Parallel()
 	const moved = `{"amount":900,"charge":"ch_2"}`
-	for _, isRepeat := range []bool{false, true} {
+	for _, c := range []struct{ isRepeat, undecided bool }{{}, {isRepeat: true}, {isRepeat: true, undecided: true}} {
 		s := setup(t)
 		request, effects := refund, []string{moved}
-		if isRepeat {
+		if c.isRepeat {
 			request, effects = after(s.until(s.call("pay_refund", refund), "succeeded").Receipt, refund), []string{refund, moved}
 		}
 		s.check(s.Operator.SetGate(t.Context(), "no_dispatch", operator))
+		// While the intent is locked, the reconciler cannot admit the repeat.
+		lock := must(s.Probe().Begin(t.Context()))(t)
+		t.Cleanup(func() { _ = lock.Rollback(t.Context()) })
+		s.Until("the intent's lock", func() (locked bool) {
+			const query = `SELECT bool_and(leasehold.lock_intent(tenant_id, tool_name, intent)) IS NOT FALSE FROM leasehold.operation_intents WHERE $1`
+			s.check(lock.QueryRow(t.Context(), query, c.undecided).Scan(&locked))
+			return locked
+		})
 		r := s.call("pay_refund", request)
 		s.untilOperations(strconv.Itoa(len(effects)))
 		op := s.operation(r)
 		must(s.Operator.AmendOperation(t.Context(), store.Amendment{OperationID: op.OperationID, Digest: op.Digest, Request: json.RawMessage(moved), Actor: operator}))(t)
+		s.check(lock.Rollback(t.Context()))
 		s.check(s.Operator.SetGate(t.Context(), "open", operator))
 		s.until(r, "succeeded")
 		s.untilEnded()

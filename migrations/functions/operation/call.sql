@@ -275,13 +275,13 @@ BEGIN
   IF existing IS NULL THEN
     next_task := v_prefix || lpad((coalesce(right(v_task, 9)::integer, 0) + 1)::text, 9, '0');
     follows := v_followed.operation_id;
-    -- A purged call that succeeded, but whose turns of this intent had no effect, was amended to another intent.
+    -- A purged call that succeeded, but had no effect under this intent, was amended to another intent.
     -- This request may be the one that the operator replaced, and nothing is left to compare it with.
     approval := (approval OR v_repeat = 'approve') IS TRUE OR EXISTS (
       SELECT FROM (SELECT x.active_run_id, x.purged_status FROM agent_tasks x
                    WHERE x.task_id BETWEEN v_prefix || '000000001' AND v_task ORDER BY x.task_id DESC LIMIT 1000) t
       WHERE t.purged_status = 'succeeded' AND (
-        SELECT bool_and(i.succeeded_at IS NULL) FILTER (WHERE i.intent = v_key.intent AND i.expires_at > now()) FROM operation_intents i
+        SELECT bool_and(i.succeeded_at IS NULL OR i.intent <> v_key.intent) FILTER (WHERE i.expires_at > now()) FROM operation_intents i
         WHERE i.operation_id > p_tenant || '/' || t.active_run_id || '/' AND i.operation_id < p_tenant || '/' || t.active_run_id || '0'));
   END IF;
 END $$;
