@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/jackc/pgx/v5"
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 )
 
 // After a tool's error, its service may still be working, so a resend waits for minutes. A stub has no service. A shorter
@@ -22,7 +22,7 @@ func (d *devSession) adaptToStubs(ctx context.Context) error {
 	if d.options.stubbedApp == "" || !d.options.ephemeral {
 		return nil
 	}
-	conn, err := pgx.Connect(ctx, d.cluster.DSN("migrator"))
+	conn, err := dbconn.Connect(ctx, d.cluster.DSN("migrator"))
 	if err == nil {
 		_, err = conn.Exec(ctx, stubbedWindowSQL)
 		err = errors.Join(err, conn.Close(ctx))
