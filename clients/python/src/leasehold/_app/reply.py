@@ -10,7 +10,7 @@ T = TypeVar("T")
 class Request(Generic[T]):
     """The data of a signal whose sender waits for a reply, as `TaskHandle.request` does.
 
-    Attributes:
+    Args:
         data: What the sender has passed.
         reply_to: The name under which to publish the reply. A signal without a valid one is never received.
 
