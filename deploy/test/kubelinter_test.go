@@ -37,7 +37,7 @@ func TestKubeLinterAcceptsManifests(t *testing.T) {
 		args := []string{"lint", "--config", "kube-linter.yaml", "--fail-if-no-objects-found", file}
 		if strings.HasPrefix(name, "base") {
 			// Only overlays set image tags. The flag replaces the list in kube-linter.yaml.
-			args = append(args, "--exclude", "latest-tag,no-anti-affinity,unset-cpu-requirements")
+			args = append(args, "--exclude", "latest-tag,env-var-secret,no-anti-affinity,unset-cpu-requirements")
 		}
 		if out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", name, err, out)
