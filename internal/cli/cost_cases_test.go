@@ -245,13 +245,13 @@ var growing = map[string]string{
 
 // unmeasured lists the commands and routes without a case, by reason.
 var unmeasured = map[string]string{
-	"does not query the ledger": `version, size, config print, config validate, config complete, keys new, keys rotate, keys seal, serve credentials,
+	"does not query the ledger": `version, size, config print, config validate, config complete, keys new, keys rotate, keys seal, serve credentials, serve secrets,
 		console hash-password, console new-token, console new-cookie-key,
 		tool entries, tool import, tool preview, completion bash, completion zsh, completion fish, completion powershell,
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,
 	"replays every live run":                    `run check`,
 	"starts a process":                          `dev, process, serve exec`,
-	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback, serve drop-logins`,
+	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback, serve drop-logins, serve setup`,
 	"processes the whole history, in batches":   `archive run, archive check, archive export, archive verify`,
 	"changes rows that it finds by key; TestActionsDoNotReadHistory measures most": `task create, task cancel, task say, run signal, run continue, queue pause, queue resume, tool pause, tool resume, tool dismiss,
 		schedule create, schedule pause, schedule resume, schedule delete, schedule update, schedule trigger,
@@ -269,5 +269,6 @@ var unmeasured = map[string]string{
 		POST /runs/{id}/cancel, POST /runs/{id}/continue, POST /runs/{id}/signal, POST /runs/{id}/message, POST /runs/{id}/reveal, POST /retry, POST /decide, POST /bulk/decide, POST /care,
 		POST /tools/pause, POST /tools/resume, POST /queues/pause, POST /queues/resume, POST /gate,
 		POST /schedules, POST /schedules/{name}/pause, POST /schedules/{name}/resume, POST /schedules/{name}/delete`,
-	"has the queries of its API route": `POST /bulk/{action}, POST /query`,
+	"has the queries of its API route":                        `POST /bulk/{action}, POST /query`,
+	"has the query of failover questions, and answers by key": `failover answer, GET /recovery/{id}, POST /recovery/{id}`,
 }

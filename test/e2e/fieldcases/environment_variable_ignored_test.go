@@ -61,7 +61,7 @@ func (s setting) nonDefault() (text, printed string) {
 		return "https://traces/${trace_id}", "https://traces/${trace_id}"
 	case s.Key == "console.public_url", s.Key == "console.oidc.issuer":
 		return "https://" + s.Key, "https://" + s.Key
-	case s.Key == "console.oidc.client_id", strings.HasSuffix(s.Key, "_claim"):
+	case s.Key == "console.oidc.client_id", s.Key == "database.login_suffix", strings.HasSuffix(s.Key, "_claim"):
 		return "x" + s.Key, "x" + s.Key
 	case s.Key == "data.kms_uri":
 		return "gcp-kms://key", "gcp-kms://key"

@@ -21,7 +21,7 @@ func TestThreeDispatchersKeepEachTenantWithinItsRate(t *testing.T) {
 	w.AddTool("mail", service, tools.ClassIdempotencyKey, nil)
 	w.Fleet("mail", tools.Fleet{TenantRate: rate})
 	w.AddTool("rare", lab.NewTool(t), tools.ClassIdempotencyKey, nil)
-	w.Fleet("rare", tools.Fleet{TenantRate: tools.Rate{PerSecond: 0.001}})
+	w.Fleet("rare", tools.Fleet{TenantRate: tools.Rate{PerSecond: 0.001, Burst: 1}})
 	for i, role := range []string{"worker", "reconciler", "dispatcher", "dispatcher", "dispatcher"} {
 		w.Start(role, lab.Named(fmt.Sprint(role, i))).Ready()
 	}
