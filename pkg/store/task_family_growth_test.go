@@ -106,3 +106,23 @@ func TestDoctorReadsTheEffectsOfACancelledRunOnce(t *testing.T) {
 		t.Errorf("the effects were read %s times", got)
 	}
 }
+
+func TestOldReplyCostsTheSameInALongChat(t *testing.T) {
+	t.Parallel()
+	pgtest.UseFresh(t)
+	wantGrowth(t, 30, 2, func(runs int) int {
+		b := setup(t)
+		h := b.runningAs("chat")
+		for i := range runs {
+			reply := fmt.Sprint("reply.", i)
+			request := store.Signal{TaskID: "chat", Name: "ask", Key: reply, Data: fmt.Appendf(nil, `{"reply_to": %q}`, reply)}
+			_, err := b.operator.SendSignal(b.ctx, request, sender)
+			b.noError(err)
+			h.must(store.WriteEvent, receiving(b.events(h, "ask")[0]))
+			h.record(store.WriteStep, "reply", fmt.Sprintf(`{"publish": %q}`, reply))
+			h = b.continued(h, "chat")
+		}
+		// The division fails if the reply is not found.
+		return b.buffers(`SELECT 1 / count(entry) FROM leasehold.published_value('chat', 'reply.0', NULL, 0)`)
+	})
+}
