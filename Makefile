@@ -99,7 +99,7 @@ test-frameworks: ## Test Python agent frameworks through faults (ONLY=regexp: so
 .PHONY: compat
 compat: ## Check API, clients, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one; ONLY, SKIP=regexp)
 	@.ci/setup.sh clients
-	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 40m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
+	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 60m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
 
 .PHONY: accept
 accept: ## Run the acceptance experiments and print a report

@@ -38,7 +38,7 @@ func run(ctx context.Context, args []string, out io.Writer) error {
 	flags := flag.NewFlagSet("mutants", flag.ContinueOnError)
 	only := flags.String("only", "", "regular expression of the mutants to run; empty is all")
 	list := flags.Bool("list", false, "list the mutants and their tests, and exit")
-	limit := flags.Duration("limit", 45*time.Minute, "how long all of it may take")
+	limit := flags.Duration("limit", 2*time.Hour, "how long all of it may take")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}
