@@ -6,6 +6,10 @@ import (
 	"time"
 )
 
+// RenewBatch is the most leases that a worker's renewal loop sends in one database call. The lease
+// timings that `leasehold size` recommends depend on it.
+const RenewBatch = 300
+
 // Sleep waits for d. It reports false if ctx ended first.
 func Sleep(ctx context.Context, d time.Duration) bool {
 	select {

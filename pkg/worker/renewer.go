@@ -13,12 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-const (
-	// renewBatch is the maximum number of leases per call.
-	renewBatch = 300
-	// renewGather is how long to collect the heartbeats that are due together.
-	renewGather = 5 * time.Millisecond
-)
+// renewGather is how long to collect the heartbeats that are due together.
+const renewGather = 5 * time.Millisecond
 
 // renewer renews the leases of all sessions in batches.
 //
@@ -99,7 +95,7 @@ func (r *renewer) run(ctx context.Context) {
 		if !loops.Sleep(ctx, renewGather) {
 			return
 		}
-		for due := range slices.Chunk(r.due(), renewBatch) {
+		for due := range slices.Chunk(r.due(), loops.RenewBatch) {
 			r.flush(ctx, due)
 		}
 	}

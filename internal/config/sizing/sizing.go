@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/loops"
 )
 
 // Load is the input of [Compute]. Durations are wall-clock times.
@@ -113,8 +115,6 @@ const (
 	sweep = 2 * time.Second
 	// renewalBytes is the most WAL that one batched renewal writes.
 	renewalBytes = 130
-	// renewBatch is the number of leases that a worker renews in one call.
-	renewBatch = 300
 	// ExtraConns counts a process's connections outside its pool: one for renewals, one for
 	// confirmations and two for LISTEN, of which one is used only while the other is replaced.
 	ExtraConns = 4
@@ -166,7 +166,7 @@ func (l Load) WithLargerWorkers() (Load, bool) {
 func leases(l Load) (Settings, error) {
 	var s Settings
 	// A heartbeat may wait for two rounds of its worker's renewals, which are made one batch at a time.
-	calls := max(timeoutFactor, 2*ceil(float64(l.Slots)/renewBatch))
+	calls := max(timeoutFactor, 2*ceil(float64(l.Slots)/loops.RenewBatch))
 	s.HeartbeatTimeout = up(max(time.Duration(calls)*l.DatabaseP99, 100*time.Millisecond))
 	s.TrustMargin = up(max(timeoutFactor*l.DatabaseP99, 500*time.Millisecond))
 	// After a worker dies, its lease expires and a sweep finds it. Another worker then acquires the
