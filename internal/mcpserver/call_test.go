@@ -287,7 +287,9 @@ func TestProtectedArgumentsAreNeitherStoredNorShown(t *testing.T) {
 
 func TestLargeResultIsShortened(t *testing.T) {
 	t.Parallel()
-	s := setup(t)
+	s := setupIdle(t, longWait)
+	s.startWorker()
+	s.startDispatcher()
 	r := s.until(s.call("lookup", `{"text":"`+strings.Repeat("é", 100_000)+`"}`), "succeeded")
 	s.expect(r, "succeeded", "[shortened from 2000")
 	if len(r.text) > 101_000 {

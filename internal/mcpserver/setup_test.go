@@ -94,6 +94,10 @@ func setup(t *testing.T) *scene {
 	return s
 }
 
+// longWait lets a request last 25 s. Tests of large arguments need it, because the wait also limits
+// the handling of a request, which takes seconds under the race detector.
+func longWait(o *mcpserver.Options) { o.Wait = 25 * time.Second }
+
 func setupIdle(t *testing.T, change func(*mcpserver.Options)) *scene {
 	t.Helper()
 	return setupWith(t, settings, change)
