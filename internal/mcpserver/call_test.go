@@ -287,7 +287,7 @@ func TestProtectedArgumentsAreNeitherStoredNorShown(t *testing.T) {
 
 func TestLargeResultIsShortened(t *testing.T) {
 	t.Parallel()
-	s := setupIdle(t, longWait)
+	s := setupIdle(t, allowForRaceDetector)
 	s.startWorker()
 	s.startDispatcher()
 	r := s.until(s.call("lookup", `{"text":"`+strings.Repeat("é", 100_000)+`"}`), "succeeded")

@@ -24,7 +24,7 @@ func imageOf(size int) string {
 func TestMediaFollowsTheReplyUnlessAPolicyHidesIt(t *testing.T) {
 	t.Parallel()
 	withPolicy := strings.Replace(settings, "name: lookup,", "name: lookup, data: {result: {/omitted: omit-from-logs, /encrypted/data: encrypt}},", 1)
-	scenes := map[int]*scene{1: setupIdle(t, longWait), 2: setupWith(t, withPolicy, longWait)}
+	scenes := map[int]*scene{1: setupIdle(t, allowForRaceDetector), 2: setupWith(t, withPolicy, allowForRaceDetector)}
 	for edition, s := range scenes {
 		s.setEdition(edition)
 		s.startWorker()

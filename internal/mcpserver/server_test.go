@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 
@@ -146,7 +147,7 @@ func TestEachTokenHasItsOwnRateLimit(t *testing.T) {
 
 func TestDisconnectEndsOnlyTheWait(t *testing.T) {
 	t.Parallel()
-	s := setupIdle(t, longWait)
+	s := setupIdle(t, func(o *mcpserver.Options) { o.Wait = 25 * time.Second })
 	session := s.connect("acme")
 	ctx, disconnect := context.WithCancel(t.Context())
 	ended := make(chan error, 1)

@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -94,9 +95,14 @@ func setup(t *testing.T) *scene {
 	return s
 }
 
-// longWait lets a request last 25 s. Tests of large arguments need it, because the wait also limits
-// the handling of a request, which takes seconds under the race detector.
-func longWait(o *mcpserver.Options) { o.Wait = 25 * time.Second }
+// allowForRaceDetector gives a request more time under the race detector, where handling a large
+// argument takes seconds. In other builds, the request must fit the default of four seconds.
+func allowForRaceDetector(o *mcpserver.Options) {
+	info, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		o.Wait = 25 * time.Second
+	}
+}
 
 func setupIdle(t *testing.T, change func(*mcpserver.Options)) *scene {
 	t.Helper()
