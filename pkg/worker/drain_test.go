@@ -10,12 +10,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
+// longDrain exceeds limit, so a test fails if its worker needs the drain timeout to stop. The worker
+// then still stops during the cleanup, which could not close the store otherwise.
+const longDrain = limit * 3 / 2
+
 func TestDrainReleasesWaitingRunWithoutUsingAnAttempt(t *testing.T) {
 	t.Parallel()
 	waits := map[string]workflow.Workflow{
 		"for an operation": calls(1),
 		"for a sleep": workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
-			return 1, r.Sleep(ctx, "nap", 4*time.Second)
+			return 1, r.Sleep(ctx, "nap", time.Hour)
 		}),
 	}
 	for name, wf := range waits {
@@ -23,7 +27,8 @@ func TestDrainReleasesWaitingRunWithoutUsingAnAttempt(t *testing.T) {
 			t.Parallel()
 			b := setup(t)
 			cfg := fast()
-			cfg.DrainTimeout = time.Hour
+			cfg.DrainTimeout = longDrain
+			cfg.ParkAfter = 2 * time.Hour // only the drain releases the run
 			run := b.create(t, store.NewTask{Workflow: "calls", MaxAttempts: 2})
 			for range 4 { // more rolling restarts than the run has attempts
 				w := b.start(t, cfg, b.open(t, "worker", 4), wf)
@@ -35,6 +40,7 @@ func TestDrainReleasesWaitingRunWithoutUsingAnAttempt(t *testing.T) {
 				}
 			}
 			b.serve(t, echo)
+			b.alter(t, endSleepsSQL)
 			b.start(t, cfg, b.open(t, "worker", 4), wf)
 			b.awaitStatus(t, run, protocol.RunSucceeded)
 		})
@@ -108,7 +114,7 @@ func TestRunCancelledDuringDrainIsNotRequeued(t *testing.T) {
 	b := setup(t)
 	h := newHeld()
 	cfg := fast()
-	cfg.DrainTimeout = time.Hour
+	cfg.DrainTimeout = longDrain
 	w := b.start(t, cfg, b.open(t, "worker", 4), h)
 	run := b.create(t, store.NewTask{Workflow: "held"})
 	<-h.began

@@ -68,16 +68,13 @@ func (s *shop) deploy(wf workflow.Workflow) {
 		s.worker.stop()
 		s.worker.wait(s.t)
 	}
-	s.exec(`UPDATE leasehold.run_queue SET available_at = now();
-		UPDATE leasehold.run_journal SET created_at = created_at - interval '1 day' WHERE payload ? 'sleep'`)
+	s.exec(endSleepsSQL)
 	s.worker = s.start(s.t, s.cfg, s.open(s.t, "worker", 2), wf, compensation.New())
 }
 
 func (s *shop) exec(sql string) {
 	s.t.Helper()
-	if _, err := s.admin.Exec(s.t.Context(), "SET LOCAL session_replication_role = replica;"+sql); err != nil {
-		s.t.Fatal(err)
-	}
+	s.alter(s.t, sql)
 }
 
 // shows waits until the operator's view of the run contains all the texts.

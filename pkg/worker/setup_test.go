@@ -52,6 +52,19 @@ func (b *bundle) open(t *testing.T, role string, conns int32) *store.Store {
 	return st
 }
 
+// alter executes SQL without the triggers that protect the tables.
+func (b *bundle) alter(t *testing.T, sql string) {
+	t.Helper()
+	if _, err := b.admin.Exec(t.Context(), "SET LOCAL session_replication_role = replica;"+sql); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// endSleepsSQL ends the sleeps of runs that no worker has in memory.
+const endSleepsSQL = `
+UPDATE leasehold.run_queue SET available_at = now();
+UPDATE leasehold.run_journal SET created_at = created_at - interval '1 day' WHERE payload ? 'sleep'`
+
 // fast returns a configuration with durations short enough for tests.
 func fast() worker.Config {
 	c := worker.DefaultConfig()
