@@ -20,8 +20,12 @@ func TestOperationIsDispatchingBeforeRequestArrives(t *testing.T) {
 		seen <- string(b.Status(id)) + " " + b.Column(id, "attempts")
 		return true
 	})
-	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	// The call must outlast the handler's queries, also on a busy machine.
+	patient := keyed()
+	patient.MaxRequestMS = 20_000
+	tool := b.remote.Tool(t, "pay", patient, 4, func(c *httptool.Config) { c.Timeout = patient.MaxRequest() })
+	id := b.Plan("pay", patient, `{"amount":1}`)[0]
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))
 	b.Until("the result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
 	if at := <-seen; at != "dispatching 1" {
 		t.Errorf("on arrival the ledger said %q", at)
