@@ -380,7 +380,7 @@ func TestWorkerWithAnotherDigestKeyWaitsUnderEdition2(t *testing.T) {
 			report := rules.Report{Role: "worker", Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentSealing: key}}}
 			worker := reporter{rules.On(b.worker.Pool()).NewProcess(key, report), b}
 			worker.again(time.Hour)
-			inForce, _ := worker.InForce(b.ctx)
+			inForce := worker.InForce(b.ctx)
 			if rule := inForce.Missing("pay", "request", worker.Own("pay")); (rule != "") != (edition == 2 && key == "new") {
 				t.Errorf("edition %d, %s key: it lacks %q", edition, key, rule)
 			}

@@ -16,14 +16,18 @@ type runRead struct {
 	err    error
 }
 
-// startRead starts to read runs.
+// startRead starts to read runs. It first loads the fleet's rules, so that no workflow code runs
+// before the worker knows which fields are secret.
 func (w *Worker) startRead(ctx context.Context, runs []store.Acquired) *runRead {
 	r := &runRead{done: make(chan struct{})}
 	go func() {
 		defer close(r.done)
 		call, cancel := context.WithTimeout(ctx, w.cfg.LeaseTTL)
 		defer cancel()
-		r.states, r.err = w.store.ReadRuns(call, runs)
+		r.err = w.store.rules.Load(call)
+		if r.err == nil {
+			r.states, r.err = w.store.ReadRuns(call, runs)
+		}
 	}()
 	return r
 }

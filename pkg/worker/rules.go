@@ -12,10 +12,7 @@ import (
 
 // missingRule returns a rule in force that this worker cannot apply to the tool's requests, or "".
 func (w *Worker) missingRule(tool string) string {
-	inForce, known := w.store.rules.InForce(w.alive)
-	if !known {
-		return "the rules could not be read"
-	}
+	inForce := w.store.rules.InForce(w.alive)
 	own := w.ownRules(tool, inForce.For(tool).Protected)
 	return inForce.Missing(tool, "request", own.With(w.adoptable(tool, inForce)...))
 }
@@ -42,9 +39,9 @@ func (e *execution) seal(tool, document, tenant string, request json.RawMessage,
 	if err != nil || as != nil {
 		return request, own, err
 	}
-	inForce, known := w.store.rules.InForce(w.alive)
+	inForce := w.store.rules.InForce(w.alive)
 	fields := rules.EncryptedPointers(w.adoptable(tool, inForce))
-	if !known || template && slices.ContainsFunc(fields, func(field string) bool { return enclosesReference(request, field) }) {
+	if template && slices.ContainsFunc(fields, func(field string) bool { return enclosesReference(request, field) }) {
 		s.unsealedTool.Store(&tool)
 		return request, own, nil
 	}

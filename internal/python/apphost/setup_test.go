@@ -51,6 +51,8 @@ type scene struct {
 type settings struct {
 	worker worker.Config
 	app    apphost.App
+	// sql is executed by a superuser.
+	sql string
 }
 
 // setup starts a scene. It also marks the test as parallel.
@@ -66,6 +68,9 @@ func setup(t *testing.T, changes ...func(*settings)) *scene {
 	set.app = apphost.App{Address: listener.Addr().String(), Token: func() (string, error) { return "secret", nil }}
 	for _, change := range changes {
 		change(&set)
+	}
+	if set.sql != "" {
+		s.Exec(set.sql)
 	}
 	double := workflow.Define("double", func(_ context.Context, _ *workflow.Run, n int) (int, error) {
 		if n < 0 {

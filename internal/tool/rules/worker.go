@@ -14,13 +14,22 @@ func (p *Process) Own(tool string) Tool {
 	return own
 }
 
-// InForce returns the rules in force. While the database is away, the last known ones count.
-// known is false if they were never read.
-func (p *Process) InForce(ctx context.Context) (inForce InForce, known bool) {
+// Load reads the rules in force, unless an earlier read has succeeded.
+func (p *Process) Load(ctx context.Context) error {
+	if p.db.inForce.last().Edition != 0 {
+		return nil
+	}
+	_, err := p.db.Recent(ctx)
+	return err
+}
+
+// InForce returns the rules in force. While the database is away, the last known ones count, so
+// call it only after Load has succeeded.
+func (p *Process) InForce(ctx context.Context) InForce {
 	ctx, stop := context.WithTimeout(ctx, reportTimeout)
 	defer stop()
-	inForce, _ = p.db.Recent(ctx)
-	return inForce, inForce.Edition != 0
+	inForce, _ := p.db.Recent(ctx)
+	return inForce
 }
 
 // FleetHas reports whether a running process may have the tool, any tool of that pattern, or the model.
@@ -37,8 +46,7 @@ func (p *Process) FleetHas(ctx context.Context, tool, model string) bool {
 // time: the keys came into force after it, or a rollout of them is under way. A request that lacks the key's field
 // then waits for an operator, instead of failing a task that was valid when it was submitted.
 func (p *Process) KeysAreNew(ctx context.Context, tool string, own Tool, created time.Time) bool {
-	all, _ := p.InForce(ctx)
-	inForce := all.For(tool)
+	inForce := p.InForce(ctx).For(tool)
 	if inForce.OnceWithinMS < own.OnceWithinMS || inForce.OnceWithinMS == 0 && inForce.IntentKey+inForce.ResourceKey == "" {
 		return false // the database lacks this worker's report, and would not guard the call
 	}
