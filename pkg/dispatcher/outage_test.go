@@ -68,9 +68,10 @@ func TestOperationIsNotSentTooCloseToClaimExpiry(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	cfg := fast()
-	cfg.ClaimTTL, cfg.Margin = 2500*time.Millisecond, 400*time.Millisecond
+	cfg.ClaimTTL, cfg.Margin = time.Minute, time.Minute-2100*time.Millisecond
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	// A request takes up to 2 s, so a pause of 100 ms already leaves too little time.
+	// A request takes up to 2 s, so a pause of 100 ms already leaves too little time. The wide margin is for
+	// storing the result.
 	ledgertest.Run(t, b.dispatcher(t, cfg, slowClaims{b.Dispatcher, 200 * time.Millisecond}, b.remote.Tool(t, "pay", keyed(), 4, nil)))
 	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	if s := b.Text(`SELECT basis FROM leasehold.operation_journal WHERE kind = 'result'`); s != "not_sent" || b.remote.Arrivals(id) != 0 {

@@ -41,12 +41,10 @@ func scripted(calls *atomic.Int32, errs ...error) function {
 	}
 }
 
-// startSenders runs a dispatcher and a reconciler whose usual claims last two seconds, and whose drains end at once.
+// startSenders runs a dispatcher and a reconciler whose usual claims are short, and whose drains end at once.
 func (b bundle) startSenders(t *testing.T, list ...tools.Tool) (stopDispatcher, stopReconciler func() error) {
 	t.Helper()
-	rc := fast()
-	rc.ClaimTTL = 2 * time.Second
-	rc.Margin = time.Second
+	rc := withShortClaims()
 	rc.DrainTimeout = time.Millisecond
 	rc.DrainGrace = 200 * time.Millisecond
 	dc := dispatcher.DefaultConfig()

@@ -26,7 +26,7 @@ func TestLongCallOutlastsTheUsualClaimAndADrain(t *testing.T) {
 				started.Store(true)
 				select {
 				case <-ctx.Done():
-				case <-time.After(3 * time.Second):
+				case <-time.After(shortClaim + time.Second):
 				}
 				return "done", ctx.Err()
 			}, nil)
@@ -46,7 +46,7 @@ func TestLongCallOutlastsTheUsualClaimAndADrain(t *testing.T) {
 			}
 			lengths := b.Text(`SELECT string_agg((o.last_send_until - (SELECT max(j.created_at) FROM leasehold.operation_journal j
 				WHERE j.operation_id = o.operation_id AND j.kind IN ('claim','resend')))::text, ' ' ORDER BY o.tool_name) FROM leasehold.tool_operations o`)
-			if lengths != "00:00:02 00:10:02" {
+			if lengths != "00:00:07 00:10:04" {
 				t.Errorf("the last claims of the two tools lasted %s", lengths)
 			}
 		})

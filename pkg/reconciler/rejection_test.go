@@ -58,7 +58,7 @@ func TestRejectedResendAndEmptyQueryDoNotProveAbsence(t *testing.T) {
 	id := b.unknownOperation(t, "pay", c, tools.Unknown, true)
 	b.remote.Before(respond(http.StatusBadRequest))
 	b.remote.Query(respond(http.StatusNotFound))
-	cfg := fast()
+	cfg := withShortClaims()
 	cfg.RetryCap = cfg.RetryBase
 	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "pay", c, 1, nil)))
 	b.finalOrFlagged(id)

@@ -37,9 +37,7 @@ func TestGrantIsRecoveredAfterLostReply(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
 	id := b.unknownOperation(t, "mail", c, tools.NotSent, false)
-	cfg := fast()
-	cfg.ClaimTTL = 10 * time.Second
-	ledgertest.Run(t, b.reconciler(t, cfg, &lostGrant{Store: b.Reconciler}, b.remote.Tool(t, "mail", c, 1, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), &lostGrant{Store: b.Reconciler}, b.remote.Tool(t, "mail", c, 1, nil)))
 	b.finalOrFlagged(id)
 	if b.Status(id) != protocol.OperationSucceeded || b.remote.Arrivals(id) != 1 {
 		t.Errorf("%s after %d requests", b.Status(id), b.remote.Arrivals(id))

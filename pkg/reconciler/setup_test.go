@@ -60,8 +60,17 @@ func fast() reconciler.Config {
 	cfg.Poll, cfg.SweepEvery, cfg.StatsEvery = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
 	cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, 400*time.Millisecond
 	cfg.PauseBase = 50 * time.Millisecond
-	cfg.ClaimTTL, cfg.Margin = 3*time.Second, 200*time.Millisecond
 	cfg.DrainTimeout, cfg.DrainGrace, cfg.FlushTimeout = 5*time.Second, time.Second, 3*time.Second
+	return cfg
+}
+
+// shortClaim is for tests that wait for the end of a claim or grant. It leaves a slow database some seconds
+// beyond the call's timeout and the margin. With less, calls are not sent, and tests count too many attempts.
+const shortClaim = 7 * time.Second
+
+func withShortClaims() reconciler.Config {
+	cfg := fast()
+	cfg.ClaimTTL = shortClaim
 	return cfg
 }
 
