@@ -87,7 +87,8 @@ in_folder() (cd "$1" && "${@:2}")
 case ${1:-} in
 quick) step "quick tests" testcluster -- go test "${flags[@]}" "${one_more_package[@]}" "${everything[@]}" ;;
 more) step "tag ci" added '' ci ;;
-race) step "race detector" testcluster -- "${race[@]}" "${flags[@]}" "${one_more_package[@]}" $(concurrent) ;;
+# The race detector keeps the cores busy, so one more package would only delay the others' queries.
+race) step "race detector" testcluster -- "${race[@]}" "${flags[@]}" $(concurrent) ;;
 rare | matrix)
 	export LEASEHOLD_TEST_FRESH=1
 	"$1"
