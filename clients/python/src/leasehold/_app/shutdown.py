@@ -69,11 +69,11 @@ def limit_cleanup() -> None:
 
 def _abort() -> None:
     try:
-        frames = sys._current_frames()
+        # Each frame is taken just before its use. Its thread still runs, and a generator that yields loses its callers.
         stacks = [
-            f"Thread {thread.name}:\n{''.join(traceback.format_stack(frames[thread.ident]))}"
+            f"Thread {thread.name}:\n{''.join(traceback.format_stack(frame))}"
             for thread in threading.enumerate()
-            if not thread.daemon and thread.ident in frames
+            if not thread.daemon and thread.ident and (frame := sys._current_frames().get(thread.ident))
         ]
         _log.error("the process exits although code is still running:\n%s", "".join(stacks))
     finally:
