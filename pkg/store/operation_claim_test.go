@@ -27,8 +27,11 @@ func TestAClaimTakesExactlyTheRowsItLockedUnderAnyPlan(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.running().planMany("pay", 500)
+	// A disabled plan type inflates costs past the JIT threshold, also for the test proxy's query during a login.
+	// Loading the JIT compiler from a cold disk can take longer than the connect timeout.
+	settings := []string{"enable_hashjoin", "enable_mergejoin", "enable_material", "enable_hashagg", "enable_sort", "jit"}
 	for _, role := range []string{"dispatcher", "worker", "reconciler"} {
-		for _, setting := range []string{"enable_hashjoin", "enable_mergejoin", "enable_material", "enable_hashagg", "enable_sort"} {
+		for _, setting := range settings {
 			b.asSuperuser(fmt.Sprintf(`ALTER ROLE test_%s IN DATABASE %s SET %s = off`, role, b.db.Name, setting))
 		}
 	}
