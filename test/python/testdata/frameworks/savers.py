@@ -22,7 +22,9 @@ class State(TypedDict):
 async def settle(run: Run, shared: bool) -> None:
     async def pay_all(state: State):
         for bill in state["bills"]:
-            await wire.for_model(run.task_id, bill)
+            # The second payment is rejected, which ends the run. for_model would return that as text, and
+            # the next repeated payment could then fail the fixture's teardown.
+            await wire(run.task_id, bill)
 
     builder = StateGraph(State).add_node(pay_all).add_edge(START, "pay_all")
     graph = builder.compile(checkpointer=shared_saver if shared else InMemorySaver())
