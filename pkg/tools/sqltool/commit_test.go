@@ -14,6 +14,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
+// shortTimeout is for a test that waits until a call has timed out at its COMMIT. On a busy machine,
+// the call must still have time to connect and run its statements first.
+const shortTimeout = 3 * time.Second
+
+func withShortTimeout(c *sqltool.Config) { c.Timeout = shortTimeout }
+
 // wire is a proxy between the tool and its database. It passes each packet that contains a COMMIT
 // to commit.
 func wire(t *testing.T, dsn string, commit func(client, server net.Conn, said []byte)) string {
@@ -148,7 +154,7 @@ func TestLateCommitHasNoEffect(t *testing.T) {
 			})
 			arrive := sync.OnceFunc(func() { close(ended) })
 			t.Cleanup(arrive) // must run before the proxy's cleanup, which waits for the blocked goroutine
-			made := toolAt(t, dsn, tt.statement, func(c *sqltool.Config) { c.Timeout = 500 * time.Millisecond })
+			made := toolAt(t, dsn, tt.statement, withShortTimeout)
 			mustBe(t, made.Call(t.Context(), request(one)), tt.want)
 			until(t, "the server has ended the transaction", func() bool {
 				return db.number(t, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()

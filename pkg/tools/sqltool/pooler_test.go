@@ -17,7 +17,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/tools"
-	"github.com/leasehold/leasehold/pkg/tools/sqltool"
 )
 
 // pooler is a PgBouncer in transaction mode in front of a database.
@@ -149,8 +148,7 @@ func TestCommitIsBoundedAndDurableThroughPooler(t *testing.T) {
 	})
 	arrive := sync.OnceFunc(func() { close(ended) })
 	t.Cleanup(arrive)
-	short := func(c *sqltool.Config) { c.Timeout = 500 * time.Millisecond }
-	mustBe(t, toolAt(t, dsn, debit, short).Call(t.Context(), request(one)), tools.Unknown)
+	mustBe(t, toolAt(t, dsn, debit, withShortTimeout).Call(t.Context(), request(one)), tools.Unknown)
 	until(t, "the server has ended the transaction", func() bool {
 		return db.number(t, `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()
 			AND pid <> pg_backend_pid() AND xact_start IS NOT NULL`) == 0
@@ -161,13 +159,13 @@ func TestCommitIsBoundedAndDurableThroughPooler(t *testing.T) {
 	case <-time.After(limit):
 		t.Fatal("never: the packet has arrived")
 	}
-	made := toolAt(t, p.dsn, debit, short)
+	made := toolAt(t, p.dsn, debit, withShortTimeout)
 	mustBe(t, made.Query(t.Context(), request(one)), tools.Absent)
-	mustBe(t, toolAt(t, p.dsn, `SELECT to_jsonb(true) FROM pg_sleep(60)`, short).Call(t.Context(), request(one)), tools.NotExecuted)
+	mustBe(t, toolAt(t, p.dsn, `SELECT to_jsonb(true) FROM pg_sleep(60)`, withShortTimeout).Call(t.Context(), request(one)), tools.NotExecuted)
 
 	mustBe(t, made.Call(t.Context(), request(one)), tools.Succeeded)
 	if n := db.number(t, `SELECT count(DISTINCT setting) FROM seen
-		WHERE value = CASE setting WHEN 'synchronous_commit' THEN 'on' ELSE '500' END`); n != 3 {
+		WHERE value = CASE setting WHEN 'synchronous_commit' THEN 'on' ELSE '`+fmt.Sprint(shortTimeout.Milliseconds())+`' END`); n != 3 {
 		t.Errorf("%d of the three settings held at the end of the transaction", n)
 	}
 	if n := db.number(t, `SELECT count(*) FROM pg_db_role_setting s JOIN pg_database d ON d.oid = setdatabase
