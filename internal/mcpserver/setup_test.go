@@ -10,7 +10,6 @@ import (
 	"net/http/httptest"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -21,6 +20,7 @@ import (
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/mcpserver"
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
@@ -98,8 +98,7 @@ func setup(t *testing.T) *scene {
 // allowForRaceDetector gives a request more time under the race detector, where handling a large
 // argument takes seconds. In other builds, the request must fit the default of four seconds.
 func allowForRaceDetector(o *mcpserver.Options) {
-	info, ok := debug.ReadBuildInfo()
-	if ok && slices.Contains(info.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if exectest.HasRaceDetector() {
 		o.Wait = 25 * time.Second
 	}
 }

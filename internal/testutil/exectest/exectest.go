@@ -1,4 +1,4 @@
-// Package exectest writes programs that a test then runs.
+// Package exectest writes programs that a test then runs, and tells how the test itself was built.
 package exectest
 
 import (

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
@@ -126,8 +127,14 @@ func (c convention) file(kind string) string {
 func (c convention) variant() string { return strings.TrimPrefix(c.name, c.preset) }
 
 func (c convention) suite() toolstest.Suite {
+	var patience time.Duration // the kit's default
+	if c.preset == "aws" && exectest.HasRaceDetector() {
+		// This preset searches each response with a regular expression. For the result of 1 MiB, that takes
+		// a tenth of a second in other builds, and several seconds here.
+		patience = 2 * time.Minute
+	}
 	return toolstest.Suite{
-		Body: []byte(c.body), Other: []byte(c.other), Evidence: true, Optional: toolstest.OptionalFaults(),
+		Body: []byte(c.body), Other: []byte(c.other), Evidence: true, Optional: toolstest.OptionalFaults(), Patience: patience,
 		Start: func(t testing.TB) (toolstest.Remote, tools.Tool) {
 			remote := toolstest.NewHTTP(t, withStates(c.dialect, c.preset))
 			if c.preset == "python" {
