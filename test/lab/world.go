@@ -415,6 +415,19 @@ func (w *World) Within(limit, pause time.Duration, what string, met func() bool)
 	within(w.T, limit, pause, what, met)
 }
 
+// UntilCount waits until a count has risen to want. It is for work that takes minutes on a busy machine:
+// it fails only if the count does not rise within [Limit].
+func (w *World) UntilCount(what string, want int, count func() int) {
+	w.T.Helper()
+	for n := count(); n < want; {
+		before := n
+		w.Within(Limit, 100*time.Millisecond, fmt.Sprintf("there are more than %d of %d %s", before, want, what), func() bool {
+			n = count()
+			return n > before
+		})
+	}
+}
+
 // Until is [World.Until] for a test that has no World.
 func Until(t T, what string, met func() bool) {
 	t.Helper()

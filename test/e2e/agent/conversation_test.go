@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -35,13 +34,10 @@ func (s *scene) send(m agent.UserMessage) {
 // untilParkedAfter waits until the conversation has made this many model calls and holds no lease.
 func (s *scene) untilParkedAfter(calls int) {
 	s.t.Helper()
-	// Each request has the whole history, so a long conversation needs minutes of CPU. Every hundred calls get their own limit.
-	for made := 100; made < calls; made += 100 {
-		s.Within(5*time.Minute, 100*time.Millisecond, fmt.Sprint(made, " model calls"), func() bool { return len(s.model.Requests()) >= made })
-	}
-	s.Within(5*time.Minute, 100*time.Millisecond, fmt.Sprint("the conversation to park after ", calls, " model calls"), func() bool {
+	s.UntilCount("model calls", calls, func() int { return len(s.model.Requests()) })
+	s.Until("the conversation parks", func() bool {
 		run := s.Run(s.ActiveRun("refund"))
-		return len(s.model.Requests()) >= calls && run.Status == string(protocol.RunRunning) && run.Owner == ""
+		return run.Status == string(protocol.RunRunning) && run.Owner == ""
 	})
 }
 

@@ -35,7 +35,7 @@ func TestIdleTasksMakeOneQuestionAndAWrongConfirmationRepeatsNoCallWithALookup(t
 			return tr.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE status = 'succeeded'`) == signalled
 		})
 	}
-	tr.Until("the tasks wait", func() bool { return tr.Number(`SELECT count(*) FROM leasehold.run_waits`) == idle })
+	tr.UntilCount("waiting tasks", idle, func() int { return int(tr.Number(`SELECT count(*) FROM leasehold.run_waits`)) })
 	tr.takeBackup()
 	signal()
 	tr.loseHistory(false)
