@@ -1,5 +1,6 @@
 """A user's tests with the pytest fixture, which must expose a saver that outlives an execution."""
 
+import asyncio
 import operator
 from typing import Annotated, TypedDict
 
@@ -24,7 +25,7 @@ async def settle(run: Run, shared: bool) -> None:
         for bill in state["bills"]:
             # The second payment is rejected, which ends the run. for_model would return that as text, and
             # the next repeated payment could then fail the fixture's teardown.
-            await wire(run.task_id, bill)
+            await asyncio.to_thread(wire, run.task_id, bill)
 
     builder = StateGraph(State).add_node(pay_all).add_edge(START, "pay_all")
     graph = builder.compile(checkpointer=shared_saver if shared else InMemorySaver())
