@@ -30,7 +30,8 @@ func (s *site) installChart() {
 	statements := doctest.Blocks(doctest.Read(s.t, repository(s.t)+"/docs/operations/production.md"), "sql")[0]
 	sql(s.t, server, "postgres", strings.Split(strings.TrimSpace(strings.ReplaceAll(statements, "DATABASE shop", "DATABASE leasehold")), "\n")...)
 	s.db.servers = append(s.db.servers, server)
-	image, _, _ := strings.Cut(s.run(strings.TrimSpace(s.next("Prepare an image and a database"))+" | grep /leasehold:"), "@")
+	// The output also has other images, and Go's messages if it had to download a module.
+	image := regexp.MustCompile(`\S+/leasehold:[^@\s]+`).FindString(s.run(s.next("Prepare an image and a database")))
 	cli, _, err := s.node.pull(image)
 	if err != nil {
 		s.t.Fatal(err)
