@@ -3,6 +3,7 @@ package slips_test
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"math"
 	"strings"
 	"sync/atomic"
@@ -19,12 +20,20 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
-// quickRounds shortens the wait for a proof of absence, and for a resend.
+// quickResends shortens the wait for a resend.
+func quickResends() map[string]string {
+	return map[string]string{"reconciler.interval": "200ms", "reconciler.backoff_base": "200ms", "reconciler.backoff_cap": "1s"}
+}
+
+// quickRounds also shortens the wait for a proof of absence. On a busy machine, its short claims
+// can leave a first attempt unsent.
 func quickRounds() map[string]string {
-	return map[string]string{
-		"dispatcher.claim_ttl": "4s", "dispatcher.send_margin": "500ms", "dispatcher.drain_timeout": "2s", "reconciler.drain_timeout": "2s",
-		"reconciler.claim_ttl": "4s", "reconciler.interval": "200ms", "reconciler.backoff_base": "200ms", "reconciler.backoff_cap": "1s",
-	}
+	settings := quickResends()
+	maps.Copy(settings, map[string]string{
+		"dispatcher.claim_ttl": "4s", "dispatcher.send_margin": "500ms", "dispatcher.drain_timeout": "2s",
+		"reconciler.claim_ttl": "4s", "reconciler.drain_timeout": "2s",
+	})
+	return settings
 }
 
 // afterCharge returns a program whose workflow "order" charges, with an undo if its input is true, and then calls next.
@@ -153,7 +162,7 @@ func TestNewFieldWaitsForASenderOfItsRelease(t *testing.T) {
 	w := labtest.New(t, &programs)
 	// An old worker runs the undo, so only the signature from its registration can protect it.
 	s.start(t, w, next, map[string]string{"worker.workflows": "order"}, runner.RoleWorker)
-	stopOld := s.start(t, w, runner.Program{Workflows: runner.Builtins().Workflows, Tools: s.tools()}, quickRounds())
+	stopOld := s.start(t, w, runner.Program{Workflows: runner.Builtins().Workflows, Tools: s.tools()}, quickResends())
 	call := w.Submit(store.NewTask{TaskID: "call", Tenant: "acme", Workflow: "order", Input: json.RawMessage("true")})
 	submit(w, "undo", "false")
 	w.UntilRun(w.Submit(store.NewTask{TaskID: "mistake", Input: lab.Plan(lab.Step{ID: "a", Tool: "ship", Request: map[string]bool{"Gifts": true}})}), protocol.RunFailed)
@@ -167,7 +176,7 @@ func TestNewFieldWaitsForASenderOfItsRelease(t *testing.T) {
 		t.Errorf("the tool was paused:\n%s", s.logged())
 	}
 	stopOld()
-	s.start(t, w, next, quickRounds())
+	s.start(t, w, next, quickResends())
 	w.Until("all runs end", func() bool {
 		return w.Number(`SELECT count(*) FROM leasehold.agent_runs WHERE finished_at IS NULL`) == 0
 	})
