@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"github.com/leasehold/leasehold/internal/testutil/exectest"
 )
 
 // Programs builds the programs of this module on first use. They are built with the race detector
@@ -85,7 +87,7 @@ func (p *Programs) build(ctx context.Context, name string) error {
 		to += name // the default name would come from the module path
 	}
 	// Linking dominates the build, and debug information dominates linking.
-	_, err = goCommand(ctx, dir, raceDetector && !p.Fast, "build", append([]string{"-ldflags=-w", "-o", to}, folders...)...)
+	_, err = goCommand(ctx, dir, exectest.HasRaceDetector() && !p.Fast, "build", append([]string{"-ldflags=-w", "-o", to}, folders...)...)
 	if err != nil {
 		err = fmt.Errorf("build %v: %w", names, err)
 	}
@@ -124,7 +126,7 @@ func (p *Programs) dir() string {
 	switch {
 	case p.Dir != "":
 		return p.Dir
-	case raceDetector && !p.Fast:
+	case exectest.HasRaceDetector() && !p.Fast:
 		return filepath.Join(p.Root, "bin", "test-race")
 	}
 	return filepath.Join(p.Root, "bin", "test")
