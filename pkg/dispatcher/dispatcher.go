@@ -90,6 +90,9 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 	helpers.Go(func() { d.listen(ctx, store.ChannelOperations, d.operationListener()) })
 	helpers.Go(func() { d.election.Run(ctx, d.store.db, d.listen) })
 	helpers.Go(func() { d.reportBottlenecks(ctx) })
+	if d.store.db != nil {
+		helpers.Go(func() { d.watchPauses(ctx) })
+	}
 	if d.store.annotations != nil {
 		for pattern, server := range d.trustedServers() {
 			helpers.Go(func() { d.watchAnnotations(ctx, pattern, server) })

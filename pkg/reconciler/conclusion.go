@@ -20,7 +20,11 @@ const (
 	attentionReadBug    = "the tool has a bug; the read is resent until that is fixed"
 	attentionWriteBug   = "the tool has a bug, and a query found no effect; fix the tool, and resend the call"
 	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
+	attentionEndlessJob = "the job has been in progress for over a day; it is still being polled"
 )
+
+// longestJob is the age at which an accepted job enters the inbox.
+const longestJob = 24 * time.Hour
 
 // Values of an operation's resolved_by column.
 const (
@@ -132,7 +136,12 @@ func (rd round) postpone(f tools.Facts, s tools.Step, reply sending.Verdict, lef
 	}
 	// After many rounds, s.Attention puts the operation in the inbox. The rounds continue.
 	c.RemoteID, c.NextAttempt, c.Attention = reply.RemoteID, left, s.Attention
-	c.Evidence = roundRecord{Reason: s.Reason, Asked: reply.Kind, Answer: reply.Evidence, EarlyQuery: isEarlyQuery(f)}.encode()
+	if reply.Accepted && rd.op.SinceSend > longestJob {
+		c.Attention = attentionEndlessJob
+	}
+	c.Evidence = roundRecord{
+		Reason: s.Reason, Asked: reply.Kind, Answer: reply.Evidence, EarlyQuery: isEarlyQuery(f), AnsweredPoll: isAnsweredPoll(f),
+	}.encode()
 	return c
 }
 
@@ -177,6 +186,8 @@ type roundRecord struct {
 	Answer json.RawMessage `json:"answer,omitempty"`
 	// EarlyQuery tells the SQL function write_resolutions not to count the round.
 	EarlyQuery bool `json:"early_query,omitempty"`
+	// AnsweredPoll tells it to count from zero again.
+	AnsweredPoll bool `json:"answered_poll,omitempty"`
 }
 
 func (r roundRecord) encode() json.RawMessage {

@@ -16,6 +16,9 @@ const earlyQueryGap = 30 * time.Second
 // number of rounds, which the ledger stores. took is the duration of this round's query.
 func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Duration) time.Duration {
 	switch {
+	case isAnsweredPoll(f):
+		// The end of a job is noticed within a tenth of its duration. s.Wait has the service's own delay.
+		return max(min(rd.op.SinceSend/10, r.cfg.RetryCap), s.Wait, r.firstBackoff())
 	case isEarlyQuery(f):
 		// The effect may appear at any moment, and finding it needs no wait. These rounds are not counted, so the
 		// backoff grows with the attempt's age. It never postpones the first query that can prove absence.
@@ -28,6 +31,9 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Dura
 	}
 	return max(s.Wait, r.backoff(rd))
 }
+
+// isAnsweredPoll reports whether the round ended with the service's word that it is still working on the request.
+func isAnsweredPoll(f tools.Facts) bool { return f.Asked == tools.InProgress && f.Cancelled == "" }
 
 // windowLeft returns how long after the start of the round a query can still miss the effect.
 func windowLeft(f tools.Facts) time.Duration { return max(f.SettleLeft, f.ResendAfter) }

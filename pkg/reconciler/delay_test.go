@@ -26,6 +26,11 @@ func TestDelayAfterAQueryWithoutAnOutcome(t *testing.T) {
 		"it ended during the query":   {tools.Facts{Asked: tools.Absent, SettleLeft: second}, hour, second / 2, second},
 		"the query has a Retry-After": {tools.Facts{Asked: tools.NotExecuted, SettleLeft: minute, RetryAfter: hour}, 0, hour, hour},
 		"absence proves nothing":      {tools.Facts{Asked: tools.Absent}, 0, 150 * second, 5 * minute},
+		"a job has just begun":        {tools.Facts{Asked: tools.InProgress}, 0, second / 2, second},
+		"its service names a delay":   {tools.Facts{Asked: tools.InProgress, RetryAfter: 5 * second}, 20 * second, 5 * second, 5 * second},
+		"it began minutes ago":        {tools.Facts{Asked: tools.InProgress, RetryAfter: 5 * second}, 5 * minute, 30 * second, 30 * second},
+		"it began hours ago":          {tools.Facts{Asked: tools.InProgress}, 2 * hour, 5 * minute, 5 * minute},
+		"its poll failed":             {tools.Facts{Basis: tools.InProgress, Asked: tools.Unknown}, minute, 150 * second, 5 * minute},
 		"a later query failed":        {tools.Facts{Asked: tools.Unknown, RetryAfter: second}, 0, 150 * second, 5 * minute},
 	} {
 		rd := round{op: store.Doubt{Rounds: 10, SinceSend: c.age, UnknownSince: 2 * hour}}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -29,13 +30,17 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 	v := r.callTool(ctx, "resend", rd, request, r.grantDeadline(rd, granted), sending.Call)
 	r.hooks.Resent(rd.group, string(v.Kind), v.Took, tracing.Kept(ctx))
 	left := r.pauser.Observe(ctx, rd.group, v, began)
+	if v.Kind == tools.Succeeded || v.Kind == tools.InProgress {
+		r.endProbing(ctx, claim)
+	}
 	v = sending.RejectExhaustedRead(ctx, r.store.db, r.cfg.StoreTimeout, rd.tool, claim.OperationID, v)
 	r.log.InfoContext(ctx, "operation was sent again",
 		"operation_id", claim.OperationID, "run_id", rd.op.RunID, "owner", claim.Owner, "revision", claim.Revision,
 		"tool", rd.op.Tool, "attempt", request.Attempt, "kind", v.Kind, "detail", v.Detail)
 
 	delay := r.backoff(rd)
-	if rd.op.Authorized { // the backoff grew while the operation waited for its operator
+	// The backoff grew while the operation waited for its operator, or for a service that has now started the job.
+	if rd.op.Authorized || v.Kind == tools.InProgress && (rd.capabilities.Query || rd.capabilities.Polls) {
 		delay = r.firstBackoff()
 	}
 	// A rejection is proposed as a failure. If it does not cover the earlier
@@ -48,6 +53,18 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 		c.Attention = attentionReadBug
 	}
 	return c, true
+}
+
+// endProbing tells the dispatchers that a tool has accepted a resend. If that fails, their own probes find it out.
+func (r *Reconciler) endProbing(ctx context.Context, grant protocol.Claim) {
+	if r.store.db == nil {
+		return
+	}
+	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
+	defer stop()
+	if err := dbquery.EndProbing(ctx, r.store.db, grant); err != nil {
+		r.log.InfoContext(ctx, "failed to end the probing of a tool", "operation_id", grant.OperationID, "error", err)
+	}
 }
 
 // grantFunc is a store method that grants a resend or a cancellation.

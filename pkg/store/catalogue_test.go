@@ -254,6 +254,8 @@ var withoutLease = map[string]string{
 	"survey_runs":               "reads why runs wait, without their documents",
 	"pause_tenant":              "as pause_tool",
 	"suspect_queue":             "as pause_tool",
+	"end_probing":               "as pause_tool",
+	"responding_tools":          "reads which pauses have ended",
 	"retention_candidates":      "reads run ids, and records where there are none",
 	"archive_runs":              "as archive_tasks",
 	"purge_runs":                "deletes only final work past its retention, and keeps what stops a repeat, audited",
@@ -327,6 +329,7 @@ var withoutGate = map[string]string{
 	"receive_callback":        "the remote will not repeat its callback",
 	"pause_tenant":            "as pause_tool",
 	"suspect_queue":           "as pause_tool",
+	"end_probing":             "as pause_tool",
 	"pause_tool":              "records a Retry-After or a refused connection",
 	"hold_tool":               "lets an operator pause a tool before opening the gate",
 	"pause_queue":             "lets an operator pause a queue before opening the gate",
@@ -341,6 +344,7 @@ var mayBeLost = map[string]string{
 	"mark_drained":  "without it, a switchover is only treated as possibly lossy",
 	"pause_tenant":  "as pause_tool",
 	"suspect_queue": "as pause_tool",
+	"end_probing":   "the next probe shows the same",
 	"pause_tool":    "a tool that still cannot be reached is paused again by the next call",
 }
 

@@ -147,7 +147,7 @@ type Doubt struct {
 	// Late is a trusted, definite response that arrived outside a live claim.
 	Late *LateAnswer
 	// Rounds counts how often a reconciler has claimed the operation, except for queries that
-	// found no outcome while the effect could still appear.
+	// found no outcome while the effect could still appear. A poll that finds it in progress restarts the count.
 	Rounds int
 }
 

@@ -70,6 +70,9 @@ type Outcome struct {
 	// PauseByTenant reports that the call depended on its tenant, as with a credential for each. It has the
 	// effect of [Tool.PauseByTenant] for this call.
 	PauseByTenant bool
+	// Accepted adds to [InProgress] that the service has started a job, which can outlast [Capabilities.MaxRequestMS].
+	// From then on, a query that finds nothing proves nothing, even with [Capabilities.AbsenceIsProof].
+	Accepted bool
 }
 
 // Ending says how a call ended without a verdict.

@@ -201,3 +201,14 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   SELECT EXISTS (SELECT FROM operation_journal e
                  WHERE e.operation_id = p_id AND e.entry > 0 AND e.trusted AND e.to_status = 'succeeded')
 $$;
+
+-- seen_accepted reports whether a call or a query has said that the service has started a job (tools.Outcome.Accepted).
+-- A reconciler's round has the evidence of its query under "answer".
+CREATE OR REPLACE FUNCTION leasehold.seen_accepted(p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM operation_journal e
+    WHERE e.operation_id = p_id AND e.basis = 'in_progress'
+      AND (e.evidence @> '{"accepted":true}' OR e.evidence @> '{"asked":"in_progress","answer":{"accepted":true}}'));
+END $$;

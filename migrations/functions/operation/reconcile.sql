@@ -216,7 +216,10 @@ BEGIN
       resolved_by = CASE r.status WHEN 'unknown' THEN NULL ELSE r.resolved_by END,
       reconcile_owner = NULL, reconcile_until = NULL,
       -- Many rounds put an operation in the inbox. One does not count if its query came while the effect could still appear.
-      rounds = CASE WHEN r.evidence @> '{"early_query":true}' THEN o.rounds - 1 ELSE o.rounds END,
+      -- A poll that finds the job in progress restarts the count, or the occasional failed polls of a long job would add up.
+      rounds = CASE WHEN r.evidence @> '{"answered_poll":true}' THEN 0
+                    WHEN r.evidence @> '{"early_query":true}' THEN o.rounds - 1
+                    ELSE o.rounds END,
       -- The reconciler cannot tell that this refusal of the send fence needs an operator.
       attention = CASE r.status WHEN 'unknown' THEN coalesce((SELECT missed_guard(o, t.required) FROM rules_of(o.tool_name) t), r.attention) END,
       next_attempt_at = CASE

@@ -73,12 +73,14 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit
 $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND s.differs); END $$;
 
 -- reliable_capabilities is what the last reconciler of p may rely on. One with another contract can only find the effect.
+-- A job that the service has accepted can show its effect at any later time, so its absence is no proof.
 CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE WHEN sender_differs(p.operation_id)
     THEN p.capabilities - '{read_only,retention_ms,absence_is_proof,rejects_mismatch,key_checked_first}'::text[]
          || jsonb_build_object('class', CASE WHEN p.capabilities @> '{"query":true}' THEN 'operation_query' ELSE 'none' END)
     ELSE p.capabilities - CASE WHEN query_differs(p.operation_id) OR NOT last_promises(p) ? 'absence_is_proof' THEN 'absence_is_proof' ELSE '' END
+                        - CASE WHEN seen_accepted(p.operation_id) THEN 'absence_is_proof' ELSE '' END
                         - CASE WHEN NOT last_promises(p) ? 'attempts' THEN 'attempts' ELSE '' END
                         - CASE WHEN NOT last_promises(p) ? 'key_checked_first' THEN 'key_checked_first' ELSE '' END END
 $$;

@@ -117,3 +117,33 @@ BEGIN
         updated_at = clock_timestamp();
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tool TO leasehold_dispatcher, leasehold_reconciler;
+
+-- end_probing notes that a tool has accepted the resend that was granted at p_revision. Like a successful probe, that
+-- shows that the tool is back. A pause that lasted beyond the grant is newer than the resend, and stays.
+CREATE OR REPLACE FUNCTION leasehold.end_probing(p_id text, p_revision bigint) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '500ms'
+SET enable_seqscan = off AS $$
+DECLARE
+  v_tenant  text := split_part(p_id, '/', 1);
+  v_tool    text := (SELECT o.tool_name FROM tool_operations o WHERE o.operation_id = p_id);
+  v_granted timestamptz := (SELECT j.created_at FROM operation_journal j
+                            WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry = 0 AND j.kind = 'resend');
+BEGIN
+  IF (paused_until(v_tool, v_tenant) <= v_granted) IS NOT TRUE THEN
+    RETURN;
+  END IF;
+  -- The oldest calls of a queue with suspects may still be bad requests, so it goes on with its newest (suspect.sql).
+  UPDATE tenant_pauses s SET responds = true, probe_id = NULL
+  WHERE s.tenant_id IN ('', v_tenant) AND s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted
+    AND s.newest_turns IS NOT NULL AND NOT s.responds;
+  DELETE FROM tenant_pauses s
+  WHERE s.tenant_id = v_tenant AND s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted AND s.newest_turns IS NULL;
+  DELETE FROM tool_state s WHERE s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.end_probing TO leasehold_reconciler;
+
+-- responding_tools returns those of the caller's paused tools whose pause end_probing has removed.
+CREATE OR REPLACE FUNCTION leasehold.responding_tools(p_paused text[]) RETURNS SETOF text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT t.name FROM unnest(p_paused) AS t(name) WHERE NOT EXISTS (SELECT FROM tool_state s WHERE s.tool_name = t.name) $$;
+GRANT EXECUTE ON FUNCTION leasehold.responding_tools TO leasehold_dispatcher;

@@ -1,6 +1,6 @@
 // Package rejection reads how a tool or a model refuses a request: by the Retry-After header, or by the errors
-// with which a Go function says that the request had no effect. Function tools and the stubs of workflowtest
-// read those errors in the same way.
+// with which a Go function says that the request has had no effect, or has not finished. Function tools and the stubs of
+// workflowtest read those errors in the same way.
 package rejection
 
 import (
@@ -18,9 +18,19 @@ func (e Error) Error() string { return string(e) }
 type NotExecuted struct {
 	Reason string
 	After  time.Duration
+	// Busy is set if the reason concerns only this request, so the tool's other calls may go on.
+	Busy bool
 }
 
 func (e NotExecuted) Error() string { return e.Reason }
+
+// InProgress says that the service has accepted a request, and should be polled after a delay.
+type InProgress struct {
+	RemoteID string
+	After    time.Duration
+}
+
+func (InProgress) Error() string { return "the service accepted the request and has not finished" }
 
 // Is reports whether err is or wraps an [Error].
 func Is(err error) bool {

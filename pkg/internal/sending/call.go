@@ -87,10 +87,10 @@ func invoke(
 		return o
 	})
 	took := time.Since(began)
-	var facts attemptFacts
+	facts := attemptFacts{Accepted: outcome.Accepted}
 	if kind == forCall {
 		checkEnding(ctx, &outcome, tool, took)
-		facts = attemptFacts{Ended: outcome.Ended, Window: windowOf(outcome, tool, d, took)}
+		facts.Ended, facts.Window = outcome.Ended, windowOf(outcome, tool, d, took)
 	}
 	if tool.Guard != nil {
 		outcome.ErrorText = "" // a policy cannot find its fields in free text

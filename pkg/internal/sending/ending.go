@@ -12,6 +12,8 @@ import (
 type attemptFacts struct {
 	Ended  tools.Ending `json:"ended,omitempty"`
 	Window *window      `json:"window,omitempty"`
+	// Accepted can come from a query too.
+	Accepted bool `json:"accepted,omitempty"`
 }
 
 // window says how long an attempt under a long claim can still take effect. Without it, a call with a timeout of

@@ -59,8 +59,11 @@ func resendsByItself(c tools.Capabilities) bool {
 // requestScoped reports whether an unexecuted request should back off alone
 // instead of pausing its tool.
 func requestScoped(o tools.Outcome, attempt int) bool {
-	if o.Kind != tools.NotExecuted || o.RetryAfter > 0 {
+	if o.Kind != tools.NotExecuted {
 		return false
+	}
+	if o.RetryAfter > 0 { // only the delay of a lock concerns a single resource
+		return statusOf(o) == http.StatusLocked
 	}
 	switch statusOf(o) {
 	case http.StatusForbidden, http.StatusConflict, http.StatusLocked:

@@ -3,6 +3,8 @@ package sending
 import (
 	"context"
 	"log/slog"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -87,6 +89,39 @@ func (p *Pauser) Limit(tool string, slots int) int {
 	return 1
 }
 
+// EndProbing ends this process's probing of the tools that have responded to another process. responding is given the tools that
+// are being probed, and returns those. EndProbing reports whether the limit of any tool has risen.
+func (p *Pauser) EndProbing(responding func(probed []string) []string) (raised bool) {
+	probed := p.probed()
+	if len(probed) == 0 {
+		return false
+	}
+	names := responding(slices.Collect(maps.Keys(probed)))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, tool := range names {
+		// A failure during the query is newer than that response.
+		if t := p.tools[scope{tool: tool}]; t != nil && t.until.Equal(probed[tool]) {
+			delete(p.tools, scope{tool: tool})
+			raised = true
+		}
+	}
+	return raised
+}
+
+// probed returns the end of the last pause of each tool whose pause the database knows.
+func (p *Pauser) probed() map[string]time.Time {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	ends := map[string]time.Time{}
+	for s, t := range p.tools {
+		if s.tenant == "" && t.stored {
+			ends[s.tool] = t.until
+		}
+	}
+	return ends
+}
+
 // Observe records the verdict of a call that started at began, and may pause the tool. It returns
 // the delay before the operation's next attempt.
 func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
@@ -102,7 +137,7 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 		// This shows neither that the tool is up nor that it is down.
 		return v.RetryAfter
 	case v.RequestScoped:
-		return p.cfg.Backoff(1)
+		return max(p.cfg.Backoff(1), v.RetryAfter)
 	case v.Kind != tools.NotSent && v.Kind != tools.NotExecuted:
 		p.reset(whole, own)
 		return v.RetryAfter

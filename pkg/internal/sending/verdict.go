@@ -39,6 +39,8 @@ type Verdict struct {
 	Attention string
 	// RetryAfter is the delay that the remote service requested.
 	RetryAfter time.Duration
+	// Accepted is [tools.Outcome.Accepted].
+	Accepted bool
 	// Local is set if this process caused the outcome, for example by a shutdown or a missed
 	// deadline. The outcome then says nothing about the tool.
 	Local bool
@@ -107,6 +109,7 @@ func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 		RemoteID:   Text(o.RemoteID),
 		Detail:     Text(o.Detail),
 		RetryAfter: min(max(0, o.RetryAfter), longestRetryAfter),
+		Accepted:   facts.Accepted,
 	}
 	if !r.allows(o.Kind) {
 		v.Kind = tools.Unknown

@@ -27,6 +27,7 @@ type caller[In, Out any] struct {
 	*input[In]
 
 	call       Func[In, Out]
+	hasQuery   bool
 	timeout    time.Duration
 	log        *slog.Logger
 	lostFields *lostfield.Warner
@@ -79,11 +80,15 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 // otherSignature answers a request that fitted another release of the tool, which may yet take it. As with a Python app,
 // the status 409 makes the call back off alone, and gives it its cause.
 func otherSignature(err error) tools.Outcome {
-	const detail = "the request was written for another input type than this process has"
+	return refusal(http.StatusConflict, "the request was written for another input type than this process has", err)
+}
+
+// refusal is "not executed" with the HTTP status that a Python app gives for the same reason.
+func refusal(status int, detail string, err error) tools.Outcome {
 	body, _ := json.Marshal(struct { // it always encodes
 		Status int    `json:"status"`
 		Error  string `json:"error"`
-	}{http.StatusConflict, errorText(err)})
+	}{status, errorText(err)})
 	return tools.Outcome{Kind: tools.NotExecuted, Detail: detail, OwnDetail: detail, Answer: body}
 }
 
@@ -112,10 +117,16 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 	ctx, cancel := context.WithTimeout(WithRequest(ctx, req), c.timeout)
 	defer cancel()
 	out, err := fn(ctx, in)
-	if refusal, ok := rejection.As[rejection.NotExecuted](err); ok {
+	if refused, ok := rejection.As[rejection.NotExecuted](err); ok {
 		o := failure(tools.NotExecuted, err)
-		o.RetryAfter = refusal.After
+		if refused.Busy {
+			o = refusal(http.StatusLocked, "the resource is busy", err)
+		}
+		o.RetryAfter = refused.After
 		return o
+	}
+	if job, ok := rejection.As[rejection.InProgress](err); ok {
+		return verdict.Accepted(job.RemoteID, job.After, c.hasQuery)
 	}
 	if err != nil {
 		return returned(failure(classify(err), err), tools.EndedWithError)

@@ -40,6 +40,14 @@ func (d Definition[In, Out]) WithUndo(undo Undo[Out]) Definition[In, Out] {
 	return d
 }
 
+// WithInheritedUndo is like WithUndo, but the undo outlasts the success of its run. Use it in a child whose effect must
+// be undone if a sibling or the parent fails later. See [workflow.Compensation.Inherited].
+func (d Definition[In, Out]) WithInheritedUndo(undo Undo[Out]) Definition[In, Out] {
+	d = d.WithUndo(undo)
+	d.Compensate.Inherited = true
+	return d
+}
+
 // Factory returns the tool for runner.Program.Tools. An undo is a tool of its own, and must be added too.
 func (d Definition[In, Out]) Factory() tools.Factory {
 	return NewWithQuery(d.Name, d.options, d.call, d.query)

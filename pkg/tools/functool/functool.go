@@ -3,8 +3,9 @@
 // Declare it with [Define], and add its factory to runner.Program.Tools. The tool needs no configuration file. Only
 // dispatchers and reconcilers call the function; workers use just its name, input type and capabilities.
 //
-// A nil error confirms the effect, and [Reject] and [NotExecuted] state that there was none. Any other error or a
-// panic makes the operation unknown, and the declared capabilities decide what follows.
+// A nil error confirms the effect. [Reject], [NotExecuted] and [Busy] state that there was none, and [InProgress] that
+// the service is still working. Any other error or a panic makes the operation unknown, and the declared capabilities
+// decide what follows.
 //
 // Capabilities are trusted, and a goroutine cannot be killed. A function must be safe for
 // concurrent use, return when its context ends, and not retry a request that may have executed.
@@ -73,8 +74,8 @@ func New[In, Out any](name string, options Options, call Func[In, Out]) tools.Fa
 }
 
 // NewWithQuery is like [New], with a function that looks up an unknown operation without causing
-// an effect. query gets the call's input. It returns the call's output, [ErrAbsent], or [Reject] if
-// no attempt has had or can have an effect. Other errors are inconclusive.
+// an effect. query gets the call's input. It returns the call's output, [InProgress], [ErrAbsent], or
+// [Reject] if no attempt has had or can have an effect. Other errors are inconclusive.
 func NewWithQuery[In, Out any](name string, options Options, call, query Func[In, Out]) tools.Factory {
 	options.Timeout = cmp.Or(options.Timeout, 30*time.Second)
 	capabilities, err := options.capabilities(query != nil)
@@ -92,7 +93,7 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 		Describe: func(any) (tools.Capabilities, error) { return capabilities, err },
 		New: func(_ string, _ any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 			log := cmp.Or(deps.Logger, slog.Default())
-			base := caller[In, Out]{in, call, options.Timeout, log, new(lostfield.Warner), &resourceUser{log: log}}
+			base := caller[In, Out]{in, call, query != nil, options.Timeout, log, new(lostfield.Warner), &resourceUser{log: log}}
 			if query != nil {
 				return querier[In, Out]{base, query}, capabilities, err
 			}
@@ -132,6 +133,24 @@ func Reject(reason string) error { return rejection.Error(reason) }
 // or a backoff, whichever is longer. It may be wrapped, as a rejection may. From a query it is inconclusive.
 func NotExecuted(reason string, retryAfter time.Duration) error {
 	return rejection.NotExecuted{Reason: reason, After: retryAfter}
+}
+
+// Busy is like [NotExecuted], but only this call waits. Use it if the service refuses because one resource is locked.
+func Busy(reason string, retryAfter time.Duration) error {
+	return rejection.NotExecuted{Reason: reason, After: retryAfter, Busy: true}
+}
+
+// InProgress returns an error which states that the service has accepted the request, and has not finished. A call or a
+// query may return it. The query is then polled until it has the outcome: after retryAfter or a tenth of the call's
+// age, whichever is longer. For a tool without a query, it is an unknown outcome.
+//
+// remoteID is the service's id for the job or resource, and may be empty. Later queries get it as the RemoteID of
+// [Request]. A query must also work without it, because the call's response can be lost.
+//
+// From then on [ErrAbsent] proves nothing. Return [Reject] only if the job has failed and left nothing behind,
+// because a rejected call is not undone.
+func InProgress(remoteID string, retryAfter time.Duration) error {
+	return rejection.InProgress{RemoteID: remoteID, After: retryAfter}
 }
 
 type requestKey struct{}

@@ -47,6 +47,9 @@ func TestOutcomesOfCallsAndQueries(t *testing.T) {
 		"joined rejection":  {err: errors.Join(reset, declined), call: unknown, query: unknown},
 		"not executed":      {err: fmt.Errorf("dial: %w", down), call: tools.NotExecuted, query: unknown, text: "dial: down"},
 		"joined refusal":    {err: errors.Join(reset, down), call: unknown, query: unknown},
+		"busy":              {err: functool.Busy("locked", time.Minute), call: tools.NotExecuted, query: unknown, text: `"status":423`},
+		"in progress":       {err: fmt.Errorf("boot: %w", functool.InProgress("7", 0)), call: tools.InProgress, query: tools.InProgress},
+		"joined progress":   {err: errors.Join(reset, functool.InProgress("7", 0)), call: unknown, query: unknown},
 		"absent":            {err: functool.ErrAbsent, call: unknown, query: tools.Absent},
 		"joined absence":    {err: errors.Join(reset, functool.ErrAbsent), call: unknown, query: unknown},
 		"invalid output":    {out: math.NaN(), call: unknown, query: unknown, text: "cannot be encoded"},
@@ -101,5 +104,18 @@ func TestFunctionThatReadsItsTenantPausesOnlyThatTenant(t *testing.T) {
 	req.Body = []byte("false")
 	if a.Call(t.Context(), req).PauseByTenant {
 		t.Error("a call that did not read its tenant would pause only that tenant")
+	}
+}
+
+func TestJobWithoutAQueryIsUnknown(t *testing.T) {
+	t.Parallel()
+	a, _, err := functool.New("t", functool.Options{}, func(context.Context, order) (int, error) {
+		return 0, functool.InProgress("7", 0)
+	}).New("t", nil, tools.Deps{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := a.Call(t.Context(), tools.Request{Body: []byte("{}")}); got.Kind != tools.Unknown || got.RemoteID != "7" {
+		t.Errorf("outcome: %+v", got)
 	}
 }

@@ -78,7 +78,7 @@ func (a *adapter) send(ctx context.Context, req tools.Request) tools.Outcome {
 	if err != nil {
 		return a.redact(unsendable(err, req.Attempt))
 	}
-	o := a.judgeCall(x, v, req)
+	o := a.withPythonWait(a.judgeCall(x, v, req), x.Header)
 	o.PauseByTenant = a.python && x.Header.Get(perTenantHeader) != ""
 	if o.Kind == tools.Unknown {
 		a.addEnding(&o, x)
@@ -124,7 +124,7 @@ func (a *adapter) ask(
 	if err != nil {
 		return a.redact(verdict.Failure(tools.Unknown, "not queried", err))
 	}
-	o := e.judgeQuery(x, v, http)
+	o := a.withPythonWait(e.judgeQuery(x, v, http), x.Header)
 	o.Answer = a.answer(hreq, x)
 	return a.redact(o)
 }

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/netip"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,6 +26,11 @@ const (
 	tracebackHeader = "Leasehold-Traceback"
 	// perTenantHeader says that the function has read its tenant.
 	perTenantHeader = "Leasehold-Per-Tenant"
+	// remoteIDHeader has the service's id for a job, percent-encoded. A response has it, even if empty, when the function
+	// says that the job is in progress. A request has it from then on.
+	remoteIDHeader = "Leasehold-Remote-Id"
+	// busyHeader has the seconds for which a busy resource delays its call. With Retry-After, a released sender would pause the tool.
+	busyHeader = "Leasehold-Busy-For"
 )
 
 // longestDefaultTimeout keeps a tool with a very long max_request within a claim, which lasts an hour at most.
@@ -96,6 +102,25 @@ func (s *spec) addPythonHeaders(hreq sendonce.Request, req tools.Request) {
 	if req.Signature != "" { // with it, an app of another release refuses what it would misread
 		hreq.Header.Set(signatureHeader, req.Signature)
 	}
+	if req.RemoteID != "" {
+		hreq.Header.Set(remoteIDHeader, url.PathEscape(req.RemoteID))
+	}
+}
+
+// withPythonWait adds to an outcome what the app says about a job that is in progress, or a resource that is busy.
+func (s *spec) withPythonWait(o tools.Outcome, header http.Header) tools.Outcome {
+	if !s.python {
+		return o
+	}
+	if ids := header.Values(remoteIDHeader); o.Kind == tools.InProgress && len(ids) > 0 {
+		id, _ := url.PathUnescape(ids[0]) // a lookup must work without an id
+		return verdict.Accepted(id, o.RetryAfter, s.query != nil)
+	}
+	if seconds, err := strconv.ParseUint(header.Get(busyHeader), 10, 32); err == nil {
+		o.RetryAfter = time.Duration(seconds) * time.Second
+		setDetail(&o, "the resource is busy")
+	}
+	return o
 }
 
 // isAppError reports whether a response is an error in the words of a Python app, and not of a proxy.

@@ -6,6 +6,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/toolstest"
@@ -66,6 +67,25 @@ func TestPythonPresetBelievesOnlyTheApp(t *testing.T) {
 				t.Errorf("the lookup got %s", lookup.Body)
 			}
 		})
+	}
+}
+
+func TestPythonFunctionCanMakeItsCallWait(t *testing.T) {
+	t.Parallel()
+	accepted := says(202, `{}`, "Leasehold-Outcome", "in_progress", "Leasehold-Remote-Id", "vm%207", "Retry-After", "5")
+	for settings, want := range map[string]tools.Kind{"query: {}": tools.InProgress, "": tools.Unknown} {
+		o := call(t, tool(t, yamlf("{preset: python, url: %q, %s}", serve(t, accepted).URL, settings)), request(`{}`))
+		if o.Kind != want || !o.Accepted || o.RemoteID != "vm 7" || o.RetryAfter != 5*time.Second {
+			t.Errorf("a job, with %q: %+v", settings, o)
+		}
+	}
+	running := serve(t, says(409, `{}`, "Leasehold-Outcome", "in_progress"))
+	if o := ask(t, tool(t, yamlf("{preset: python, url: %q, query: {}}", running.URL)), request(`{}`)); o.Kind != tools.InProgress || o.Accepted {
+		t.Errorf("a function that is still running: %+v", o)
+	}
+	busy := serve(t, says(423, `{}`, "Leasehold-Outcome", "not_executed", "Leasehold-Busy-For", "5"))
+	if o := call(t, tool(t, yamlf("{preset: python, url: %q}", busy.URL)), request(`{}`)); o.Kind != tools.NotExecuted || o.RetryAfter != 5*time.Second {
+		t.Errorf("a busy resource: %+v", o)
 	}
 }
 

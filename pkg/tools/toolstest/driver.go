@@ -90,6 +90,9 @@ func (tr *trial) query() tools.Outcome {
 
 func (tr *trial) learn(o tools.Outcome) {
 	tr.last = o
+	if o.Kind == tools.InProgress && o.Accepted { // as the ledger does
+		tr.tool.Capabilities.AbsenceIsProof, tr.tool.Capabilities.Attempts = false, 0
+	}
 	if o.RemoteID != "" {
 		tr.req.RemoteID = o.RemoteID
 	}
@@ -97,9 +100,8 @@ func (tr *trial) learn(o tools.Outcome) {
 
 // reconcile runs reconciliation rounds until the operation is resolved or needs manual review.
 func (tr *trial) reconcile() Final {
-	caps := tr.tool.Capabilities
 	for {
-		facts := tr.facts()
+		caps, facts := tr.tool.Capabilities, tr.facts()
 		step := tools.Converge(caps, facts)
 		if step.Do == tools.ActionQuery || step.Do == tools.ActionPoll {
 			o := tr.query()

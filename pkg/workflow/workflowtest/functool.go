@@ -21,6 +21,8 @@ import (
 //
 // An unknown outcome is queried or resent as the tool's options allow, in no virtual time. A [Stub] replaces only the
 // function and its query: a request that does not fit the tool's input type is still rejected.
+//
+// A call that is in progress is polled in virtual time. A stub that returns functool.InProgress is called again for each poll.
 func (e *Env) UseTools(factories ...tools.Factory) {
 	e.t.Helper()
 	e.FuncTools = true
@@ -65,9 +67,15 @@ func newRequest(id protocol.OperationID, tool string, body json.RawMessage) tool
 }
 
 // callLinked does what a dispatcher and a reconciler do with a call. It returns what a stub with the same outcome would.
-func (e *Env) callLinked(tool tools.Tool, req tools.Request) (json.RawMessage, error) {
+// If the service has accepted the call before, it begins with a poll.
+func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (json.RawMessage, error) {
 	ctx, c, call := context.WithoutCancel(e.Context), tool.Capabilities, usercall.Traced(tool, e.logger())
-	o := usercall.Redacted(ctx, req, call)
+	o := tools.Outcome{Kind: tools.InProgress}
+	if accepted == nil {
+		o = usercall.Redacted(ctx, req, call)
+	} else {
+		req.RemoteID, c.AbsenceIsProof, c.Attempts = accepted.remoteID, false, 0
+	}
 	if o.Kind == tools.NotExecuted {
 		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter}
 	}
@@ -78,6 +86,8 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request) (json.RawMessage, e
 			(o.Ended != tools.EndedWithBadResult || e.Edition < 2 || !e.hasUndosAtStake())
 		querier, canQuery := tool.Adapter.(tools.Querier)
 		switch {
+		case o.Kind == tools.InProgress && o.Accepted:
+			return nil, rejection.InProgress{RemoteID: o.RemoteID, After: o.RetryAfter}
 		case step.Do == tools.ActionConcludeSucceeded:
 			return o.Result, nil
 		case step.Do == tools.ActionConcludeFailed, exhaustedRead:
@@ -85,9 +95,12 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request) (json.RawMessage, e
 		case step.Attention != "":
 			e.t.Logf("the outcome of step %q is unknown: %s: %s", req.StepID, step.Attention, errorOf(o))
 			return nil, errors.New(errorOf(o))
-		case step.Do == tools.ActionQuery && canQuery:
+		case (step.Do == tools.ActionQuery || step.Do == tools.ActionPoll) && canQuery:
 			o = usercall.Redacted(ctx, req, querier.Query)
-			f.Asked = o.Kind
+			f.Asked, f.SettleLeft = o.Kind, 0
+			if accepted != nil && f.Rounds < tools.RoundsBeforePerson {
+				f.SettleLeft = time.Second // a list may lag, and a reconciler would look again
+			}
 			continue
 		case step.Do == tools.ActionResend:
 			req.Attempt++

@@ -33,6 +33,8 @@ type operation struct {
 	takenBy *line
 	// refusals counts the attempts that were not executed.
 	refusals int
+	// job is set while the service works on the call, or on its undo.
+	job *job
 }
 
 func (op *operation) inFlight() bool {
@@ -126,12 +128,15 @@ func (e *Env) dispatch(t *tool) {
 }
 
 func (e *Env) respond(t *tool, op *operation) {
-	result, err := e.call(newRequest(op.ID, op.Tool, op.body), op.refusals)
+	result, err := e.call(newRequest(op.ID, op.Tool, op.body), op)
 	if err == nil || !e.FuncTools || rejection.Is(err) {
 		e.finish(op, result, err)
 		return
 	}
 	op.Status = protocol.OperationUnknown
+	if t.reconcile == nil && e.pollLater(t, op, err, func() { e.respond(t, op) }) {
+		return
+	}
 	if e.resendLater(op, err, func() {
 		if task := op.line.task; task.status == protocol.RunRunning && task.lines[len(task.lines)-1] == op.line {
 			e.respond(t, op)
@@ -168,6 +173,7 @@ func (e *Env) resendLater(op *operation, err error, resend func()) bool {
 
 func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 	op.Status, op.Result, op.UpdatedAt = protocol.OperationSucceeded, result, e.tick()
+	op.job = nil
 	if err != nil {
 		op.Status, op.Reason = protocol.OperationFailedFinal, err.Error()
 		if _, misfit := errors.AsType[misfitError](err); misfit {
@@ -181,7 +187,7 @@ func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 }
 
 // call invokes a tool's stub, or else its real function.
-func (e *Env) call(req tools.Request, refusals int) (_ json.RawMessage, err error) {
+func (e *Env) call(req tools.Request, op *operation) (_ json.RawMessage, err error) {
 	t := e.tool(req.Tool)
 	stub := t.stub
 	if t.input != nil {
@@ -189,8 +195,8 @@ func (e *Env) call(req tools.Request, refusals int) (_ json.RawMessage, err erro
 			return nil, misfitError{rejection.Error(err.Error())}
 		}
 		if stub == nil {
-			req.Attempt += refusals
-			stub = func(json.RawMessage) (json.RawMessage, error) { return e.callLinked(t.linked, req) }
+			req.Attempt += op.refusals
+			stub = func(json.RawMessage) (json.RawMessage, error) { return e.callLinked(t.linked, req, op.job) }
 		}
 	}
 	if stub == nil {
@@ -233,7 +239,7 @@ type compensation struct {
 	line *line
 	// operations are those that remain, newest first.
 	operations []*operation
-	// delayed is set while the next undo waits for its resend.
+	// delayed is set while the next undo waits for its resend or poll.
 	delayed bool
 }
 
@@ -293,12 +299,13 @@ func (e *Env) compensate() {
 			request, err := workflow.FillCompensation(op.undo.Request, op.Result)
 			if err == nil {
 				id, _ := protocol.NewOperationID(op.line.state.Tenant, op.RunID, workflow.SafeID("undo of "+string(op.Step)), op.Version) // its parts are valid
-				_, err = e.call(newRequest(id, op.undo.Tool, request), op.refusals)
+				_, err = e.call(newRequest(id, op.undo.Tool, request), op)
 			}
-			c.delayed = e.resendLater(op, err, func() {
+			resume := func() {
 				c.delayed = false
 				e.compensate()
-			})
+			}
+			c.delayed = e.pollLater(e.tool(op.undo.Tool), op, err, resume) || e.resendLater(op, err, resume)
 			if c.delayed {
 				break
 			}

@@ -1,0 +1,40 @@
+package dbquery
+
+import (
+	"context"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// -- name: SuspectQueue
+const suspectQueueSQL = `SELECT leasehold.suspect_queue($1, $2)::text`
+
+// MarkSuspects says that a queue's oldest calls may be bad requests, so that probes also take its newest. That changes
+// only the order of claims, so a sender is correct without it.
+//
+// It marks one tenant's calls of a tool, or all of them if tenant is "". Call it after the pause is stored.
+func MarkSuspects(ctx context.Context, db Database, tool, tenant string) error {
+	_, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("mark suspect calls", suspectQueueSQL, tool, tenant), pgx.RowTo[string])
+	return err
+}
+
+// -- name: EndProbing
+const endProbingSQL = `SELECT leasehold.end_probing($1, $2)::text`
+
+// EndProbing says that a tool has accepted the resend that was granted under c, so that its calls no longer
+// go one at a time. That changes only when calls are claimed, so a reconciler is correct without it.
+func EndProbing(ctx context.Context, db Database, c protocol.Claim) error {
+	_, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("end the probing of a tool", endProbingSQL, c.OperationID, c.Revision), pgx.RowTo[string])
+	return err
+}
+
+// -- name: RespondingTools
+const respondingToolsSQL = `SELECT leasehold.responding_tools($1)`
+
+// RespondingTools returns those of the paused tools for which [EndProbing] was called after their last pause.
+func RespondingTools(ctx context.Context, db Database, paused []string) ([]string, error) {
+	return dbcall.Query(ctx, db.Pool(), dbcall.Retried("read responding tools", respondingToolsSQL, paused), pgx.RowTo[string])
+}

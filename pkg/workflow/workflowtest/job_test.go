@@ -1,0 +1,39 @@
+package workflowtest_test
+
+import (
+	"context"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/tools/functool"
+	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
+)
+
+func TestJobIsPolledInVirtualTimeAndUndoneAfterACancel(t *testing.T) {
+	t.Parallel()
+	var log []string
+	// slowTool starts a job that the first poll misses, and that the third finds finished.
+	slowTool := func(name string) functool.Definition[string, string] {
+		polls := []error{functool.ErrAbsent, functool.InProgress("", time.Minute), nil}
+		return functool.Define(name, functool.Options{AbsenceIsProof: true, Attempts: 3}, func(_ context.Context, in string) (string, error) {
+			log = append(log, name+":"+in)
+			return "", functool.InProgress(name+"-7", time.Minute)
+		}).WithQuery(func(ctx context.Context, _ string) (_ string, err error) {
+			err, polls = polls[0], polls[1:]
+			return functool.Request(ctx).RemoteID, err
+		})
+	}
+	remove := slowTool("delete")
+	create := slowTool("create").WithUndo(remove)
+	env := workflowtest.New(t)
+	env.UseTools(create.Factory(), remove.Factory())
+	env.Cancel(90 * time.Second)
+	_, err := workflowtest.Run(env, workflow.Define("boot", func(ctx context.Context, run *workflow.Run, name string) (string, error) {
+		return create.Call(ctx, run, "server", name)
+	}), "web")
+	if got := fmt.Sprint(log); err == nil || got != "[create:web delete:create-7]" || len(env.Calls()) != 2 {
+		t.Errorf("%v after the requests %s, with the effects %s", err, got, env.Calls())
+	}
+}
