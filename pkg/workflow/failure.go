@@ -77,9 +77,18 @@ func (r *Run) mergeFailures(from int) {
 	r.failures = append(r.failures, merged)
 }
 
-// explicitCancel is a call of [Future.Cancel] that the journal has.
+// explicitCancel is a cancellation by [Future.Cancel] or [AllOrError] that the journal has.
 type explicitCancel struct {
 	step protocol.StepID
 	// after is the number of failures that preceded it.
 	after int
+}
+
+// noteCancelled makes a task retry start a cancelled step again, if it repeats a failure that came before the cancellation.
+func (r *Run) noteCancelled(id protocol.StepID) {
+	if !r.journal.escapedCancel(id) {
+		r.cancels = append(r.cancels, explicitCancel{id, len(r.failures)})
+		r.actions++
+		r.sequels.mark(id)
+	}
 }

@@ -174,16 +174,15 @@ func (f Future[T]) Cancel(ctx context.Context) error {
 			return err
 		}
 	}
-	if r.journal.cancels[f.id].explicit && !r.journal.escapedCancel(f.id) {
-		r.cancels = append(r.cancels, explicitCancel{f.id, len(r.failures)})
-		r.actions++
-		r.sequels.mark(f.id)
+	if r.journal.cancels[f.id].explicit {
+		r.noteCancelled(f.id)
 	}
 	return nil
 }
 
 // All waits for all futures, even if some fail. It returns their values in order and their errors
 // joined. It parks the run once, where a loop over Get may park it for each future.
+// [AllOrError] ends at the first failure.
 func All[T any](ctx context.Context, run *Run, futures ...Future[T]) ([]T, error) {
 	if err := run.resolveAll(ctx, bases(futures)...); err != nil {
 		return nil, err

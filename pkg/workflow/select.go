@@ -99,6 +99,11 @@ func (r *Run) choose(ctx context.Context, id protocol.StepID, futures []*future,
 	if err != nil {
 		return nil, err
 	}
+	return r.endRace(ctx, id, futures, first, cancelLosers)
+}
+
+// endRace journals futures[first] as the winner, or a timeout if first is negative.
+func (r *Run) endRace(ctx context.Context, id protocol.StepID, futures []*future, first int, cancelLosers bool) (*Selection, error) {
 	calls := &batch{Run: r}
 	for i, f := range futures {
 		if call, ok := f.source.(*batch); ok && i != first && cancelLosers {

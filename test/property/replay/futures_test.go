@@ -4,6 +4,7 @@ package replay_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -14,15 +15,16 @@ import (
 // started is a future of any type.
 type started struct {
 	statement
-	path   string
-	id     workflow.StepID
-	future workflow.Waitable
-	get    func(context.Context) error
-	cancel func(context.Context) error
+	path    string
+	id      workflow.StepID
+	future  workflow.Waitable
+	untyped workflow.Future[json.RawMessage]
+	get     func(context.Context) error
+	cancel  func(context.Context) error
 }
 
 func track[T any](e *execution, path string, s statement, f workflow.Future[T], got func(T)) started {
-	return started{s, path, e.futureID(path, s), f, func(ctx context.Context) error {
+	return started{s, path, e.futureID(path, s), f, workflow.Future[json.RawMessage](f), func(ctx context.Context) error {
 		e.use("Future.Get")
 		value, err := f.Get(ctx)
 		if err = unlessRepeat(err); err == nil {
@@ -76,7 +78,7 @@ func (e *execution) group(ctx context.Context, path string, s statement) error {
 	// Limit the wait: a signal may never come, and a future that lost the select may be slow.
 	limited, cancel := context.WithTimeout(ctx, e.units(float64(s.N)+1.5))
 	defer cancel()
-	if s.Variant == "select" && s.N == 0 || slices.ContainsFunc(s.Futures, func(f statement) bool { return f.Kind == "signal" }) {
+	if s.hasOwnTimeout() || slices.ContainsFunc(s.Futures, func(f statement) bool { return f.Kind == "signal" }) {
 		ctx = limited
 	}
 	switch s.Variant {
@@ -93,6 +95,8 @@ func (e *execution) group(ctx context.Context, path string, s statement) error {
 		return e.inOrderOfArrival(ctx, path, futures)
 	case "siblings":
 		return e.untilFailure(ctx, futures)
+	case "or-error":
+		return e.allOrError(ctx, path, s, futures)
 	case "cancel":
 		e.use("Future.Cancel")
 		if err := futures[0].cancel(ctx); err != nil {
@@ -121,6 +125,10 @@ func (e *execution) group(ctx context.Context, path string, s statement) error {
 	return errors.Join(errs...)
 }
 
+func (s statement) hasOwnTimeout() bool {
+	return (s.Variant == "select" || s.Variant == "or-error") && s.N == 0
+}
+
 func waitables(futures []started) (list []workflow.Waitable) {
 	for _, f := range futures {
 		list = append(list, f.future)
@@ -142,6 +150,33 @@ func (e *execution) selectOne(ctx context.Context, path string, s statement, fut
 		case id == first.Winner:
 			errs = append(errs, f.get(ctx))
 		case (f.Kind == "call" || f.Kind == "child") && !slices.Contains(first.Sent, id):
+			errs = append(errs, e.act(e.root, f.path+".instead"))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// allOrError, with a fallback, replaces each call that the failure has kept from being sent.
+func (e *execution) allOrError(ctx context.Context, path string, s statement, futures []started) error {
+	e.use("AllOrError")
+	var untyped []workflow.Future[json.RawMessage]
+	for _, f := range futures {
+		untyped = append(untyped, f.untyped)
+	}
+	_, err := workflow.AllOrError(ctx, e.run, workflow.StepID(path), untyped...)
+	partial, failed := errors.AsType[*workflow.PartialError](err)
+	if err != nil && (!failed || s.OnError != "fallback") {
+		return err
+	}
+	if failed {
+		e.trace(path, fmt.Sprint(partial.Step, partial.Sent))
+	}
+	var errs []error
+	for _, f := range futures {
+		switch {
+		case !failed:
+			errs = append(errs, f.get(ctx))
+		case f.Kind == "call" && f.id != partial.Step && !slices.Contains(partial.Sent, f.id):
 			errs = append(errs, e.act(e.root, f.path+".instead"))
 		}
 	}

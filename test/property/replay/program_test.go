@@ -142,7 +142,7 @@ func (g *generator) of(kind string, depth int) statement {
 	case "defer":
 		s.Body = g.block(depth - 1)
 	case "group":
-		s.Variant = g.pick("each", "all", "join", "select", "select", "first", "cancel", "siblings", "forget", "forget")
+		s.Variant = g.pick("each", "all", "join", "select", "select", "first", "cancel", "siblings", "or-error", "or-error", "forget", "forget")
 		for range 1 + g.IntN(maxFutures) {
 			g.left--
 			s.Futures = append(s.Futures, g.of(g.pick("call", "call", "child", "child", "child", "sleep", "signal"), depth))

@@ -70,7 +70,7 @@ func (s statement) reacts() bool {
 // cancellations stay. Edition 1 does not find the step behind a reworded error.
 func (t *trial) isRepairable() bool {
 	return !has(t.Body, func(s statement) bool {
-		return s.Kind == "signal" || s.Kind == "scope" && s.Variant != "long" || s.Variant == "select" && s.N == 0 || s.Variant == "cancel" ||
+		return s.Kind == "signal" || s.Kind == "scope" && s.Variant != "long" || s.hasOwnTimeout() || s.Variant == "cancel" ||
 			s.OnError == "reword" && t.edition < 2
 	})
 }
