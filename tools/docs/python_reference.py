@@ -14,11 +14,11 @@ import griffe
 
 ROOT = Path(__file__).resolve().parents[2]
 PAGES = {
-    "app": ("Apps and tools", "App Tool Undo idempotency_key tenant"),
+    "app": ("Apps and tools", "App Tool Undo idempotency_key remote_id tenant"),
     "run": ("Steps", "Run Step Future Request ConfiguredTool progress safe_id"),
     "errors": (
         "Errors",
-        "RejectedError NotExecutedError AbsentError PermanentError "
+        "RejectedError NotExecutedError BusyError InProgressError AbsentError PermanentError "
         "StepError CallError RepeatError ChildError StepTimeoutError "
         "TaskFailedError TaskCancelledError TimedOutError UnavailableError ApiError LeaseholdError",
     ),

@@ -319,6 +319,9 @@ type joinRequest struct {
 	header
 
 	Futures []protocol.StepID `json:"futures"`
+	// UntilFailure ends the wait when a future fails, under the step ID. The reply is a workflow.Selection, whose winner
+	// is that future or "". An older worker waits for all, and replies with null.
+	UntilFailure bool `json:"until_failure"`
 }
 
 // getRequest waits for the outcome of the future ID.

@@ -3,6 +3,7 @@ package apphost
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"time"
 
@@ -18,15 +19,13 @@ type timeout struct {
 
 // future is a workflow.Future of any type.
 type future struct {
-	workflow.Waitable
+	workflow.Future[raw]
 
-	get     func(context.Context) (raw, error)
-	cancel  func(context.Context) error
 	isTimer bool
 }
 
 func futureOf(f workflow.Future[raw]) future {
-	return future{Waitable: f, get: f.Get, cancel: f.Cancel}
+	return future{Future: f}
 }
 
 // serve makes the call of package workflow that a request stands for.
@@ -91,20 +90,16 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		e.timedOut.noteRace(r.Futures, e.futures[winner], err)
 		return encoded(winner, err)
 	case *joinRequest:
-		futures, err := e.findFutures(r.Futures)
-		if err != nil {
-			return nil, err
-		}
-		return nil, workflow.Join(ctx, e.run, futures...)
+		return e.join(ctx, r)
 	case *getRequest:
 		if f, started := e.futures[r.ID]; started {
-			value, err := f.get(ctx)
+			value, err := f.Get(ctx)
 			e.timedOut.noteOutcome(r.ID, err)
 			return value, err
 		}
 	case *cancelRequest:
 		if f, started := e.futures[r.ID]; started {
-			return nil, f.cancel(ctx)
+			return nil, f.Cancel(ctx)
 		}
 	}
 	return nil, fmt.Errorf("the app's request %q for step %q is not valid", r.head().Op, r.head().ID)
@@ -129,9 +124,29 @@ func (e *execution) findFutures(ids []protocol.StepID) ([]workflow.Waitable, err
 	return futures, nil
 }
 
+func (e *execution) join(ctx context.Context, r *joinRequest) (raw, error) {
+	futures, err := e.findFutures(r.Futures)
+	if err != nil {
+		return nil, err
+	}
+	if !r.UntilFailure {
+		return nil, workflow.Join(ctx, e.run, futures...)
+	}
+	typed := make([]workflow.Future[raw], len(r.Futures))
+	for i, id := range r.Futures {
+		typed[i] = e.futures[id].Future
+	}
+	_, err = workflow.AllOrError(ctx, e.run, r.ID, typed...)
+	if partial, ok := errors.AsType[*workflow.PartialError](err); ok {
+		return json.Marshal(workflow.Selection{Winner: partial.Step, Sent: partial.Sent})
+	}
+	e.timedOut.noteRace(r.Futures, future{}, err)
+	return encoded(workflow.Selection{}, err)
+}
+
 func (e *execution) keepOrAwait(ctx context.Context, r request, f future) (raw, error) {
 	if !r.startsFuture() {
-		return f.get(ctx)
+		return f.Get(ctx)
 	}
 	e.futures[r.head().ID] = f
 	return nil, nil
@@ -175,11 +190,7 @@ func (e *execution) sleep(ctx context.Context, r *sleepRequest) (raw, error) {
 		return nil, e.run.Sleep(ctx, r.ID, r.Millis.duration())
 	}
 	timer := workflow.Timer(ctx, e.run, r.ID, r.Millis.duration())
-	get := func(ctx context.Context) (raw, error) {
-		_, err := timer.Get(ctx)
-		return nil, err
-	}
-	return e.keepOrAwait(ctx, r, future{Waitable: timer, get: get, cancel: timer.Cancel, isTimer: true})
+	return e.keepOrAwait(ctx, r, future{Future: workflow.Future[raw](timer), isTimer: true})
 }
 
 func (e *execution) validate(ctx context.Context, r *signalRequest, data raw) error {
@@ -198,7 +209,7 @@ func misfitOrNil(misfit *hosting.MisfitError) error {
 	return misfit
 }
 
-func encoded[T bool | time.Time | workflow.StepID](value T, err error) (raw, error) {
+func encoded[T bool | time.Time | workflow.StepID | workflow.Selection](value T, err error) (raw, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -17,11 +17,13 @@ __all__ = [
     "App",
     "AsyncClient",
     "AsyncTaskHandle",
+    "BusyError",
     "CallError",
     "ChildError",
     "Client",
     "ConfiguredTool",
     "Future",
+    "InProgressError",
     "LeaseholdError",
     "NotExecutedError",
     "PermanentError",
@@ -41,6 +43,7 @@ __all__ = [
     "Undo",
     "idempotency_key",
     "progress",
+    "remote_id",
     "safe_id",
     "tenant",
 ]
@@ -57,12 +60,14 @@ def _import_app(module: str) -> _typing.Any:
 if _typing.TYPE_CHECKING:
     from ._app.app import App
     from ._app.configured import ConfiguredTool
-    from ._app.current_call import idempotency_key, tenant
+    from ._app.current_call import idempotency_key, remote_id, tenant
     from ._app.definition import Undo
     from ._app.errors import (
         AbsentError,
+        BusyError,
         CallError,
         ChildError,
+        InProgressError,
         NotExecutedError,
         PermanentError,
         RejectedError,

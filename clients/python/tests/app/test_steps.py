@@ -257,6 +257,45 @@ def test_unexecuted_call_is_sent_again_and_a_lost_one_is_looked_up(env: Env) -> 
     assert keys == [keys[0]] * 3
 
 
+def test_busy_call_is_sent_again_and_an_accepted_one_is_polled(env: Env) -> None:
+    job = "vm 7/ü+%"
+    outcomes = [leasehold.BusyError("locked", retry_after=0.5), leasehold.InProgressError(job)]
+    polls = []
+
+    def attempt(room: str) -> list[str]:
+        raise outcomes.pop(0)
+
+    def lookup(room: str) -> list[str]:
+        polls.append(leasehold.remote_id())
+        if len(polls) < 3:
+            raise leasehold.InProgressError
+        return polls
+
+    env.stub(book, attempt, lookup=lookup)
+    assert env.start(books).result() == [job] * 3
+
+
+@app.workflow
+async def stops_at_a_failure(run: Run) -> list[object]:
+    good = await run.all_or_error("good", pay("ann"), run.sleep("pause", 0.1))
+    try:
+        await run.all_or_error("bad", run.child("waits", awaits_approval), held("unsent"), run.call("no", pay, "bad"))
+    except leasehold.CallError as error:
+        seen: list[object] = [*good, error.step, error.sent, error.may_take_effect]
+        await run.call("report", mail, str(seen))  # a replay with another exception would change this request
+        return seen
+    return []
+
+
+@app.workflow
+async def awaits_approval(run: Run) -> None:
+    await held("bob")
+
+
+def test_all_or_error_ends_at_the_first_failure(env: Env) -> None:
+    assert env.start(stops_at_a_failure).result() == ["paid ann", None, "no", ["waits"], True]
+
+
 stalled: list[Any] = []
 
 

@@ -104,7 +104,8 @@ class App:
     def tool(self, function: Any = None, /, *, name: str = "") -> Any:
         """Decorate a function with an effect. Its signature gives the schema, and its docstring the description.
 
-        Any exception other than RejectedError and NotExecutedError leaves the call's outcome unknown.
+        An exception leaves the call's outcome unknown, unless it is a RejectedError, NotExecutedError, BusyError or
+        InProgressError.
 
         Args:
             function: An `async def`, or a plain `def`, which gets a thread.

@@ -15,6 +15,7 @@ class Call:
     operation: str
     """The operation's id, which is tenant/run/step/version."""
     traceparent: str | None = None
+    remote_id: str = ""
     tenant_was_read: bool = False
 
     @property
@@ -55,6 +56,30 @@ def idempotency_key() -> str:
     return _require("an idempotency key").operation
 
 
+def remote_id() -> str:
+    """Return the id that an earlier InProgressError gave for the call that a lookup is serving.
+
+    Returns:
+        The id, or "" if there is none, as after a lost response. A lookup must then find the job by its key.
+
+    Raises:
+        LeaseholdError: The caller is not a tool or a lookup, or is in a thread without their context.
+
+    Example:
+        async def find_server(name: str) -> str:
+            known = leasehold.remote_id()
+            search = {"id": known} if known else {"label": leasehold.idempotency_key()}
+            response = await http.get("/servers", params=search)
+            response.raise_for_status()
+            for server in response.json():
+                if server["status"] == "booting":
+                    raise leasehold.InProgressError(server["id"], retry_after=5)
+                return str(server["id"])
+            raise leasehold.AbsentError
+    """
+    return _require("a remote id").remote_id
+
+
 def tenant() -> str:
     """Return the tenant of the call that a tool or its lookup is serving.
 
@@ -81,11 +106,12 @@ def tenant() -> str:
 
 
 @contextlib.contextmanager
-def tool_call(*, tenant: str = "default") -> Iterator[str]:
+def tool_call(*, tenant: str = "default", remote_id: str = "") -> Iterator[str]:
     """Let a unit test run the function of a tool, and its lookup, as one call with a new key.
 
     Args:
         tenant: What `leasehold.tenant()` returns in the block.
+        remote_id: What `leasehold.remote_id()` returns in the block.
 
     Yields:
         What `leasehold.idempotency_key()` returns in the block.
@@ -101,7 +127,7 @@ def tool_call(*, tenant: str = "default") -> Iterator[str]:
     """
     if not re.fullmatch(r"[A-Za-z0-9._:-]{1,63}", tenant):
         raise ValueError(f"tenant must have 1 to 63 of A-Z a-z 0-9 . _ : -, not {tenant!r}")
-    call = Call(f"{tenant}/{uuid.uuid4()}/test/1")
+    call = Call(f"{tenant}/{uuid.uuid4()}/test/1", remote_id=remote_id)
     token = current_call.set(call)
     try:
         yield call.operation

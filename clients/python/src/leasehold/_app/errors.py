@@ -74,6 +74,45 @@ class NotExecutedError(LeaseholdError):
         self.retry_after = retry_after
 
 
+class BusyError(NotExecutedError):
+    """Like NotExecutedError, but only this call waits. Raise it if the service refuses because one resource is locked.
+
+    Example:
+        @app.tool
+        async def delete_server(server: str) -> None:
+            response = await http.delete(f"/servers/{server}")
+            if response.status_code == 423:
+                raise leasehold.BusyError("the server is locked", retry_after=5)
+            response.raise_for_status()
+    """
+
+
+class InProgressError(LeaseholdError):
+    """Raise it in a tool or its lookup if the service has accepted the request, and has not finished.
+
+    The lookup is then polled until it has the outcome. Without a lookup, the outcome is unknown.
+
+    From then on AbsentError proves nothing. Raise RejectedError only if the job has failed and left nothing behind,
+    because a rejected call is not undone.
+
+    Args:
+        remote_id: The service's id for the job or resource. Later lookups get it from `leasehold.remote_id()`.
+        retry_after: The seconds until the next poll. If a tenth of the call's age is longer, that applies.
+
+    Example:
+        @app.tool
+        async def create_server(name: str) -> str:
+            response = await http.post("/servers", json={"name": name, "label": leasehold.idempotency_key()})
+            response.raise_for_status()
+            raise leasehold.InProgressError(response.json()["id"], retry_after=5)
+    """
+
+    def __init__(self, remote_id: str = "", *, retry_after: float = 0) -> None:
+        super().__init__(remote_id)
+        self.remote_id = str(remote_id)  # an id from JSON may be a number
+        self.retry_after = retry_after
+
+
 class AbsentError(LeaseholdError):
     """Raise it in a lookup that finds no effect.
 
@@ -106,6 +145,8 @@ class StepError(LeaseholdError):
     """An effect of the step exists or still may, so a fallback could repeat it."""
     type: str
     """The class name of the exception, if the function of `run.do` raised one."""
+    sent: tuple[str, ...] = ()
+    """If `run.all_or_error` raised it, the ids of the other calls and children that have taken effect or still may."""
     _ref: int | None = None
     _bug = ""
     _code = ""

@@ -4,6 +4,7 @@ Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the
 `returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
 Leasehold-Bug marks what it raised as a programming error.
 Leasehold-Per-Tenant says that the function has read its tenant, so a refusal may concern only that tenant.
+Leasehold-Remote-Id has the id of a job that is in progress, and Leasehold-Busy-For the delay for a busy resource.
 """
 
 import logging
@@ -94,6 +95,16 @@ class Outcomes:
         """`cancelled` says that the limit had cancelled the function before."""
         if isinstance(error, errors.RejectedError):
             return fail(400, "rejected", errors.text_of(error))
+        if isinstance(error, errors.InProgressError):
+            response = _respond(202, "in_progress", {})
+            response.headers["Leasehold-Remote-Id"] = urllib.parse.quote(error.remote_id, safe="")
+            response.headers["Retry-After"] = str(math.ceil(error.retry_after))
+            return response
+        if isinstance(error, errors.BusyError):
+            response = fail(423, "not_executed", errors.text_of(error))
+            # With Retry-After, a sender of release 0.7 would pause the tool.
+            response.headers["Leasehold-Busy-For"] = str(math.ceil(error.retry_after))
+            return response
         if isinstance(error, errors.NotExecutedError):
             response = fail(503, "not_executed", errors.text_of(error))
             response.headers["Retry-After"] = str(math.ceil(error.retry_after))

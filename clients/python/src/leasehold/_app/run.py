@@ -341,6 +341,37 @@ class Run:
 
         return self._compose("run.all", items, join, takes_local=True)
 
+    def all_or_error(self, id: str, *items: Step[T] | Future[T]) -> Step[list[T]]:
+        """Like `all`, but raise the error of the first step that fails, without waiting for the others.
+
+        Unsent calls are then cancelled. Children go on, unless the workflow fails or cancels them. The error's `sent`
+        lists the other steps that have taken effect or still may.
+
+        Args:
+            id: The step's id.
+            *items: Futures, or what `start` takes. Pass at most about 1,000.
+
+        Example:
+            parcels = await run.all_or_error("parcels", *(pack(item) for item in order.items))
+        """
+        _check_id(id)
+
+        async def join(origin: Origin) -> list[T]:
+            futures = [await steps.start(item) for item in items]
+            message = wire.Join(op="join", id=id, futures=[future.id for future in futures], until_failure=True)
+            end = await self._wait(origin, message, futures)
+            if not isinstance(end, dict):
+                self._execution.refuse(origin, "run.all_or_error needs a worker of release 0.8 or later")
+            failed = [future for future in futures if future.id == end["winner"]]
+            try:
+                return [await future for future in failed or futures]
+            except StepError as error:
+                error.sent = tuple(end.get("sent", ()))
+                error.may_take_effect |= bool(error.sent)
+                raise
+
+        return self._compose("run.all_or_error", items, join)
+
     def first(self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
         """Start the steps, and return the future that is ready first. The others go on.
 

@@ -43,7 +43,8 @@ class Tool(Generic[P, T]):
         """Decorate the function that finds a call's effect without causing one.
 
         It runs after a lost response, if the tool's entry has a class other than `none`. Returning None or False
-        decides nothing. RejectedError says that no attempt can have an effect.
+        decides nothing. RejectedError says that no attempt can have an effect, and InProgressError that the service is
+        still working.
 
         Args:
             function: It gets the call's arguments, and returns the call's result or raises AbsentError. If the tool

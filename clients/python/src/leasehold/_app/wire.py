@@ -298,6 +298,7 @@ class First(_Request):
 class Join(_Request):
     op: Literal["join"]
     futures: list[str]
+    until_failure: NotRequired[bool]
 
 
 class Get(_Request):
