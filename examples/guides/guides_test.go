@@ -132,3 +132,21 @@ func TestToolsDoWhatTheGuidesSay(t *testing.T) {
 		}
 	}
 }
+
+func TestPaidShareIsRefundedIfAnotherIsDeclined(t *testing.T) {
+	t.Parallel()
+	env := workflowtest.New(t, share)
+	env.Edition = 2
+	env.UseTools(charge.Factory(), refund.Factory())
+	workflowtest.Stub(env, "charge", func(order Order) (string, error) {
+		if order.ID == "bob" {
+			return "", functool.Reject("declined")
+		}
+		return "payment-1", nil
+	})
+	env.Slots("charge", 1)
+	_, err := workflowtest.Run(env, workflow.Define("split_bill", splitBill), []Order{{ID: "ann"}, {ID: "bob"}})
+	if calls := env.Calls(); err == nil || len(calls) != 2 || calls[1].Tool != "refund" {
+		t.Errorf("%v after %s", err, calls)
+	}
+}

@@ -12,7 +12,7 @@ import (
 func main() {
 	p := runner.Builtins()
 	p.Tools = append(p.Tools, charge.Factory(), refund.Factory(), ship.Factory(), transfer.Factory())
-	p.Workflows = append(p.Workflows, checkout,
+	p.Workflows = append(p.Workflows, checkout, share,
 		workflow.Define("account", account),
 		workflow.Define("batch", batch),
 		workflow.Define("buy", buy),
@@ -28,6 +28,7 @@ func main() {
 		workflow.Define("review", review),
 		workflow.Define("ship_all", shipAll),
 		workflow.Define("ship_checked", shipChecked),
+		workflow.Define("split_bill", splitBill),
 		workflow.Define("ship_or_refund", shipOrRefund),
 		workflow.Define("ship_when_paid", shipWhenPaid),
 		workflow.Define("triage", triage),

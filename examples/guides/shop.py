@@ -165,6 +165,17 @@ async def batch(run: leasehold.Run, orders: list[Order]) -> list[str]:
 
 
 @app.workflow
+async def share(run: leasehold.Run, order: Order) -> str:
+    return await charge.options(inherited=True)(order)
+
+
+@app.workflow
+async def split_bill(run: leasehold.Run, orders: list[Order]) -> list[str]:
+    shares = (run.child(leasehold.safe_id(f"share-{order.id}"), share, order) for order in orders)
+    return await run.all_or_error("shares", *shares)
+
+
+@app.workflow
 async def count_failures(run: leasehold.Run, orders: list[Order]) -> int:
     children = [await run.start(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order)) for order in orders]
     failures = 0

@@ -60,6 +60,10 @@ def test_parallel_results_keep_their_order(env: Env) -> None:
     assert env.start(shop.batch, ORDERS).result() == ["parcel-a", "parcel-b"]
 
 
+def test_bill_is_split(env: Env) -> None:
+    assert env.start(shop.split_bill, ORDERS).result() == ["payment-5", "payment-7"]
+
+
 def test_parent_goes_on_after_a_failed_child(env: Env) -> None:
     assert env.start(shop.count_failures, [Order("nowhere", 3), *ORDERS]).result() == 1
     assert called(env).count("ship") == 3

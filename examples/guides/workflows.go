@@ -129,6 +129,18 @@ func batch(ctx context.Context, run *workflow.Run, orders []Order) ([]string, er
 	return workflow.All(ctx, run, children...)
 }
 
+var share = workflow.Define("share", func(ctx context.Context, run *workflow.Run, order Order) (string, error) {
+	return charge.WithInheritedUndo(refund).Call(ctx, run, "pay", order)
+})
+
+func splitBill(ctx context.Context, run *workflow.Run, orders []Order) ([]string, error) {
+	var children []workflow.Future[string]
+	for _, order := range orders {
+		children = append(children, share.Start(ctx, run, workflow.SafeID("share-"+order.ID), order))
+	}
+	return workflow.AllOrError(ctx, run, "shares", children...)
+}
+
 func countFailures(ctx context.Context, run *workflow.Run, orders []Order) (int, error) {
 	var children []workflow.Future[string]
 	for _, order := range orders {

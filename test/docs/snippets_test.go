@@ -23,13 +23,29 @@ func TestGuidesShowTheCodeOfTheirExample(t *testing.T) {
 			if len(blocks) == 0 && files != "*.yaml" {
 				t.Errorf("%s shows no %s", name, language)
 			}
-			for _, block := range blocks {
-				// A block can join declarations that are apart in the example.
-				for part := range strings.SplitSeq(block, "\n\n") {
-					if !strings.Contains(example, strings.TrimSpace(part)+"\n") {
-						t.Errorf("the examples lack these lines of %s:\n%s", name, part)
-					}
-				}
+			expectInExample(t, name, example, blocks)
+		}
+	}
+}
+
+func TestProvisioningGuideShowsTheCodeOfItsExample(t *testing.T) {
+	t.Parallel()
+	page := doctest.Read(t, "../../docs/guides/provisioning.md")
+	example := doctest.Read(t, "../../examples/provision/machines/*.go", "../../examples/provision/leasehold.yaml")
+	blocks := append(doctest.Blocks(page, "go"), doctest.Blocks(page, "yaml\ntools:")...)
+	if len(blocks) == 0 {
+		t.Error("the guide shows no code")
+	}
+	expectInExample(t, "provisioning", example, blocks)
+}
+
+func expectInExample(t *testing.T, guide, example string, blocks []string) {
+	t.Helper()
+	for _, block := range blocks {
+		// A block can join declarations that are apart in the example.
+		for part := range strings.SplitSeq(block, "\n\n") {
+			if !strings.Contains(example, strings.TrimSpace(part)+"\n") {
+				t.Errorf("the examples lack these lines of %s:\n%s", guide, part)
 			}
 		}
 	}

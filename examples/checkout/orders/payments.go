@@ -24,7 +24,10 @@ type Payment struct {
 }
 
 // Stripe remembers a key for a day. Its search can lag, so finding nothing proves nothing.
-var keyed = functool.Options{Class: tools.ClassIdempotencyKey, Retention: 24 * time.Hour}
+//
+// OnCancel resends an unknown charge of a cancelled order, which would otherwise need an operator. If the first
+// request never arrived, the card is then charged only to be refunded.
+var keyed = functool.Options{Class: tools.ClassIdempotencyKey, Retention: 24 * time.Hour, OnCancel: tools.OnCancelComplete}
 
 var (
 	charge = functool.Define("charge", keyed, createPayment).WithQuery(findPayment).WithUndo(refund)

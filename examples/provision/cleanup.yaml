@@ -1,0 +1,2 @@
+workflow: cleanup
+input: {}

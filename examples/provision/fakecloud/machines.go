@@ -1,0 +1,124 @@
+package fakecloud
+
+import (
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"strings"
+
+	"github.com/hetznercloud/hcloud-go/v2/hcloud/schema"
+)
+
+// Server types with a fault.
+const (
+	// OverQuota is rejected.
+	OverQuota = "over-quota"
+	// Broken is created, but never boots.
+	Broken = "broken"
+)
+
+func (c *cloud) addMachineRoutes() {
+	c.routes.HandleFunc("POST /v1/servers", c.createServer)
+	c.routes.HandleFunc("POST /v1/volumes", c.createVolume)
+	addCommonRoutes(c, "server", c.serverOf)
+	addCommonRoutes(c, "volume", c.volumeOf)
+	c.handleResource("POST /v1/volumes/{id}/actions/attach", "volume", c.attach)
+	c.handleResource("POST /v1/volumes/{id}/actions/detach", "volume", func(w http.ResponseWriter, _ *http.Request, volume *resource) {
+		c.move(w, volume, 0, "detached")
+	})
+}
+
+func addCommonRoutes[T any](c *cloud, kind string, view func(*resource) T) {
+	c.routes.HandleFunc("GET /v1/"+kind+"s", func(w http.ResponseWriter, r *http.Request) {
+		label, value, hasValue := strings.Cut(r.FormValue("label_selector"), "=")
+		var found []T
+		for _, res := range c.list(kind) {
+			if !hasValue || res.labels[label] == value {
+				found = append(found, view(res))
+			}
+		}
+		respond(w, kind+"s", found)
+	})
+	c.handleResource("GET /v1/"+kind+"s/{id}", kind, func(w http.ResponseWriter, _ *http.Request, res *resource) { respond(w, kind, view(res)) })
+	c.handleResource("DELETE /v1/"+kind+"s/{id}", kind, c.delete)
+}
+
+type createRequest struct {
+	Name   string            `json:"name"`
+	Labels map[string]string `json:"labels"`
+	Type   string            `json:"server_type"`
+}
+
+func (c *cloud) createServer(w http.ResponseWriter, r *http.Request) {
+	var in createRequest
+	switch err := json.NewDecoder(r.Body).Decode(&in); {
+	case err != nil:
+		c.refuse(w, http.StatusBadRequest, "json_error", err.Error())
+	case in.Type == OverQuota:
+		c.refuse(w, http.StatusForbidden, "resource_limit_exceeded", "the project has too many cores")
+	default:
+		respond(w, "server", c.serverOf(c.create(&resource{
+			kind: "server", name: in.Name, labels: in.Labels, ip: fmt.Sprintf("10.0.%d.%d", c.lastID/256%256, c.lastID%256),
+			broken: in.Type == Broken, lockedUntil: c.now.Add(rand.N(c.Boot + 1)),
+		})))
+	}
+}
+
+func (c *cloud) createVolume(w http.ResponseWriter, r *http.Request) {
+	var in createRequest
+	if err := json.NewDecoder(r.Body).Decode(&in); err != nil {
+		c.refuse(w, http.StatusBadRequest, "json_error", err.Error())
+		return
+	}
+	respond(w, "volume", c.volumeOf(c.create(&resource{kind: "volume", name: in.Name, labels: in.Labels, lockedUntil: c.now.Add(actionTime)})))
+}
+
+func (c *cloud) attach(w http.ResponseWriter, r *http.Request, volume *resource) {
+	var in schema.VolumeActionAttachVolumeRequest
+	err := json.NewDecoder(r.Body).Decode(&in)
+	switch server := c.resources[in.Server]; {
+	case err != nil || server == nil:
+		c.refuse(w, http.StatusNotFound, "not_found", "no such server")
+	case c.isLocked(server):
+		c.refuse(w, http.StatusLocked, "locked", "the server is booting")
+	case c.resources[volume.server] != nil:
+		c.refuse(w, http.StatusConflict, "volume_already_attached", "the volume is attached")
+	default:
+		c.move(w, volume, server.id, "attached")
+	}
+}
+
+// move starts the action that attaches or detaches a volume.
+func (c *cloud) move(w http.ResponseWriter, volume *resource, server int64, event string) {
+	volume.formerServer, volume.server, volume.lockedUntil = volume.server, server, c.now.Add(actionTime)
+	fmt.Fprintln(c.Log, event, "volume", volume.name)
+	c.lastID++
+	respond(w, "action", schema.Action{ID: c.lastID, Status: "running"})
+}
+
+func (c *cloud) serverOf(res *resource) schema.Server {
+	s := schema.Server{ID: res.id, Name: res.name, Labels: res.labels, Created: res.created, Status: "initializing"}
+	s.PublicNet.IPv4.IP = res.ip
+	if c.isLocked(res) || res.broken {
+		return s
+	}
+	if !res.noticed {
+		fmt.Fprintf(c.Log, "%s booted in %.1f s, and was seen %.1f s later\n",
+			res.name, res.lockedUntil.Sub(res.created).Seconds(), c.now.Sub(res.lockedUntil).Seconds())
+	}
+	s.Status, res.noticed = "running", true
+	return s
+}
+
+func (c *cloud) volumeOf(res *resource) schema.Volume {
+	v := schema.Volume{ID: res.id, Name: res.name, Labels: res.labels, Created: res.created}
+	server := res.server
+	if c.isLocked(res) {
+		server = res.formerServer
+	}
+	if c.resources[server] != nil {
+		v.Server = &server
+	}
+	return v
+}

@@ -1,0 +1,2 @@
+// Package provision runs examples/provision through faults and cancellations, with default settings.
+package provision
