@@ -77,6 +77,10 @@ class NotExecutedError(LeaseholdError):
 class BusyError(NotExecutedError):
     """Like NotExecutedError, but only this call waits. Raise it if the service refuses because one resource is locked.
 
+    Args:
+        reason: It goes to the operation's evidence.
+        retry_after: The call waits for this many seconds or a backoff, whichever is longer.
+
     Example:
         @app.tool
         async def delete_server(server: str) -> None:
