@@ -10,6 +10,13 @@ tests:
     promql_expr_test:
       - {expr: 'ALERTS{alertname="LeaseholdDoubtOld", alertstate="firing"}', eval_time: 4m}
       - {expr: 'ALERTS{alertname="LeaseholdDoubtOld", alertstate="firing"}', eval_time: 6m, exp_samples: [{labels: 'ALERTS{alertname="LeaseholdDoubtOld", alertstate="firing", severity="page"}', value: 1}]}
+  - name: a job that is in progress for ten minutes
+    interval: 10s
+    input_series:
+      - {series: 'tool_operation_unknown_oldest_age_seconds', values: '0+10x66 660x60'}
+      - {series: 'leasehold_dispatch_duration_seconds_count{tool="boot", outcome="in_progress"}', values: '0+1x126'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertname=~"LeaseholdDoubtOld|LeaseholdToolLosesAnswers"}', eval_time: 20m}
   - name: LeaseholdDecisionOwed
     interval: 10s
     input_series:

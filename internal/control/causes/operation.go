@@ -44,6 +44,9 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	case f.Gate == "open" && !o.DueAt.IsZero() && f.Now.Sub(later(o.DueAt, o.Pause.Until)) >= patience:
 		return newCause(store.CauseNoReconciler, later(o.DueAt, o.Pause.Until), "no reconciler has checked the call to "+o.Tool,
 			"Check that a reconciler runs, has this tool and keeps up.")
+	case unknown && f.Gate == "open" && isBusy(o):
+		return cause(store.CauseLimit, "call to "+o.Tool+" waits because its resource is busy",
+			"Only this call waits, and no action is needed. It is resent until the resource is free.")
 	case unknown && f.Gate == "open" && o.Describes == "" && isRefusedAlone(o):
 		return cause(store.CauseRetrying, resendSummary(o), resendAdvice(f, o))
 	case o.Status == protocol.OperationDispatching, unknown && o.Basis == "in_progress" && f.Now.Sub(o.Since) < longJob:

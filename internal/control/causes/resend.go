@@ -18,7 +18,7 @@ const (
 func isRefusedAlone(o dbquery.OperationFacts) bool {
 	switch {
 	case o.Basis == "in_progress": // resends after a 202 poll a job
-		return o.Attempts > 1 && (o.ResponseStatus >= firstErrorStatus || o.ResponseHidden)
+		return !o.BasisFromQuery && o.Attempts > 1 && (o.ResponseStatus >= firstErrorStatus || o.ResponseHidden)
 	case o.Basis != "not_executed":
 		return false
 	case o.ResponseHidden:
@@ -27,12 +27,20 @@ func isRefusedAlone(o dbquery.OperationFacts) bool {
 	return o.ResponseStatus == statusForbidden || o.ResponseStatus == statusConflict || o.ResponseStatus == statusLocked
 }
 
+// isBusy reports whether the last attempt was not executed because the service had locked the call's resource.
+func isBusy(o dbquery.OperationFacts) bool {
+	return o.Basis == "not_executed" && o.ResponseStatus == statusLocked
+}
+
 // isOfOtherRelease reports whether a function tool has refused a call that was written for another signature.
 func isOfOtherRelease(o dbquery.OperationFacts) bool {
 	return o.HasSignature && o.Basis == "not_executed" && isRefusedAlone(o) && (o.ResponseHidden || o.ResponseStatus == statusConflict)
 }
 
 func resendSummary(o dbquery.OperationFacts) string {
+	if isOfOtherRelease(o) && o.ResponseHidden { // only the status tells the two apart
+		return "call to " + o.Tool + " was written for another signature than the app's tool has, or its resource is busy"
+	}
 	if isOfOtherRelease(o) {
 		return "call to " + o.Tool + " was written for another signature than the app's tool has"
 	}

@@ -52,6 +52,7 @@ func (d Diagnosis) CauseOf(f dbquery.RunFacts) *store.Cause {
 	for _, o := range f.Operations {
 		if c := operationCause(f, o); c != nil {
 			c.OperationID = o.OperationID
+			c.Summary = undoPrefix(f, o.OperationID) + c.Summary
 			if source, ok := holdingRule(o, c.Kind); ok {
 				d.nameRule(c, source)
 			}
@@ -229,6 +230,9 @@ func (d Diagnosis) childCause(f dbquery.RunFacts) *store.Cause {
 	var causes []*store.Cause
 	for _, child := range d.children[f.RunID] {
 		c := d.CauseOf(child)
+		if c != nil && c.Kind == store.CauseLimit && slices.ContainsFunc(child.Operations, isBusy) {
+			continue // a busy resource needs no operator, so it does not mark the ancestors as stuck
+		}
 		if c != nil && c.RunID == nil {
 			c.RunID, c.Summary = &child.RunID, "child "+child.Workflow+": "+c.Summary
 		}

@@ -80,6 +80,11 @@ type RunFacts struct {
 	Operations   []OperationFacts `json:"operations"`
 	// FailedUndo is an operation whose failed undo the run waits for.
 	FailedUndo protocol.OperationID `json:"failed_undo"`
+	// UndoWaitsFor is the first call of another run that a compensation waits for. Operations includes such calls.
+	UndoWaitsFor *struct {
+		OperationID protocol.OperationID `json:"operation_id"`
+		Tool        string               `json:"tool"`
+	} `json:"undo_waits_for"`
 	// LostLeases counts the leases that have expired since the run's last progress.
 	LostLeases int `json:"lost_leases"`
 	// UpdatedAt is the run's last write or acquisition, and FailingSince the first of the errors that it retries.
@@ -132,6 +137,8 @@ type OperationFacts struct {
 	Basis        string `json:"basis"`
 	ResourceBusy bool   `json:"resource_busy"`
 	LimitedBy    string `json:"limited_by"`
+	// BasisFromQuery is set if Basis is the response to a query, which is then newer than ResponseStatus.
+	BasisFromQuery bool `json:"basis_from_query"`
 	// Pause is the tool's last pause, which may have run out. It is zero after a resume.
 	Pause struct {
 		Until      time.Time `json:"until"`

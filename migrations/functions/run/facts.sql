@@ -99,6 +99,7 @@ BEGIN
     'names_tool', CASE WHEN r.status = 'failed' OR e.kind = 'retry' OR coalesce(j.step_error, j.model_error, w.questions) IS NOT NULL
                        THEN names_tool(r.workflow, r.input, p_tools) END,
     'operations', o.facts,
+    'undo_waits_for', (SELECT jsonb_build_object('operation_id', x.operation_id, 'tool', x.tool_name) FROM tool_operations x WHERE x.operation_id = u.calls[1]),
     'creators', (SELECT string_to_array(t.creators, chr(10)) FROM agent_tasks t WHERE o.facts IS NOT NULL AND t.task_id = r.task_id))
   FROM with_awaited_descendants(p_runs) f
   CROSS JOIN LATERAL (
@@ -116,7 +117,10 @@ BEGIN
   LEFT JOIN LATERAL (SELECT * FROM run_waits x WHERE x.run_id = f.run_id OFFSET 0) w ON true
   LEFT JOIN LATERAL (SELECT * FROM run_slots x WHERE x.run_id = f.run_id OFFSET 0) s ON true
   LEFT JOIN LATERAL (
-    SELECT operation_facts(f.run_id, r.tenant_id, w.operations, l.executing) WHERE l.executing OR w.run_id IS NOT NULL OFFSET 0) o(facts) ON true;
+    SELECT calls_before_undo(r.task_id) WHERE r.workflow = 'compensation' AND r.status = 'running' AND w.run_id IS NULL OFFSET 0) u(calls) ON true
+  LEFT JOIN LATERAL (
+    SELECT operation_facts(f.run_id, r.tenant_id, coalesce(w.operations, u.calls), l.executing)
+    WHERE l.executing OR w.run_id IS NOT NULL OR u.calls <> '{}' OFFSET 0) o(facts) ON true;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.run_facts TO leasehold_operator, leasehold_auditor;
 

@@ -101,6 +101,29 @@ BEGIN
             AND s.overlap_since >= (SELECT t.created_at FROM agent_tasks t WHERE t.task_id = p_task));
 END $$;
 
+-- calls_before_undo returns the calls of other runs that the compensation p_task waits for. It polls them through
+-- read_compensated_v2, so run_waits does not have them.
+--
+-- A compensation waits at the first effect whose call, or whose undo by the workflow's own code, is still open. Under
+-- edition 2 it also waits for the compensations of descendants, and so for whatever those wait for.
+CREATE OR REPLACE FUNCTION leasehold.calls_before_undo(p_task text) RETURNS text[]
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_ended uuid := (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = p_task);
+  v_task  text := run_task(v_ended);
+BEGIN
+  RETURN ARRAY(
+    SELECT unnest(coalesce((SELECT w.operations FROM run_waits w WHERE w.run_id = t.active_run_id), ARRAY(
+      SELECT k.id FROM jsonb_array_elements(r.input -> 'steps') AS s(body),
+        jsonb_array_elements_text(coalesce(s.body -> 'undone_by', '[]') || (s.body -> 'operation_id')) AS k(id)
+      WHERE (SELECT x.status IN ('prepared','dispatching','unknown') FROM tool_operations x WHERE x.operation_id = k.id)
+        AND settlement_of(s.body ->> 'operation_id') IS NULL LIMIT 1)))
+    FROM (SELECT f.run_id FROM family_runs(v_task) f WHERE undoes_in_order(v_ended) AND f.task_id <> v_task UNION ALL SELECT v_ended) e
+    CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.compensates = e.run_id OFFSET 0) t
+    CROSS JOIN LATERAL (SELECT x.input, x.finished_at FROM agent_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
+    WHERE r.finished_at IS NULL LIMIT 1000);
+END $$;
+
 -- operation_facts lists the open operations that a run waits for, the oldest of each tool and state. It leaves out
 -- those with a live claim. A run that executes waits in memory, so all its operations count.
 CREATE OR REPLACE FUNCTION leasehold.operation_facts(p_run uuid, p_tenant text, p_awaited text[], p_executing boolean) RETURNS jsonb
@@ -127,7 +150,7 @@ BEGIN
       'rules', (SELECT jsonb_agg(s) FROM rule_sources(o.tool_name, CASE o.hold
                   WHEN 'rule' THEN '{checks_input,intent_key,intent_sealing,resource_key}'::text[] ELSE '{}' END) s),
       'has_signature', o.has_signature, 'needs_approval', o.needs_approval, 'describes', o.describes, 'due_at', o.due_at, 'basis', v.basis,
-      'read_only', o.read_only, 'max_attempts', o.max_attempts, 'ended', r.ended,
+      'read_only', o.read_only, 'max_attempts', o.max_attempts, 'ended', r.ended, 'basis_from_query', v.evidence ? 'asked',
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
       -- Only released programs read evidence. The newest entry may be a reconciler's, which lacks the tool's error.

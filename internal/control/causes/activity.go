@@ -1,0 +1,51 @@
+package causes
+
+import (
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// InProgress reports whether an operation is a job that its service has accepted, and that needs no review.
+// Its stored status is unknown, and views for people say "in progress".
+func InProgress(status protocol.OperationStatus, basis, attention string) bool {
+	return status == protocol.OperationUnknown && basis == "in_progress" && attention == ""
+}
+
+// Activity completes why, which is a run's store.RunView.Why, with the call that the run waits for.
+func (d Diagnosis) Activity(f dbquery.RunFacts, why string) string {
+	job, found := d.awaitedJob(f)
+	switch call := f.UndoWaitsFor; {
+	case f.Status.Terminal():
+	case found && call != nil:
+		return undoPrefix(f, job.OperationID) + "call to " + job.Tool + " is in progress"
+	case found:
+		return why + ": call to " + job.Tool + " is in progress"
+	case call != nil:
+		return undoPrefix(f, call.OperationID) + "call to " + call.Tool + " has no outcome yet"
+	}
+	return why
+}
+
+// awaitedJob finds a call in progress that the run waits for, itself or through a descendant.
+func (d Diagnosis) awaitedJob(f dbquery.RunFacts) (dbquery.OperationFacts, bool) {
+	for _, o := range f.Operations {
+		if InProgress(o.Status, o.Basis, o.Attention) {
+			return o, true
+		}
+	}
+	for _, child := range d.children[f.RunID] {
+		if o, found := d.awaitedJob(child); found {
+			return o, true
+		}
+	}
+	return dbquery.OperationFacts{}, false
+}
+
+// undoPrefix starts a text about another run's call that a compensation waits for. It is "" for a run's own call.
+func undoPrefix(f dbquery.RunFacts, id protocol.OperationID) string {
+	call, err := protocol.ParseOperationID(id)
+	if f.UndoWaitsFor == nil || err != nil || call.RunID == f.RunID {
+		return ""
+	}
+	return "undo waits for step " + string(call.StepID) + ": "
+}
