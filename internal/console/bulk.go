@@ -49,10 +49,14 @@ func (p bulkPage) Query() template.URL {
 func (p bulkPage) Processed() int { return p.Changed + p.Skipped }
 
 // bulkLinks returns the bulk actions that fit the filter of the run list.
-func (q *request) bulkLinks(f store.RunQuery) (links []tab) {
+func (q *request) bulkLinks(f store.RunQuery, roots bool) (links []tab) {
+	filter := q.runFilterValues()
+	if roots { // an action must not reach children that the list leaves out
+		filter.Set("children", "hide")
+	}
 	for _, action := range bulkActions {
 		if control.CheckBulk(store.BulkRequest{Action: action, Filter: f, DryRun: true}) == nil {
-			links = append(links, tab{Name: bulkTitle(action), Href: "/bulk/" + string(action) + "?" + q.runFilterValues().Encode()})
+			links = append(links, tab{Name: bulkTitle(action), Href: "/bulk/" + string(action) + "?" + filter.Encode()})
 		}
 	}
 	return links
@@ -86,8 +90,7 @@ func (c *Console) previewBulk(q *request) error {
 		return err
 	}
 	p.Preview, p.Total, p.Cursor = &preview, preview.Count, store.FormatCursor(preview.Start)
-	q.show(http.StatusOK, "bulk", p)
-	return nil
+	return q.showNamed("bulk", p, column(preview.Sample, func(r store.BulkItem) protocol.TaskID { return r.TaskID })...)
 }
 
 func (c *Console) applyBulk(q *request) error {

@@ -72,8 +72,7 @@ func (c *Console) previewBulkDecision(q *request) error {
 		return err
 	}
 	p.DryRun, p.Total, p.Items = true, len(items), items[:min(len(items), maxDecided)]
-	q.show(http.StatusOK, "bulk_decision", p)
-	return nil
+	return q.showNamed("bulk_decision", p, column(p.Items, func(r control.DecisionItem) protocol.TaskID { return r.TaskID })...)
 }
 
 func (c *Console) applyBulkDecision(q *request) error {

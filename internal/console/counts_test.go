@@ -45,9 +45,9 @@ func TestTabsCountTheFilteredList(t *testing.T) {
 	s.Plan("charge", charge, `{"n":1}`, `{"n":2}`)
 	s.Succeed("charge")
 	s.Plan("charge", charge, `{"n":3}`)
-	s.expect("vera", "/operations", "all 5 unknown 1 prepared 2 dispatching 0 succeeded 2 failed 0 cancelled 0")
-	s.expect("vera", "/operations?tool=charge&status=prepared", "all 3 unknown 0 prepared 1 dispatching 0 succeeded 2")
-	s.expect("vera", "/operations?run="+runOf(t, unknown), "all 1 unknown 1 prepared 0")
+	s.expect("vera", "/operations", "all 5 in progress or unknown 1 prepared 2 dispatching 0 succeeded 2 failed 0 cancelled 0")
+	s.expect("vera", "/operations?tool=charge&status=prepared", "all 3 in progress or unknown 0 prepared 1 dispatching 0 succeeded 2")
+	s.expect("vera", "/operations?run="+runOf(t, unknown), "all 1 in progress or unknown 1 prepared 0")
 	s.expect("vera", "/inbox?show=approval", "all 2 question 0 decision 1 approval 1 undo failed 0 contradiction 0 mine 0 unassigned 2")
 
 	s.addRuns("order", "failed", "2 h", "3")

@@ -123,7 +123,7 @@ func TestRunListHidesChildren(t *testing.T) {
 	s.addRuns("order", "failed", "2 h", "2")
 	s.addRuns("parcel", "failed", "1 h", "60") // more than a page
 	s.rewrite(`INSERT INTO leasehold.child_tasks (task_id, parent_run_id) SELECT task_id, gen_random_uuid() FROM leasehold.agent_runs WHERE workflow = 'parcel'`)
-	s.expect("otto", "/runs", "all 62", "parcel", "!order")
+	s.expect("otto", "/runs?children=show", "all 62", "parcel", "!order")
 	// Hiding children selects too little for a bulk action.
 	s.expect("otto", "/runs?children=hide", "all 2", "order", "order", "!parcel", "!Older", "!matching runs")
 	s.expect("otto", "/runs?children=no", "Children must be hide")
@@ -145,5 +145,5 @@ func TestRunListNamesTheTaskOfACompensation(t *testing.T) {
 		_, err := workflow.Tool[int, struct{}]{Name: "pay", Compensate: &workflow.Compensation{Tool: "pay", Request: 2}}.Call(ctx, run, "pay", 1)
 		return 0, cmp.Or(err, workflow.Fail(errors.New("sold out")))
 	}))
-	s.expect("vera", "/runs", "undo of order-17", "!compensate/")
+	s.expect("vera", "/runs?children=show", "undo of order-17", "!compensate/")
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -60,11 +61,10 @@ func (c *Console) history(q *request) error {
 	if err != nil {
 		return err
 	}
-	q.show(200, "history", historyPage{
+	return q.showNamed("history", historyPage{
 		frame: q.frame("History of run "+short(id), "runs"), Run: run,
 		Moments: timeline(run, terms, entries, operations, events), Cut: len(entries) == maxMoments || len(events) == maxMoments,
-	})
-	return nil
+	}, run.TaskID)
 }
 
 // timeline merges a run's leases, journal entries and operation events.
@@ -167,7 +167,7 @@ var eventWords = map[string]string{
 func eventMoment(o store.OperationView, id protocol.OperationID, e store.OperationEvent) moment {
 	m := moment{At: e.CreatedAt, Kind: "calm", Operation: id, Evidence: e.Evidence}
 	if e.To != "" && e.To != e.From {
-		m.Tag, m.Kind = e.To, tone(e.To)
+		m.Tag, m.Kind = eventStatus(e), tone(eventStatus(e))
 	}
 	m.What = eventWord(e.Kind)
 	if o.Tool != "" {
@@ -175,6 +175,11 @@ func eventMoment(o store.OperationView, id protocol.OperationID, e store.Operati
 	}
 	m.More = eventMore(e)
 	return m
+}
+
+// eventStatus returns the status that an event has led to, as people see it.
+func eventStatus(e store.OperationEvent) string {
+	return control.OperationStatus(store.OperationView{Status: protocol.OperationStatus(e.To), LastBasis: e.Basis})
 }
 
 func eventWord(kind string) string {

@@ -45,6 +45,8 @@ type cardPage struct {
 	AskedBy string
 	// NeedsResult makes the result of "Mark succeeded" a required field.
 	NeedsResult bool
+	// Advice says how to avoid the operation's review in future, if a setting would.
+	Advice map[protocol.OperationID]string
 	// Running says how long the present attempt has run, or is empty.
 	Running string
 }
@@ -141,12 +143,14 @@ func (c *Console) operation(q *request) error {
 		return err
 	}
 	p.AskedBy = askers[o.TaskID]
+	if p.Advice, err = c.Control.ReviewAdvice(ctx, id); err != nil {
+		return err
+	}
 	p.Effect = tool.effect(o, p.Promises)
 	if n := c.samples.now(q.Context()).ByTool[o.Tool].Unknown; n > 0 && o.Status == protocol.OperationUnknown {
 		p.Others = n - 1
 	}
-	q.show(200, "operation", p)
-	return nil
+	return q.showNamed("operation", p, o.TaskID)
 }
 
 // addRun adds the operation's run to its page. If there is a decision to make, it adds the turns before the call.
@@ -193,7 +197,7 @@ func eventsOf(list []store.OperationEvent) []event {
 	for _, e := range list {
 		ev := event{e, eventWord(e.Kind), eventMore(e), "calm"}
 		if e.To != "" && e.To != e.From {
-			ev.Tone = tone(e.To)
+			ev.Tone = tone(eventStatus(e))
 		}
 		out = append(out, ev)
 	}

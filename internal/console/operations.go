@@ -1,6 +1,9 @@
 package console
 
 import (
+	"slices"
+	"strings"
+
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -18,6 +21,8 @@ type inboxPage struct {
 	Blocked []store.BlockedRun
 	// AskedBy names who submitted the tasks that await approval.
 	AskedBy map[protocol.TaskID]string
+	// Advice says how to avoid a review in future.
+	Advice map[protocol.OperationID]string
 
 	Questions      []store.OpenQuestion
 	OlderQuestions string
@@ -107,8 +112,19 @@ func (c *Console) inbox(q *request) error {
 			p.ByTool = append(p.ByTool, toolUnknownCount{t.Name, n})
 		}
 	}
-	q.show(200, "inbox", p)
-	return nil
+	return c.showInbox(q, p)
+}
+
+func (c *Console) showInbox(q *request, p inboxPage) (err error) {
+	ids := column(p.Items, func(r inboxRow) protocol.OperationID { return r.OperationID })
+	if p.Advice, err = c.Control.ReviewAdvice(q.Context(), ids...); err != nil {
+		return err
+	}
+	return q.showNamed("inbox", p, slices.Concat(
+		column(p.Items, func(r inboxRow) protocol.TaskID { return r.TaskID }),
+		column(p.Blocked, func(r store.BlockedRun) protocol.TaskID { return r.TaskID }),
+		column(p.Questions, func(r store.OpenQuestion) protocol.TaskID { return r.TaskID }),
+	)...)
 }
 
 func tasksToApprove(rows []inboxRow) []protocol.TaskID {
@@ -157,7 +173,9 @@ func (c *Console) operations(q *request) error {
 		return err
 	}
 	addCounts(p.Tabs, counts)
+	for i, t := range p.Tabs {
+		p.Tabs[i].Name = strings.Replace(t.Name, "unknown", "in progress or unknown", 1)
+	}
 	p.Filter, p.Next = f, q.next(p.Page.Next)
-	q.show(200, "operations", p)
-	return nil
+	return q.showNamed("operations", p, column(p.Page.Items, func(r store.OperationView) protocol.TaskID { return r.TaskID })...)
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -69,7 +70,7 @@ func figures(list []sample) []figure {
 		health = "calm"
 	}
 	doubt := "ok"
-	if n.Unknown > 0 {
+	if control.UnknownNeedsAttention(n.Overview) {
 		doubt = "warn"
 	}
 	age := plot("age of the oldest unknown operation, in seconds", func(s sample) float64 { return s.OldestUnknown.Seconds() })
@@ -100,7 +101,7 @@ func figures(list []sample) []figure {
 		},
 		{
 			Label: "Oldest unknown operation", Value: oldestValue(n.Unknown, n.OldestUnknown), Tone: doubt,
-			More: fmt.Sprintf("%s unknown, %s of them need review", number(n.Unknown), number(n.NeedsPerson)),
+			More: fmt.Sprintf("%s unknown or in progress, %s of them need review", number(n.Unknown), number(n.NeedsPerson)),
 			Line: age,
 		},
 	}

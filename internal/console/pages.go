@@ -91,8 +91,10 @@ func words() template.FuncMap {
 		"causeLink":   causeLink,
 		"arguments":   arguments,
 		"traceback":   textfmt.Traceback,
-		"failure":     describeFailure,
-		"taskName":    taskName,
+		"opStatus":    control.OperationStatus,
+		"stepStatus":  control.StepStatus,
+		"eventStatus": eventStatus,
+		"hitTask":     hitTask,
 		"runDuration": runDuration,
 	}
 }
@@ -186,8 +188,10 @@ func tone(status any) string {
 		return "warn"
 	case "failed", "failed_final", "closed", "contradiction", "decision", "failing", "undo_failed":
 		return "bad"
-	case "running", "dispatching", "executing", "waiting", "being_undone":
+	case "running", "dispatching", "executing", "waiting", "being_undone", control.InProgress:
 		return "busy"
+	case "standing":
+		return "solid"
 	}
 	return "calm"
 }

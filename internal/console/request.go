@@ -216,6 +216,9 @@ type frame struct {
 	Known    bool // Contract was read
 	Done     string
 	Search   string
+	// Names is filled by showNamed. The name of TitleTask, if that is set, follows Title.
+	Names     names
+	TitleTask protocol.TaskID
 	// Still disables refreshing, for a page that shows the result of one request.
 	Still bool
 }
@@ -257,7 +260,7 @@ func (q *request) frame(title, nav string) frame {
 	c := q.console
 	now := c.samples.now(q.Context())
 	f := frame{
-		Title: title, Nav: nav, Person: q.person, SignOut: c.SignOut, Version: c.Version, ReadOnly: c.ReadOnly,
+		Title: title, Nav: nav, Person: q.person, SignOut: c.SignOut, Version: c.Version, ReadOnly: c.ReadOnly, Names: names{},
 		Inbox: now.Inbox, Contract: now.Contract, Known: now.Known, Done: done[q.URL.Query().Get("done")],
 	}
 	f.Search = q.URL.Query().Get("q")

@@ -21,6 +21,8 @@ type retryOffer struct {
 	Chosen []string
 	// Compensated reports that the task cannot resume.
 	Compensated bool
+	// Names are those of the page.
+	Names names
 	// Risk says why the retry needs the permission to repeat effects, if it does.
 	Risk string
 }

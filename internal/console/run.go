@@ -3,6 +3,7 @@ package console
 import (
 	"crypto/rand"
 	"errors"
+	"slices"
 
 	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -29,8 +30,9 @@ type runPage struct {
 	// Trace is the URL of the run's trace, or empty.
 	Trace    string
 	MayRetry bool
-	// Family is read only if the run has failed, was cancelled or has a compensation.
-	Family store.TaskEffects
+	// Family is read only if the run has ended.
+	Family     effectTable
+	Rejections rejections
 }
 
 // resolveRun parses a run id, or else returns the latest run of the task with that id.
@@ -60,7 +62,8 @@ func (c *Console) run(q *request) error {
 	if err != nil {
 		return err
 	}
-	p := runPage{frame: q.frame(taskName(run.TaskID), "runs"), Run: run, Failure: causes.ErrorText(run.Failure)}
+	p := runPage{frame: q.frame("", "runs"), Run: run, Failure: causes.ErrorText(run.Failure)}
+	p.TitleTask = run.TaskID
 	converses, err := c.Control.TakesMessages(q.Context(), run)
 	if err != nil {
 		return err
@@ -75,11 +78,12 @@ func (c *Console) run(q *request) error {
 		return err
 	}
 	p.Exception = exceptionBehind(p.Failure, p.Steps.Rows)
+	if p.Rejections, err = c.rejections(q, append(column(p.Steps.Rows, func(r stepRow) string { return r.Error }), p.Failure)); err != nil {
+		return err
+	}
 	if run.Status.Terminal() {
-		if run.Status != protocol.RunSucceeded || run.CompensatedBy != nil {
-			if p.Family, err = c.Control.TaskEffects(q.Context(), run.TaskID); err != nil {
-				return err
-			}
+		if p.Family, err = c.effectsOfEnded(q, run, p.Steps); err != nil {
+			return err
 		}
 		task, err := c.Control.GetTask(q.Context(), run.TaskID)
 		if err != nil {
@@ -93,6 +97,19 @@ func (c *Console) run(q *request) error {
 	if c.Trace != nil {
 		p.Trace = c.Trace(run.RunID)
 	}
-	q.show(200, "run", p)
-	return nil
+	return q.showNamed("run", p, append(p.Family.tasks(), run.TaskID)...)
+}
+
+// effectsOfEnded reads the effects for a run's page. After a success it reads them only if the run has children, since
+// its steps show its own calls, and only for a small family. The task's page always has them.
+func (c *Console) effectsOfEnded(q *request, run store.RunView, steps stepTable) (effectTable, error) {
+	if run.Status == protocol.RunSucceeded && run.CompensatedBy == nil {
+		if !slices.ContainsFunc(steps.Rows, func(r stepRow) bool { return r.Kind == "child" }) {
+			return effectTable{}, nil
+		}
+		if counted, err := c.Control.CountEffects(q.Context(), run); len(counted) == 0 {
+			return effectTable{}, err
+		}
+	}
+	return c.effectTable(q, run.TaskID)
 }

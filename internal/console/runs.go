@@ -49,13 +49,13 @@ type runsPage struct {
 	Tabs     []tab
 	Filter   store.RunQuery
 	Since    string
+	Children string
 	Sinces   []string
-	Page     store.RunPage
+	Table    runTable
+	Partial  bool
 	Next     string
 	Narrowed bool
 	Bulk     []tab
-	// Undone has the task that each compensation undoes.
-	Undone map[protocol.TaskID]protocol.TaskID
 }
 
 // sinces are the choices of the run list's age filter.
@@ -75,9 +75,9 @@ func (q *request) runQuery() (f store.RunQuery, err error) {
 	v := q.runFilterValues()
 	f = store.RunQuery{Status: v.Get("status"), Workflow: v.Get("workflow"), Queue: v.Get("queue"), Tenant: v.Get("tenant")}
 	f.Labels = strings.Join(v["label"], ",")
-	f.NoChildren = v.Has("children")
-	if f.NoChildren && v.Get("children") != "hide" {
-		return f, formError{"Children must be hide, or empty."}
+	f.NoChildren = v.Get("children") == "hide"
+	if v.Has("children") && !f.NoChildren && v.Get("children") != "show" {
+		return f, formError{"Children must be hide, show or empty."}
 	}
 	if v.Has("since") {
 		f.Since, err = control.ParseDuration("since", v.Get("since"))
@@ -91,41 +91,41 @@ func (c *Console) runs(q *request) error {
 	if err != nil {
 		return err
 	}
-	p := runsPage{frame: q.frame("Runs", "runs"), Since: v.Get("since"), Sinces: sinces}
+	p := runsPage{frame: q.frame("Runs", "runs"), Since: v.Get("since"), Sinces: sinces, Children: v.Get("children")}
 	p.Tabs = q.tabsOf("status", "live", "pending", "running", "succeeded", "failed", "cancelled")
-	p.Bulk = q.bulkLinks(f)
+	// A workflow, queue or label may be that of children only, so these filters search all runs.
+	roots := f.Workflow+f.Queue+f.Labels+v.Get("children") == ""
+	p.Bulk = q.bulkLinks(f, roots)
 	if f.After, err = q.cursor(); err != nil {
 		return err
 	}
-	if p.Page, err = c.Control.BrowseRuns(q.Context(), f); err != nil {
-		return err
-	}
-	p.Undone, err = c.Control.UndoneTasks(q.Context(), p.Page.Runs)
+	query := control.RunQuery{RunQuery: f, Roots: roots}
+	page, err := c.Control.Runs(q.Context(), query)
 	if err != nil {
 		return err
 	}
-	counts, err := c.Control.CountRuns(q.Context(), f)
+	if p.Table, err = c.runTable(q, page.Items, roots); err != nil {
+		return err
+	}
+	counts, err := c.Control.CountRuns(q.Context(), query)
 	if err != nil {
 		return err
 	}
 	addCounts(p.Tabs, counts)
-	p.Filter, p.Next = f, q.next(p.Page.Next)
+	p.Filter, p.Next, p.Partial = f, q.next(page.Next), page.Partial
 	p.Narrowed = f.Status+f.Workflow+f.Queue+f.Tenant+f.Labels+p.Since != "" || f.NoChildren
-	q.show(200, "runs", p)
-	return nil
+	return q.showNamed("runs", p, p.Table.tasks()...)
 }
 
 type taskPage struct {
 	frame
 
 	Task     store.TaskView
-	Runs     []store.RunView
+	Table    runTable
 	MayRetry bool
 	// Retry is nil until the operator asks for it.
 	Retry  *retryOffer
-	Family store.TaskEffects
-	// Undone has the task that each compensation undoes.
-	Undone map[protocol.TaskID]protocol.TaskID
+	Family effectTable
 }
 
 func (c *Console) task(q *request) error {
@@ -133,8 +133,9 @@ func (c *Console) task(q *request) error {
 	if err != nil {
 		return err
 	}
-	p := taskPage{frame: q.frame("Task "+string(t.TaskID), "runs"), Task: t}
-	if p.Family, err = c.Control.TaskEffects(q.Context(), t.TaskID); err != nil {
+	p := taskPage{frame: q.frame("Task ", "runs"), Task: t}
+	p.TitleTask = t.TaskID
+	if p.Family, err = c.effectTable(q, t.TaskID); err != nil {
 		return err
 	}
 	p.MayRetry = p.MayAct() && mayRetry(t)
@@ -143,15 +144,22 @@ func (c *Console) task(q *request) error {
 			return err
 		}
 	}
-	if p.Runs, err = c.Control.TaskRuns(q.Context(), t.TaskID); err != nil {
-		return err
-	}
-	p.Undone, err = c.Control.UndoneTasks(q.Context(), p.Runs)
+	runs, err := c.Control.TaskRuns(q.Context(), t.TaskID)
 	if err != nil {
 		return err
 	}
-	q.show(200, "task", p)
-	return nil
+	if p.Table, err = c.runTable(q, runs, false); err != nil {
+		return err
+	}
+	p.Table.Effects[t.TaskID] = p.Family.Counts
+	tasks := append(p.Family.tasks(), t.TaskID)
+	if p.Retry != nil {
+		p.Retry.Names = p.Names
+		for _, effect := range p.Retry.Repeats {
+			tasks = append(tasks, effect.TaskID)
+		}
+	}
+	return q.showNamed("task", p, tasks...)
 }
 
 func (c *Console) cancelRun(q *request) (string, error) {
@@ -195,8 +203,15 @@ func (c *Console) search(q *request) error {
 		q.redirect(hitPath(hits[0]))
 		return nil
 	}
-	q.show(200, "search", p)
-	return nil
+	return q.showNamed("search", p, column(hits, hitTask)...)
+}
+
+// hitTask returns the task that a hit is, or "".
+func hitTask(h dbquery.Hit) protocol.TaskID {
+	if h.Kind != "task" {
+		return ""
+	}
+	return protocol.TaskID(h.ID)
 }
 
 func hitPath(h dbquery.Hit) string {

@@ -78,7 +78,7 @@ func (t *stepTable) addLinks(path string, q store.StepQuery, page store.StepPage
 	t.Tabs = []tab{{fmt.Sprint("all ", t.Total), link("", 0), q.Status == "" && q.StepID == ""}}
 	for _, status := range store.StepStatuses() {
 		if n := page.Counts[status]; n > 0 {
-			t.Tabs = append(t.Tabs, tab{fmt.Sprint(word(status), " ", n), link(status, 0), status == q.Status})
+			t.Tabs = append(t.Tabs, tab{fmt.Sprint(stepTabName(status, page), " ", n), link(status, 0), status == q.Status})
 		}
 	}
 	// Step numbers give the position of a page only in the unfiltered list.
@@ -94,6 +94,23 @@ func (t *stepTable) addLinks(path string, q store.StepQuery, page store.StepPage
 			t.Last = link("", t.Total-control.DefaultStepPage)
 		}
 	}
+}
+
+// stepTabName names the tab of a status. That of unknown steps includes the calls in progress.
+func stepTabName(status store.StepStatus, page store.StepPage) string {
+	jobs := 0
+	for _, st := range page.Steps {
+		if st.InProgress && st.Status == status {
+			jobs++
+		}
+	}
+	switch jobs {
+	case 0:
+		return word(status)
+	case page.Counts[status]:
+		return control.InProgress
+	}
+	return "in progress or unknown"
 }
 
 // preciseSpan is span with fractions of a second below one minute.

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -25,8 +24,11 @@ func (c *Console) stuck(q *request) error {
 	if p.StuckRuns, err = c.Control.StuckRuns(q.Context(), query); err != nil {
 		return err
 	}
-	q.show(200, "stuck", p)
-	return nil
+	var tasks []protocol.TaskID
+	for _, group := range p.Groups {
+		tasks = append(tasks, tasksOfRuns(group.Runs)...)
+	}
+	return q.showNamed("stuck", p, tasks...)
 }
 
 // causeLink returns the link to the page on which an operator sees or removes a run's cause.
@@ -48,10 +50,13 @@ func causeLink(r store.RunView, allTenants bool) *tab {
 	return nil
 }
 
-// causeTone returns the colour of a cause: bad if something is broken, and warn if the run only waits.
+// causeTone returns the colour of a cause: bad if something is broken, none if the run waits for its turn, and
+// warn for any other wait.
 func causeTone(kind store.CauseKind) string {
 	switch kind { //nolint:exhaustive // the other kinds are faults
-	case store.CauseApproval, store.CauseQuestion, store.CausePaused, store.CauseLimit, store.CauseChild, store.CauseOverlap:
+	case store.CauseLimit:
+		return "calm"
+	case store.CauseApproval, store.CauseQuestion, store.CausePaused, store.CauseChild, store.CauseOverlap:
 		return "warn"
 	}
 	return "bad"
@@ -63,13 +68,4 @@ func runDuration(r store.RunView) string {
 		return span(r.FinishedAt.Sub(r.CreatedAt))
 	}
 	return span(time.Since(r.CreatedAt))
-}
-
-// taskName abbreviates the parent's run id in the id of a child task.
-func taskName(id protocol.TaskID) string {
-	if !id.IsChild() {
-		return string(id)
-	}
-	parts := strings.SplitN(string(id), "/", 3)
-	return parts[0] + "/…" + tail(parts[1]) + "/" + parts[2]
 }

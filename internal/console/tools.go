@@ -167,8 +167,7 @@ func (c *Console) audit(q *request) error {
 		v.Set("before", fmt.Sprint(page.Next))
 		p.Next = q.URL.Path + "?" + v.Encode()
 	}
-	q.show(200, "audit", p)
-	return nil
+	return q.showNamed("audit", p, column(p.Entries, func(r auditRow) protocol.TaskID { return r.TaskID })...)
 }
 
 func facts(detail json.RawMessage) []string {

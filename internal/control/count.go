@@ -6,11 +6,10 @@ import (
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // CountRuns counts by status the runs that match the other filters of q, at a bounded cost.
-func (s *Service) CountRuns(ctx context.Context, q store.RunQuery) ([]dbquery.StatusCount, error) {
+func (s *Service) CountRuns(ctx context.Context, q RunQuery) ([]dbquery.StatusCount, error) {
 	if err := checkLabels(q.Labels); err != nil {
 		return nil, err
 	}
@@ -18,7 +17,7 @@ func (s *Service) CountRuns(ctx context.Context, q store.RunQuery) ([]dbquery.St
 	if err != nil {
 		return nil, err
 	}
-	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since, NoChildren: q.NoChildren}
+	f := dbquery.RunFilter{Workflow: q.Workflow, Queue: q.Queue, Tenant: q.Tenant, Labels: q.Labels, Since: q.Since, NoChildren: q.NoChildren, Roots: q.Roots}
 	return dbquery.CountRuns(ctx, s.store.Pool(), f, tenants.List())
 }
 

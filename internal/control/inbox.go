@@ -72,3 +72,45 @@ func (s *Service) CountQuestions(ctx context.Context) (int, error) {
 	}
 	return dbquery.CountQuestions(ctx, s.store.Pool(), tenants.List())
 }
+
+const onCancelAdvice = "To avoid such a review in future, set on_cancel: complete in the tool's capabilities. " +
+	"The call may then be made for the first time after the cancel, and is then undone if it has an undo."
+
+// ReviewAdvice has an entry for each of the operations whose review a setting of the tool would have avoided.
+func (s *Service) ReviewAdvice(ctx context.Context, ids ...protocol.OperationID) (map[protocol.OperationID]string, error) {
+	ctx, ids, err := admitOperations(ctx, ids)
+	if err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	abandoned, err := dbquery.AbandonedCalls(ctx, s.store.Pool(), ids)
+	advice := make(map[protocol.OperationID]string, len(abandoned))
+	for _, id := range abandoned {
+		advice[id] = onCancelAdvice
+	}
+	return advice, err
+}
+
+// InboxTasks lists, each once, the tasks with an operation, a blocked run or one of the newest questions in the inbox.
+func (s *Service) InboxTasks(ctx context.Context) ([]protocol.TaskID, error) {
+	items, err := s.inboxItems(ctx, false)
+	if err != nil {
+		return nil, err
+	}
+	blocked, err := s.ListBlockedRuns(ctx)
+	if err != nil {
+		return nil, err
+	}
+	questions, err := s.Questions(ctx, store.Page{Limit: maxBrowsed})
+	var tasks []protocol.TaskID
+	for _, item := range items {
+		tasks = append(tasks, item.TaskID)
+	}
+	for _, run := range blocked {
+		tasks = append(tasks, run.TaskID)
+	}
+	for _, question := range questions.Items {
+		tasks = append(tasks, question.TaskID)
+	}
+	slices.Sort(tasks)
+	return slices.Compact(tasks), err
+}

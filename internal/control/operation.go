@@ -105,11 +105,10 @@ func (s *Service) OperationEvents(ctx context.Context, id protocol.OperationID) 
 
 // Requests returns the requests of operations, except those over 32 kB.
 func (s *Service) Requests(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]json.RawMessage, error) {
-	ctx, tenants, err := admitFiltered(ctx)
+	ctx, ids, err := admitOperations(ctx, ids)
 	if err != nil {
 		return nil, err
 	}
-	ids = slices.DeleteFunc(slices.Clone(ids), func(id protocol.OperationID) bool { return !tenants.Allows(tenantOf(id)) })
 	operations, err := s.store.BrowseRequests(ctx, ids)
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package control
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
@@ -82,6 +81,9 @@ type RunQuery struct {
 
 	TaskID protocol.TaskID
 	Before time.Time
+	// Roots leaves out children, undos and the succeeded tasks of schedules. Of the other filters, only Status,
+	// Tenant and Since then apply.
+	Roots bool
 }
 
 // Filter returns the filters of q, without its position.
@@ -95,6 +97,9 @@ func (q RunQuery) Filter() store.RunFilter {
 func (s *Service) Runs(ctx context.Context, q RunQuery) (Page[store.RunView], error) {
 	if IsLimited(ctx) {
 		return s.scopedRuns(ctx, q)
+	}
+	if q.Roots {
+		return s.rootRuns(ctx, q.RunQuery)
 	}
 	if q.TaskID == "" && q.Before.IsZero() {
 		page, err := s.BrowseRuns(ctx, q.RunQuery)
@@ -215,28 +220,4 @@ func (s *Service) continueRun(ctx context.Context, id protocol.RunID, seen proto
 		return s.store.ContinueRunWithRepeat(ctx, id, seen, by)
 	}
 	return s.store.ContinueRun(ctx, id, seen, by)
-}
-
-// UndoneTasks maps the task id of each compensation among runs to the task whose effects it undoes.
-func (s *Service) UndoneTasks(ctx context.Context, runs []store.RunView) (map[protocol.TaskID]protocol.TaskID, error) {
-	const prefix = "compensate/"
-	var ended []protocol.RunID
-	for _, r := range runs {
-		text, compensates := strings.CutPrefix(string(r.TaskID), prefix)
-		if id, err := protocol.ParseRunID(text); compensates && err == nil {
-			ended = append(ended, id)
-		}
-	}
-	ctx, tenants, err := admitFiltered(ctx)
-	if err != nil || len(ended) == 0 {
-		return nil, err
-	}
-	found, err := dbquery.ReadScopes(ctx, s.store.Pool(), nil, ended)
-	undone := map[protocol.TaskID]protocol.TaskID{}
-	for _, v := range found {
-		if tenants.Allows(v.Tenant) {
-			undone[protocol.TaskID(prefix+v.RunID.String())] = v.TaskID
-		}
-	}
-	return undone, err
 }

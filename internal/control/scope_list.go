@@ -223,3 +223,9 @@ func (s *Service) scopedQuestions(ctx context.Context, p store.Page) ([]store.Op
 		position: store.OpenQuestion.Cursor, lastID: lastRunID,
 	}.fill(p)
 }
+
+// admitOperations is admitFiltered for a list of ids. It returns those of the caller's tenants.
+func admitOperations(ctx context.Context, ids []protocol.OperationID) (context.Context, []protocol.OperationID, error) {
+	ctx, tenants, err := admitFiltered(ctx)
+	return ctx, slices.DeleteFunc(slices.Clone(ids), func(id protocol.OperationID) bool { return !tenants.Allows(tenantOf(id)) }), err
+}

@@ -103,19 +103,22 @@ func addOutput(st *store.StepView, out dbquery.StepOutput, private bool, family 
 	st.Output = maskOperation(op, family).Result
 	if st.Status == store.StepFailed || st.Status == store.StepUnknown || st.Status == store.StepCancelled {
 		masked := maskEvents(op, []store.OperationEvent{{Evidence: out.Evidence}}, family)[0].Evidence
-		st.Error = cmp.Or(callError(out.Basis, masked), st.Error)
+		hasResult := out.Omitted || len(out.Value) > 0 && string(out.Value) != "null"
+		st.Error = cmp.Or(callError(out.Basis, masked, hasResult), st.Error)
 	}
 }
 
 // callError says why a call has not succeeded.
-func callError(basis string, masked json.RawMessage) string {
+func callError(basis string, masked json.RawMessage, hasResult bool) string {
 	var by struct{ Actor, Reason string }
 	_ = json.Unmarshal(masked, &by) // members of another type stay empty
 	switch {
 	case by.Actor != "":
 		return "decided by " + by.Actor + ": " + by.Reason
-	case basis == "rejected": // the response is the step's output
+	case basis == "rejected" && hasResult: // the response is the step's output
 		return basis
+	case basis == "rejected":
+		return strings.TrimSuffix(basis+": "+textfmt.DescribeEvidence(masked), ": ")
 	case basis == "unknown":
 		basis = ""
 	}

@@ -245,6 +245,7 @@ func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView)
 		st.Status = store.StepRunning
 	case protocol.OperationUnknown:
 		st.Status, st.Detail = store.StepUnknown, op.Attention
+		st.InProgress = OperationStatus(op) == InProgress
 		if op.NextAttemptAt != nil {
 			st.NextRetryAt = *op.NextAttemptAt
 		}

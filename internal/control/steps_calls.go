@@ -55,3 +55,31 @@ func (s *Service) CallDetails(ctx context.Context, steps []store.StepView) (map[
 	}
 	return details, nil
 }
+
+// FailedCallErrors returns the masked errors that the steps of failed operations show. They can say more than a
+// workflow's error, which never has the detail of an adapter's outcome.
+func (s *Service) FailedCallErrors(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]string, error) {
+	ctx, ids, err := admitOperations(ctx, ids)
+	if err != nil || len(ids) == 0 {
+		return nil, err
+	}
+	sources, runs := make([]dbquery.StepSource, len(ids)), make([]protocol.RunID, len(ids))
+	for i, id := range ids {
+		sources[i].OperationID, runs[i] = id, runOf(id)
+	}
+	outputs, err := dbquery.StepOutputs(ctx, s.store.Pool(), sources, maxListedOutput)
+	if err != nil {
+		return nil, err
+	}
+	masks, err := s.familyMasks(ctx, runs...)
+	if err != nil {
+		return nil, err
+	}
+	texts := make(map[protocol.OperationID]string, len(ids))
+	for i, output := range outputs {
+		st := store.StepView{OperationID: ids[i], Status: store.StepFailed}
+		addOutput(&st, output, false, masks[runs[i]])
+		texts[ids[i]] = st.Error
+	}
+	return texts, nil
+}

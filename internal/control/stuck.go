@@ -38,10 +38,12 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	if err != nil {
 		return out, err
 	}
+	factsOf := map[protocol.RunID]dbquery.RunFacts{}
 	byRun, byKind := map[protocol.RunID]*store.Cause{}, map[store.CauseKind][]protocol.RunID{}
 	for _, f := range facts {
 		out.Partial = f.Partial
 		if c := d.CauseOf(f); f.Requested && c != nil && (q.Cause == "" || c.Kind == q.Cause) {
+			factsOf[f.RunID] = f
 			byRun[f.RunID], byKind[c.Kind] = c, append(byKind[c.Kind], f.RunID)
 		}
 	}
@@ -61,7 +63,7 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 		return out, err
 	}
 	for i, r := range runs {
-		runs[i].Cause = byRun[r.RunID]
+		runs[i].Cause, runs[i].Why = byRun[r.RunID], d.Activity(factsOf[r.RunID], r.Why)
 	}
 	err = s.quoteResponses(ctx, runs)
 	slices.SortFunc(runs, func(a, b store.RunView) int { return longestFirst(a.RunID, b.RunID) })
@@ -129,6 +131,7 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 				if r.Blocked != nil && f.Blocked != nil && *r.Blocked == *f.Blocked {
 					r.BlockedDetail = f.BlockedDetail
 				}
+				r.Why = d.Activity(f, r.Why)
 				r.RunningStep = (*store.RunningStep)(f.RunningStep)
 			}
 		}

@@ -113,6 +113,7 @@ var withoutLease = map[string]string{
 	"plan_retry":                "reads what a retry would do",
 	"settle_operation_v2":       "as settle_operation, or an effect that no live run can undo",
 	"task_effects":              "reads the effects of one family",
+	"count_effects":             "reads the effects of small families",
 	"unsent_calls":              "reads the cancelled calls of one run",
 	"failed_undos":              "reads where compensations have stopped",
 	"awaited_failed_undo":       "reads what holds up one run",

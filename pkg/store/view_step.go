@@ -59,6 +59,8 @@ type StepView struct {
 	OperationID protocol.OperationID `json:"operation_id,omitempty"`
 	// NeedsApproval is set while that operation awaits approval.
 	NeedsApproval bool `json:"needs_approval,omitempty"`
+	// InProgress is set while that operation is a job that its service has accepted. Status is then unknown.
+	InProgress bool `json:"in_progress,omitempty"`
 	// TaskID is the task of a child.
 	TaskID protocol.TaskID `json:"task_id,omitempty"`
 	// RunID is the latest run of a child, or the run that continues this one.

@@ -3,7 +3,7 @@ package dbquery
 // runCandidates selects the newest runs of the statuses $1 that are at most $3 milliseconds old.
 // It reads at most $2[i] runs of status $1[i].
 const runCandidates = `unnest($1::text[], $2::int[]) t(status, most) CROSS JOIN LATERAL (
-      SELECT x.task_id, x.workflow, x.queue, x.tenant_id FROM leasehold.agent_runs x
+      SELECT x.task_id, x.status, x.workflow, x.queue, x.tenant_id FROM leasehold.agent_runs x
       WHERE x.status = t.status AND x.created_at >= coalesce(now() - $3::bigint * interval '1 millisecond', '-infinity')
       ORDER BY x.created_at DESC LIMIT t.most) x`
 
@@ -13,7 +13,7 @@ const runCandidates = `unnest($1::text[], $2::int[]) t(status, most) CROSS JOIN 
 const CountRunsSQL = `SELECT t.status, count(*) FILTER (
       WHERE ($4::text[] IS NULL OR x.tenant_id = ANY ($4))
         AND ($5::jsonb IS NULL OR (SELECT k.labels FROM leasehold.agent_tasks k WHERE k.task_id = x.task_id) @> $5)
-        AND ` + runMatches + ` AND NOT ($9::boolean AND ` + isChild + `)), count(*) = t.most
+        AND ` + runMatches + ` AND NOT ($9::boolean AND ` + isChild + `) AND (NOT $10::boolean OR ` + isRoot + `)), count(*) = t.most
   FROM ` + runCandidates + ` GROUP BY t.status, t.most`
 
 // CountOperationsSQL is CountRunsSQL for the operations of tool $1 and the tenants $2. It reads at

@@ -31,6 +31,8 @@ type RunFilter struct {
 	Workflow, Queue, Tenant, Labels string
 	Since                           time.Duration
 	NoChildren                      bool
+	// Roots keeps the runs that [RootRuns] lists.
+	Roots bool
 }
 
 // CountRuns counts by status the unarchived runs that match q. It reads the
@@ -48,7 +50,7 @@ func CountRuns(ctx context.Context, pool *pgxpool.Pool, q RunFilter, tenants []s
 	statuses := []string{"pending", "running", "succeeded", "failed", "cancelled"}
 	limits := []int{MaxCounted, MaxCounted, maxFinishedCounted, maxFinishedCounted, maxFinishedCounted}
 	return dbcall.Query(ctx, pool, inOrder(dbcall.Retried("count runs", CountRunsSQL,
-		statuses, limits, since, tenants, labels, q.Workflow, q.Queue, q.Tenant, q.NoChildren)), pgx.RowToStructByPos[StatusCount])
+		statuses, limits, since, tenants, labels, q.Workflow, q.Queue, q.Tenant, q.NoChildren, q.Roots)), pgx.RowToStructByPos[StatusCount])
 }
 
 // CountOperations is [CountRuns] for operations. The tool and the run are optional filters.

@@ -45,8 +45,13 @@ const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
 
 const childRun = `x.run_id, x.status, x.revision, x.finished_at, coalesce(x.failure ->> 'error', x.failure ->> 'message') AS error`
 
+// basisIfUnknown is the kind of the newest trusted evidence of an unknown operation x, or null.
+const basisIfUnknown = `CASE WHEN x.status = 'unknown' THEN (
+      SELECT b.basis FROM leasehold.operation_journal b WHERE b.operation_id = x.operation_id AND b.trusted AND b.basis IS NOT NULL
+      ORDER BY b.revision DESC, b.entry DESC LIMIT 1) END`
+
 const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status, x.attempts, x.hold, x.attention,
-    x.approved_until, x.next_attempt_at, x.created_at, x.updated_at,
+    x.approved_until, x.next_attempt_at, x.created_at, x.updated_at, ` + basisIfUnknown + ` AS last_evidence,
     CASE WHEN x.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(x.operation_id) END AS repeats`
 
 // StepOutputsSQL reads the output of each given journal entry or operation, in the given order.

@@ -1,0 +1,53 @@
+package console
+
+import (
+	"slices"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// runTable is a list of runs.
+type runTable struct {
+	Runs       []store.RunView
+	Rejections rejections
+	// Roots is set for the list of root tasks. Only that has a column for Effects, and InInbox.
+	Roots   bool
+	Effects map[protocol.TaskID]effectCounts
+	// InInbox has the tasks of any family that need an operator.
+	InInbox []protocol.TaskID
+}
+
+func (c *Console) runTable(q *request, runs []store.RunView, roots bool) (t runTable, err error) {
+	t = runTable{Runs: runs, Roots: roots, Effects: map[protocol.TaskID]effectCounts{}}
+	t.Rejections, err = c.rejections(q, column(runs, func(r store.RunView) string { return r.Error }))
+	if err != nil || !roots {
+		return t, err
+	}
+	counts, err := c.Control.CountEffects(q.Context(), runs...)
+	if err != nil {
+		return t, err
+	}
+	for _, count := range counts {
+		t.Effects[count.TaskID] = count.ByState
+	}
+	t.InInbox, err = c.Control.InboxTasks(q.Context())
+	return t, err
+}
+
+func (t runTable) tasks() []protocol.TaskID { return append(tasksOfRuns(t.Runs), t.InInbox...) }
+
+// RootsInInbox returns the root tasks whose family needs an operator, whether or not they are on the page.
+func (t runTable) RootsInInbox(n names) []protocol.TaskID {
+	return slices.Compact(slices.Sorted(slices.Values(column(t.InInbox, n.Root))))
+}
+
+// MemberInInbox returns a task of root's family that needs an operator, or "".
+func (t runTable) MemberInInbox(n names, root protocol.TaskID) protocol.TaskID {
+	for _, task := range t.InInbox {
+		if n.Root(task) == root {
+			return task
+		}
+	}
+	return ""
+}

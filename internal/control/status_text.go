@@ -1,0 +1,33 @@
+package control
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/internal/control/causes"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// InProgress is the status that people see for a job that its service has accepted. Programs see unknown.
+const InProgress = "in progress"
+
+// OperationStatus returns an operation's status for people.
+func OperationStatus(o store.OperationView) string {
+	if causes.InProgress(o.Status, o.LastBasis, o.Attention) {
+		return InProgress
+	}
+	return string(o.Status)
+}
+
+// StepStatus returns a step's status for people.
+func StepStatus(st store.StepView) string {
+	if st.InProgress {
+		return InProgress
+	}
+	return string(st.Status)
+}
+
+// UnknownNeedsAttention reports whether a summary highlights its unknown operations, which include the jobs in progress.
+// The age is that of the alert LeaseholdDoubtOld.
+func UnknownNeedsAttention(o store.Overview) bool {
+	return o.NeedsPerson > 0 || o.OldestUnknown > 15*time.Minute
+}

@@ -1,0 +1,68 @@
+package dbquery
+
+import (
+	"context"
+	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
+
+	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/pkg/protocol"
+)
+
+// isRoot holds for a run x unless it belongs to a child or an undo, or is a schedule's tick that has succeeded.
+// A schedule that fires every minute would otherwise fill the list.
+const isRoot = `NOT (starts_with(x.task_id, 'child/') AND ` + isChild + ` OR starts_with(x.task_id, 'compensate/')
+      OR x.status = 'succeeded' AND x.task_id ~ '^schedule/.+/[0-9T:-]{19}Z$')`
+
+// The row at which the scan stops is returned too, because the next page starts there.
+//
+// -- name: RootRuns
+const rootRunsSQL = `SELECT w.run_id, w.created_at, w.matches, w.n = $4 FROM (
+    SELECT x.run_id, x.created_at, ` + isRoot + ` AND $6 IN ('', x.tenant_id) AS matches,
+      row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC) AS n
+    FROM unnest('{pending,running,succeeded,failed,cancelled}'::text[]) t(status) CROSS JOIN LATERAL (
+      SELECT y.run_id, y.created_at, y.task_id, y.status, y.tenant_id FROM leasehold.agent_runs y
+      WHERE y.status = t.status AND y.created_at <= coalesce($2::timestamptz, 'infinity') AND (y.created_at IS DISTINCT FROM $2 OR y.run_id < $3::uuid)
+        AND y.created_at >= coalesce(now() - nullif($5::bigint, 0) * interval '1 millisecond', '-infinity')
+      ORDER BY y.created_at DESC, y.run_id DESC LIMIT $4) x
+    WHERE $1 IN ('', t.status) OR $1 = 'live' AND t.status IN ('pending','running')) w
+  WHERE w.n < $4 AND w.matches OR w.n = $4 ORDER BY w.n LIMIT $7`
+
+// RootQuery selects a page of the runs of root tasks. Zero filters match everything.
+type RootQuery struct {
+	// Status is a run status or "live".
+	Status, Tenant string
+	Since          time.Duration
+	// The page starts after the run AfterID, which was created at AfterAt.
+	AfterAt time.Time
+	AfterID string
+	Limit   int
+}
+
+// RootRun is a row of [RootRuns].
+type RootRun struct {
+	RunID     protocol.RunID
+	CreatedAt time.Time
+	// AtScanLimit marks the run at which the scan stopped. Only that one is returned without Matches.
+	Matches, AtScanLimit bool
+}
+
+// RootRuns searches [ScanLimit] unarchived runs for those of root tasks, newest first.
+func RootRuns(ctx context.Context, pool *pgxpool.Pool, q RootQuery) ([]RootRun, error) {
+	var at *time.Time
+	if !q.AfterAt.IsZero() {
+		at = &q.AfterAt
+	}
+	id, err := uuid.Parse(q.AfterID)
+	if err != nil {
+		id = uuid.Max
+	}
+	c := dbcall.Retried("list root runs", rootRunsSQL, q.Status, at, id, ScanLimit, q.Since.Milliseconds(), q.Tenant, q.Limit)
+	return dbcall.Query(ctx, pool, inOrder(c), func(row pgx.CollectableRow) (r RootRun, err error) {
+		err = row.Scan((*uuid.UUID)(&r.RunID), &r.CreatedAt, &r.Matches, &r.AtScanLimit)
+		return r, err
+	})
+}
