@@ -58,7 +58,7 @@ func (e *env) operationList() *cobra.Command {
 			rows := make([][]string, 0, len(list))
 			for _, o := range list {
 				rows = append(rows, []string{
-					string(o.OperationID), string(o.Status), o.Tool, o.Class, strconv.Itoa(o.Attempts), age(o.UnknownSince), o.LastBasis,
+					string(o.OperationID), e.operationStatus(o), o.Tool, o.Class, strconv.Itoa(o.Attempts), age(o.UnknownSince), o.LastBasis,
 					o.AssignedTo, proposer(o.Proposal), reviewReason(o), o.LastResponse,
 				})
 			}
@@ -109,22 +109,30 @@ func (e *env) operationShow() *cobra.Command {
 				}{o, events, may})
 			}
 			var preview control.Preview
+			var advice map[protocol.OperationID]string
 			if service, direct := st.(*control.Service); direct {
 				if preview, err = service.PreviewOperation(ctx, o); err != nil {
 					return err
 				}
+				if advice, err = service.ReviewAdvice(ctx, o.OperationID); err != nil {
+					return err
+				}
 			}
-			return e.printOperation(o, preview, events, may)
+			return e.printOperation(o, preview, events, may, advice[o.OperationID])
 		}),
 	}
 }
 
-func (e *env) printOperation(o store.OperationView, preview control.Preview, events []store.OperationEvent, may []choice) error {
+func (e *env) printOperation(o store.OperationView, preview control.Preview, events []store.OperationEvent, may []choice, advice string) error {
+	waited := "unknown for"
+	if e.operationStatus(o) == control.InProgress {
+		waited = "in progress for"
+	}
 	if err := e.printPairs(nil, []pair{
 		{"operation", string(o.OperationID)},
 		{"task", string(o.TaskID)},
 		{"tool", o.Tool + " (" + o.Class + ")"},
-		{"status", string(o.Status)},
+		{"status", e.operationStatus(o)},
 		{"revision", strconv.FormatInt(int64(o.Revision), 10)},
 		{"sends", strconv.Itoa(o.Attempts)},
 		{"first sent", stampOf(o.FirstSendAt)},
@@ -132,10 +140,11 @@ func (e *env) printOperation(o store.OperationView, preview control.Preview, eve
 		{"approved until", stampOf(o.ApprovedUntil)},
 		{"amended to version", nonzero(o.Amended)},
 		{"digest", o.Digest},
-		{"unknown for", age(o.UnknownSince)},
+		{waited, age(o.UnknownSince)},
 		{"next attempt", stampOf(o.NextAttemptAt)},
 		{"last evidence", o.LastBasis},
 		{"review reason", e.label(reviewReason(o), o.Attention)},
+		{"advice", e.label(advice, "")},
 		{"settled at", stampOf(o.SettledAt)},
 		{"assigned to", o.AssignedTo},
 		{"proposed", proposed(o.Proposal)},
@@ -257,6 +266,11 @@ func resultWarning(ctx context.Context, st ledger, d store.Decision) (string, er
 		return resultuse.NoResultWarning, nil
 	}
 	return "", nil
+}
+
+// operationStatus keeps the stored status wherever a script may read it.
+func (e *env) operationStatus(o store.OperationView) string {
+	return e.label(control.OperationStatus(o), string(o.Status))
 }
 
 // reviewReason says why an operation needs more care than an approval.

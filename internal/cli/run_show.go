@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -95,11 +96,16 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 	if err := e.printPairs(nil, d.summary(history, e.output != "tsv")); err != nil {
 		return err
 	}
+	if e.output == "tsv" { // scripts get the stored status
+		for i := range d.Steps {
+			d.Steps[i].InProgress = false
+		}
+	}
 	if d.Steps != nil {
 		e.printSteps(d.Steps, q.StepID != "")
 	}
 	if d.Family != nil && d.Family.Total > 0 {
-		e.printEffects(*d.Family)
+		e.printEffects(*d.Family, d.Steps)
 	}
 	if history {
 		e.printHistory(d)
@@ -192,10 +198,14 @@ func (d *runDetail) summary(history, explain bool) []pair {
 	}
 }
 
-func (e *env) printEffects(family store.TaskEffects) {
+func (e *env) printEffects(family store.TaskEffects, steps []store.StepView) {
 	_, _ = fmt.Fprintln(e.Out, "\neffects")
 	for _, effect := range family.Effects {
-		e.printLine(fmt.Sprintf("  %-12s %-16s %s", strings.ReplaceAll(effect.State, "_", " "), effect.Tool, effect.OperationID))
+		state := strings.ReplaceAll(effect.State, "_", " ")
+		if effect.State == "possible" && slices.ContainsFunc(steps, func(st store.StepView) bool { return st.InProgress && st.OperationID == effect.OperationID }) {
+			state = control.InProgress
+		}
+		e.printLine(fmt.Sprintf("  %-12s %-16s %s", state, effect.Tool, effect.OperationID))
 		if effect.State == "undo_failed" && effect.UndoTaskID != "" {
 			e.printLine("      leasehold task retry " + string(effect.UndoTaskID))
 		}
@@ -219,6 +229,6 @@ func (e *env) printHistory(d runDetail) {
 	}
 	_, _ = fmt.Fprintln(e.Out, "\noperations")
 	for _, o := range d.Operations {
-		e.printLine(fmt.Sprintf("  %-12s %-16s %s %s", o.Status, o.Tool, o.OperationID, o.Attention))
+		e.printLine(fmt.Sprintf("  %-12s %-16s %s %s", e.operationStatus(o), o.Tool, o.OperationID, o.Attention))
 	}
 }

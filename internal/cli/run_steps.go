@@ -32,7 +32,7 @@ func waterfall(steps []store.StepView, c tint) []string {
 	var names, kinds, statuses int
 	for _, st := range steps {
 		names, kinds = max(names, displayWidth(control.StepName(st))), max(kinds, displayWidth(kind(st)))
-		statuses = max(statuses, len(st.Status))
+		statuses = max(statuses, len(control.StepStatus(st)))
 	}
 	axis, lines := control.NewWaterfall(steps), make([]string, len(steps))
 	for i, st := range steps {
@@ -44,7 +44,7 @@ func waterfall(steps []store.StepView, c tint) []string {
 			timing = fmt.Sprintf("%8s  from an earlier run", stepDuration(st))
 		}
 		lines[i] = strings.TrimRight(fmt.Sprintf("  %s  %s  %s%*s %s", padRight(names, control.StepName(st)),
-			c.calm(padRight(kinds, kind(st))), c.status(string(st.Status)), statuses-len(st.Status), "", timing), " ")
+			c.calm(padRight(kinds, kind(st))), c.status(control.StepStatus(st)), statuses-len(control.StepStatus(st)), "", timing), " ")
 	}
 	return lines
 }
@@ -63,8 +63,12 @@ func stepNotes(st store.StepView) []string {
 	if st.Attempts > 1 {
 		attempts = fmt.Sprintf("%d attempts", st.Attempts)
 	}
-	state := nonempty(st.Detail, attempts, prefixed("next retry at ", stamp(st.NextRetryAt)), prefixed("until ", stamp(st.WakeAt)))
-	notes := []string{strings.Join(state, "; "), prefixed("error: ", st.Error), prefixed("run: ", runOf(st.RunID))}
+	next, last := "next retry at ", "error: "
+	if st.InProgress {
+		next, last = "next check at ", "last response: "
+	}
+	state := nonempty(st.Detail, attempts, prefixed(next, stamp(st.NextRetryAt)), prefixed("until ", stamp(st.WakeAt)))
+	notes := []string{strings.Join(state, "; "), prefixed(last, st.Error), prefixed("run: ", runOf(st.RunID))}
 	if q := st.Question; q != nil {
 		notes = append([]string{"question: " + q.Text, "example: " + compactJSON(q.Example), prefixed("last answer ignored: ", q.Problem)}, notes...)
 	}

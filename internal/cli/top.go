@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/internal/failover/audit"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
@@ -229,14 +230,14 @@ func (v topView) frame(c tint, before topView) []string {
 	if o.Expired > 0 {
 		expired = c.warn(expired)
 	}
-	if o.Unknown > 0 {
+	if control.UnknownNeedsAttention(o) {
 		unknown = c.warn(unknown)
 	}
 	lines = append(
 		lines, "",
 		fmt.Sprintf("%s  %s queued%s  %s later  %s parked  %s executing  %s with an expired lease", c.bold("runs      "), counted(o.Queued),
 			oldestOf(o.Queued, o.OldestQueued), counted(o.Later), counted(o.Parked), counted(o.Leases), expired),
-		fmt.Sprintf("%s  %s prepared%s  %s dispatching  %s unknown%s", c.bold("operations"), counted(o.Prepared),
+		fmt.Sprintf("%s  %s prepared%s  %s dispatching  %s unknown or in progress%s", c.bold("operations"), counted(o.Prepared),
 			oldestOf(o.Prepared, o.OldestPrepared), counted(o.Dispatching), unknown, oldestOf(o.Unknown, o.OldestUnknown)),
 	)
 	lines = append(lines, v.tools(c)...)
