@@ -17,19 +17,23 @@ import (
 const isRoot = `NOT (starts_with(x.task_id, 'child/') AND ` + isChild + ` OR starts_with(x.task_id, 'compensate/')
       OR x.status = 'succeeded' AND x.task_id ~ '^schedule/.+/[0-9T:-]{19}Z$')`
 
-// The row at which the scan stops is returned too, because the next page starts there.
+// The index scans of the statuses are merged in order, so they stop when the page is full. The row at the scan limit
+// is returned too, because the next page starts there.
 //
 // -- name: RootRuns
 const rootRunsSQL = `SELECT w.run_id, w.created_at, w.matches, w.n = $4 FROM (
     SELECT x.run_id, x.created_at, ` + isRoot + ` AND $6 IN ('', x.tenant_id) AS matches,
-      row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC) AS n
-    FROM unnest('{pending,running,succeeded,failed,cancelled}'::text[]) t(status) CROSS JOIN LATERAL (
-      SELECT y.run_id, y.created_at, y.task_id, y.status, y.tenant_id FROM leasehold.agent_runs y
-      WHERE y.status = t.status AND y.created_at <= coalesce($2::timestamptz, 'infinity') AND (y.created_at IS DISTINCT FROM $2 OR y.run_id < $3::uuid)
-        AND y.created_at >= coalesce(now() - nullif($5::bigint, 0) * interval '1 millisecond', '-infinity')
-      ORDER BY y.created_at DESC, y.run_id DESC LIMIT $4) x
-    WHERE $1 IN ('', t.status) OR $1 = 'live' AND t.status IN ('pending','running')) w
-  WHERE w.n < $4 AND w.matches OR w.n = $4 ORDER BY w.n LIMIT $7`
+      row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC ROWS UNBOUNDED PRECEDING) AS n
+    FROM ((` + rootCandidates + `'pending' AND $1 IN ('', 'live', 'pending')` + newestFirst + `) UNION ALL
+          (` + rootCandidates + `'running' AND $1 IN ('', 'live', 'running')` + newestFirst + `) UNION ALL
+          (` + rootCandidates + `'succeeded' AND $1 IN ('', 'succeeded')` + newestFirst + `) UNION ALL
+          (` + rootCandidates + `'failed' AND $1 IN ('', 'failed')` + newestFirst + `) UNION ALL
+          (` + rootCandidates + `'cancelled' AND $1 IN ('', 'cancelled')` + newestFirst + `)) x` + newestFirst + `) w
+  WHERE w.matches OR w.n = $4 ORDER BY w.created_at DESC, w.run_id DESC LIMIT $7`
+
+const rootCandidates = `SELECT x.run_id, x.created_at, x.task_id, x.status, x.tenant_id FROM leasehold.agent_runs x
+      WHERE x.created_at <= coalesce($2::timestamptz, 'infinity') AND (x.created_at IS DISTINCT FROM $2 OR x.run_id < $3::uuid)
+        AND x.created_at >= coalesce(now() - nullif($5::bigint, 0) * interval '1 millisecond', '-infinity') AND x.status = `
 
 // RootQuery selects a page of the runs of root tasks. Zero filters match everything.
 type RootQuery struct {
