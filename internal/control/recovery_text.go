@@ -52,6 +52,8 @@ var findingAdvice = map[string]string{
 	"id found": "The service has an effect under each of these ids, and happened takes its result. " +
 		"First compare the requests if a model, a deploy, changed data or another order of signals may have made the workflow choose another.",
 	"found": "The service has these calls, but they need a second operator, or a result that the workflow can read. If the tool has a list, repeating failover recover may supply that.",
+	"accepted": "The service had accepted these calls, and no lookup shows that they have finished. If a job is still running, wait. " +
+		"If it had finished and was then undone, it has happened: give a result with its remote id. It was refused only if it failed and left nothing behind.",
 	"other effect": "The service has an effect of the same task that no call accounts for. leasehold failover audit lists it. " +
 		"If it is this request, mark that operation succeeded with the effect's remote id. If it is this call's fallback, the call was refused.",
 	"undone": "The service has an undo of these tasks, so they had failed or were cancelled. " +

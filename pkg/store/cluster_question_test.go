@@ -312,3 +312,17 @@ func TestKeyDoesNotCoverACallAfterSignalsThatMayHaveChangedOrder(t *testing.T) {
 	b.signal(h.lease.RunID, "add")
 	b.wantQuestion(call, "no lookup: happened refused stopped")
 }
+
+// A job that was finished and undone in the lost period looks like a call that the service never had.
+func TestQuestionSaysThatACallWasAccepted(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	id := b.unknown(b.runningAs("cluster"), "boot", withLookup, "in_progress")
+	b.asSuperuser(`DO $$ BEGIN SET LOCAL session_replication_role = replica;
+		UPDATE leasehold.operation_journal SET evidence = '{"accepted": true}' WHERE basis = 'in_progress';
+		UPDATE leasehold.tool_operations SET remote_id = 'vm-7'; END $$`)
+	b.startRecovery()
+	if s := b.subject(string(id)); s.Finding != "accepted" || s.RemoteID != "vm-7" {
+		t.Errorf("the question is %+v", s)
+	}
+}

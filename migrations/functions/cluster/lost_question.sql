@@ -62,6 +62,7 @@ BEGIN
     WHEN v_keyed THEN 'has a key'
     WHEN v_lag = 'timed_out' THEN 'may have succeeded'
     WHEN h.finding <> 'no result' THEN h.finding
+    WHEN seen_accepted(p.operation_id) THEN 'accepted'
     WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'other effect'
     WHEN p.capabilities ? 'once_within_ms' AND NOT lost_in_failover(p.run_id) THEN 'may be a repeat'
     WHEN has_lookup(p) OR p.tool_name = ANY (l.listed_tools) THEN CASE WHEN has_certain_id(p) THEN 'not found' ELSE 'id not found' END
@@ -75,7 +76,7 @@ BEGIN
     WHEN finding IN ('no lookup','not found','id not found','lookup failed') AND p.status = 'prepared' AND h.answer IS NULL
      AND lost_key_expiry(p) > now() AND NOT has_lost_effects(p.run_id) AND key_covers_call(p, l) THEN '{happened,refused,send,stopped}'
     ELSE '{happened,refused,stopped}' END;
-  remote_id := nullif(v_found.remote_id, '');
+  remote_id := coalesce(nullif(v_found.remote_id, ''), CASE finding WHEN 'accepted' THEN p.remote_id END);
   has_result := v_found.result IS NOT NULL OR (v_found.operation_id IS NOT NULL AND has_lookup(p) AND h.answer ->> 'answer' IS DISTINCT FROM 'happened');
   RETURN NEXT;
 END $$;
