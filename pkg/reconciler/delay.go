@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -17,8 +18,7 @@ const earlyQueryGap = 30 * time.Second
 func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Duration) time.Duration {
 	switch {
 	case isAnsweredPoll(f):
-		// The end of a job is noticed within a tenth of its duration. s.Wait has the service's own delay.
-		return max(min(rd.op.SinceSend/10, r.cfg.RetryCap), s.Wait, r.firstBackoff())
+		return max(r.pollGap(rd.op.SinceSend), s.Wait) // s.Wait has the service's own delay
 	case isEarlyQuery(f):
 		// The effect may appear at any moment, and finding it needs no wait. These rounds are not counted, so the
 		// backoff grows with the attempt's age. It never postpones the first query that can prove absence.
@@ -30,6 +30,23 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Dura
 		return s.Wait
 	}
 	return max(s.Wait, r.backoff(rd))
+}
+
+// resendDelay returns the time until the round after a resend without a verdict.
+func (r *Reconciler) resendDelay(rd round, v sending.Verdict) time.Duration {
+	switch {
+	case v.Busy:
+		return r.pollGap(rd.op.UnknownSince)
+	case rd.op.Authorized, v.Kind == tools.InProgress && (rd.capabilities.Query || rd.capabilities.Polls):
+		// The backoff grew while the operation waited for its operator, or for a service that has now started the job.
+		return r.firstBackoff()
+	}
+	return r.backoff(rd)
+}
+
+// pollGap paces the wait for a job or a lock at a healthy service, so that its end is noticed within a tenth of its duration.
+func (r *Reconciler) pollGap(age time.Duration) time.Duration {
+	return max(min(age/10, r.cfg.RetryCap), r.firstBackoff())
 }
 
 // isAnsweredPoll reports whether the round ended with the service's word that it is still working on the request.

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -38,5 +39,13 @@ func TestDelayAfterAQueryWithoutAnOutcome(t *testing.T) {
 		if delay := r.delay(rd, c.facts, step, took); step.Do != tools.ActionWait || delay < c.least || delay > c.most {
 			t.Errorf("%s: %+v is followed after %s, want %s to %s", name, step, delay, c.least, c.most)
 		}
+	}
+}
+
+func TestBusyCallIsResentAfterATenthOfItsWait(t *testing.T) {
+	t.Parallel()
+	r, rd := &Reconciler{cfg: DefaultConfig()}, round{op: store.Doubt{Rounds: 10, UnknownSince: 200 * time.Second}}
+	if delay := r.resendDelay(rd, sending.Verdict{Kind: tools.NotExecuted, Busy: true}); delay != 20*time.Second {
+		t.Errorf("the delay is %s", delay)
 	}
 }

@@ -99,6 +99,25 @@ func TestBusyResourceDelaysOnlyItsOwnCall(t *testing.T) {
 	b.awaitStatus(b.Plan("delete", tool.Capabilities, `{}`)[0], protocol.OperationSucceeded)
 }
 
+func TestOnlyALongLockReachesTheInbox(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	var calls atomic.Int32
+	tool := goTool(t, "delete", functool.Options{}, func(context.Context, order) (string, error) {
+		calls.Add(1)
+		return "", functool.Busy("locked", 0)
+	}, nil)
+	id := b.Plan("delete", tool.Capabilities, `{}`)[0]
+	b.startSenders(t, tool)
+	b.Until("many resends", func() bool { return calls.Load() > tools.RoundsBeforePerson+3 })
+	if why := b.Column(id, "attention"); why != "null" {
+		t.Errorf("a short lock needs an operator: %s", why)
+	}
+	b.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica;
+		UPDATE leasehold.tool_operations SET unknown_since = unknown_since - interval '1 hour'; END $$`)
+	b.awaitReview(id)
+}
+
 func TestSuccessfulResendEndsTheProbing(t *testing.T) {
 	t.Parallel()
 	for name, byTenant := range map[string]bool{"of a tool": false, "of a tenant": true} {

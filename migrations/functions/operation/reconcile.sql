@@ -217,7 +217,9 @@ BEGIN
       reconcile_owner = NULL, reconcile_until = NULL,
       -- Many rounds put an operation in the inbox. One does not count if its query came while the effect could still appear.
       -- A poll that finds the job in progress restarts the count, or the occasional failed polls of a long job would add up.
+      -- So does a busy resource at first, so that only a lock of about an hour reaches the inbox.
       rounds = CASE WHEN r.evidence @> '{"answered_poll":true}' THEN 0
+                    WHEN r.evidence @> '{"busy":true}' AND o.unknown_since > p_at - interval '20 minutes' THEN 0
                     WHEN r.evidence @> '{"early_query":true}' THEN o.rounds - 1
                     ELSE o.rounds END,
       -- The reconciler cannot tell that this refusal of the send fence needs an operator.

@@ -87,7 +87,7 @@ func invoke(
 		return o
 	})
 	took := time.Since(began)
-	facts := attemptFacts{Accepted: outcome.Accepted}
+	facts := attemptFacts{Accepted: outcome.Accepted, Busy: isBusy(outcome)}
 	if kind == forCall {
 		checkEnding(ctx, &outcome, tool, took)
 		facts.Ended, facts.Window = outcome.Ended, windowOf(outcome, tool, d, took)

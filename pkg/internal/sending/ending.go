@@ -14,6 +14,7 @@ type attemptFacts struct {
 	Window *window      `json:"window,omitempty"`
 	// Accepted can come from a query too.
 	Accepted bool `json:"accepted,omitempty"`
+	Busy     bool `json:"busy,omitempty"`
 }
 
 // window says how long an attempt under a long claim can still take effect. Without it, a call with a timeout of

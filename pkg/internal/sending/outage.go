@@ -56,6 +56,10 @@ func resendsByItself(c tools.Capabilities) bool {
 	return tools.Converge(c, f).Do == tools.ActionResend
 }
 
+func isBusy(o tools.Outcome) bool {
+	return o.Kind == tools.NotExecuted && statusOf(o) == http.StatusLocked
+}
+
 // requestScoped reports whether an unexecuted request should back off alone
 // instead of pausing its tool.
 func requestScoped(o tools.Outcome, attempt int) bool {
@@ -63,7 +67,7 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 		return false
 	}
 	if o.RetryAfter > 0 { // only the delay of a lock concerns a single resource
-		return statusOf(o) == http.StatusLocked
+		return isBusy(o)
 	}
 	switch statusOf(o) {
 	case http.StatusForbidden, http.StatusConflict, http.StatusLocked:

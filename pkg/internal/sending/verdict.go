@@ -41,6 +41,8 @@ type Verdict struct {
 	RetryAfter time.Duration
 	// Accepted is [tools.Outcome.Accepted].
 	Accepted bool
+	// Busy is set if the request was not executed because its resource is locked.
+	Busy bool
 	// Local is set if this process caused the outcome, for example by a shutdown or a missed
 	// deadline. The outcome then says nothing about the tool.
 	Local bool
@@ -110,6 +112,7 @@ func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 		Detail:     Text(o.Detail),
 		RetryAfter: min(max(0, o.RetryAfter), longestRetryAfter),
 		Accepted:   facts.Accepted,
+		Busy:       facts.Busy,
 	}
 	if !r.allows(o.Kind) {
 		v.Kind = tools.Unknown

@@ -136,6 +136,7 @@ func NotExecuted(reason string, retryAfter time.Duration) error {
 }
 
 // Busy is like [NotExecuted], but only this call waits. Use it if the service refuses because one resource is locked.
+// The call is sent again after retryAfter or a tenth of the time that it has waited, whichever is longer.
 func Busy(reason string, retryAfter time.Duration) error {
 	return rejection.NotExecuted{Reason: reason, After: retryAfter, Busy: true}
 }

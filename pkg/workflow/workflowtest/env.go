@@ -59,6 +59,8 @@ type Env struct {
 	// turns has the holders of each once_within intent, oldest first. repeats are waiting for theirs.
 	turns   map[string][]*operation
 	repeats []*operation
+	// inStub is set while a stub or a tool runs.
+	inStub bool
 }
 
 type action struct {
@@ -99,7 +101,8 @@ func Stub[In, Out any](e *Env, tool string, fn func(In) (Out, error)) {
 }
 
 // Reconcile makes fn resolve each unknown call to a tool after the given time, as a query or an
-// operator does. An error means that the call had no effect. Without it, unknown calls stay unknown.
+// operator does. An error means that the call had no effect, but after functool.InProgress fn is asked again.
+// Without it, unknown calls stay unknown.
 func Reconcile[In, Out any](e *Env, tool string, after time.Duration, fn func(In) (Out, error)) {
 	e.tool(tool).reconcile, e.tool(tool).reconcileAfter = untyped(e, tool, fn), after
 }
@@ -174,8 +177,14 @@ func Published[T any](e *Env, name string) (values []T) {
 	return values
 }
 
-// Elapsed returns the virtual time that the task took, in whole seconds.
-func (e *Env) Elapsed() time.Duration { return e.tasks[0].endedAt.Sub(e.start).Round(time.Second) }
+// Elapsed returns the virtual time that the task took, in whole seconds. In a stub, it returns the time so far.
+func (e *Env) Elapsed() time.Duration {
+	end := e.tasks[0].endedAt
+	if e.inStub || end.IsZero() {
+		end = e.now
+	}
+	return end.Sub(e.start).Round(time.Second)
+}
 
 // Run runs the task, its children and its compensations to their end, and returns the task's outcome.
 // It fails the test if the task would wait forever, or has not ended after 100,000 executions.

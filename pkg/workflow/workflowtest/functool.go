@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/engine"
@@ -77,7 +78,9 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (jso
 		req.RemoteID, c.AbsenceIsProof, c.Attempts = accepted.remoteID, false, 0
 	}
 	if o.Kind == tools.NotExecuted {
-		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter}
+		var evidence struct{ Status int }
+		_ = json.Unmarshal(o.Answer, &evidence) // not every refusal has a status
+		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter, Busy: evidence.Status == http.StatusLocked}
 	}
 	f := tools.Facts{Basis: o.Kind, CoversAll: true, RunLive: true, RetentionLeft: c.Retention(), Delivered: 1}
 	for {

@@ -5,30 +5,42 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // job is a request that the service has accepted, and has not finished.
 type job struct {
 	remoteID string
-	began    time.Time
-	polls    int
+	// failedPolls counts the polls since the last one that was answered.
+	polls, failedPolls int
 }
 
-// pollLater schedules poll if err says that op's request to t is in progress, or if a poll was not executed. The delay is a reconciler's.
+// pollLater schedules poll if err says that op's request to t is in progress, or is the error of a poll. It
+// gives up on failing polls when a reconciler would ask an operator.
 func (e *Env) pollLater(t *tool, op *operation, err error, poll func()) bool {
 	progress, accepted := rejection.As[rejection.InProgress](err)
-	refusal, refused := rejection.As[rejection.NotExecuted](err)
+	pollFailed := op.job != nil && err != nil && !rejection.Is(err) && op.job.failedPolls < tools.RoundsBeforePerson
 	lacksQuery := t.input != nil && !t.linked.Capabilities.Query
-	if open := accepted || refused && op.job != nil; !open || lacksQuery || !e.FuncTools {
+	if !accepted && !pollFailed || lacksQuery || !e.FuncTools {
 		return false
 	}
-	op.job = cmp.Or(op.job, &job{began: e.now})
+	if op.job == nil {
+		op.job, op.waitsSince = &job{}, e.now
+	}
 	op.job.remoteID = cmp.Or(progress.RemoteID, op.job.remoteID)
 	op.job.polls++
+	op.job.failedPolls++
+	if accepted {
+		op.job.failedPolls = 0
+	}
 	if op.job.polls > maxRefusals {
 		e.t.Fatalf("step %q is still in progress after %d polls, which take no real time", op.Step, maxRefusals)
 	}
-	tenth := min(e.now.Sub(op.job.began)/10, 5*time.Minute)
-	e.at(e.now.Add(max(progress.After, refusal.After, tenth, time.Second)), poll)
+	e.at(e.now.Add(max(progress.After, e.pollGap(op))), poll)
 	return true
+}
+
+// pollGap is a reconciler's delay while op waits for a job or a lock.
+func (e *Env) pollGap(op *operation) time.Duration {
+	return max(time.Second, min(e.now.Sub(op.waitsSince)/10, 5*time.Minute))
 }

@@ -37,3 +37,31 @@ func TestJobIsPolledInVirtualTimeAndUndoneAfterACancel(t *testing.T) {
 		t.Errorf("%v after the requests %s, with the effects %s", err, got, env.Calls())
 	}
 }
+
+func TestStubIsPolledUntilItsVirtualTimeHasPassed(t *testing.T) {
+	t.Parallel()
+	for _, byReconcile := range []bool{false, true} {
+		env := workflowtest.New(t)
+		env.FuncTools = true
+		polls := 0
+		boot := func(string) (string, error) {
+			if polls++; polls == 2 && !byReconcile {
+				return "", functool.ErrAbsent // a list lags
+			}
+			if env.Elapsed() < 5*time.Minute {
+				return "", functool.InProgress("", 0)
+			}
+			return "ready", nil
+		}
+		workflowtest.Stub(env, "create", boot)
+		if byReconcile {
+			workflowtest.Reconcile(env, "create", time.Second, boot)
+		}
+		got, err := workflowtest.Run(env, workflow.Define("boot", func(ctx context.Context, run *workflow.Run, name string) (string, error) {
+			return workflow.Tool[string, string]{Name: "create"}.Call(ctx, run, "server", name)
+		}), "web")
+		if got != "ready" || env.Elapsed() > 330*time.Second {
+			t.Errorf("with Reconcile %t: %q, %v after %s", byReconcile, got, err, env.Elapsed())
+		}
+	}
+}

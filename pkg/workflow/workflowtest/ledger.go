@@ -35,6 +35,8 @@ type operation struct {
 	refusals int
 	// job is set while the service works on the call, or on its undo.
 	job *job
+	// waitsSince is when that job began, or when the request was first refused.
+	waitsSince time.Time
 }
 
 func (op *operation) inFlight() bool {
@@ -147,11 +149,17 @@ func (e *Env) respond(t *tool, op *operation) {
 		return
 	}
 	if t.reconcile != nil {
-		e.at(e.now.Add(t.reconcileAfter), func() {
-			result, err := e.record(op.Tool, op.body, t.reconcile)
-			e.finish(op, result, err)
-		})
+		e.at(e.now.Add(t.reconcileAfter), func() { e.reconcile(t, op) })
 	}
+}
+
+func (e *Env) reconcile(t *tool, op *operation) {
+	result, err := e.record(op.Tool, op.body, t.reconcile)
+	if _, working := rejection.As[rejection.InProgress](err); working {
+		e.pollLater(t, op, err, func() { e.reconcile(t, op) })
+		return
+	}
+	e.finish(op, result, err)
 }
 
 // maxRefusals ends a test whose stub never executes a call. With the backoff, they take over three days.
@@ -160,20 +168,25 @@ const maxRefusals = 1000
 // resendLater schedules resend if err says that the call was not executed.
 func (e *Env) resendLater(op *operation, err error, resend func()) bool {
 	refusal, ok := rejection.As[rejection.NotExecuted](err)
-	if !ok || !e.FuncTools {
+	if !ok || !e.FuncTools || op.job != nil {
 		return false
 	}
 	op.refusals++
 	if op.refusals > maxRefusals {
 		e.t.Fatalf("step %q was not executed in %d attempts: %v", op.Step, maxRefusals, err)
 	}
-	e.at(e.now.Add(max(refusal.After, backoff.Bound(time.Second, 5*time.Minute, op.refusals))), resend)
+	delay := backoff.Bound(time.Second, 5*time.Minute, op.refusals)
+	op.waitsSince = cmp.Or(op.waitsSince, e.now)
+	if refusal.Busy {
+		delay = e.pollGap(op)
+	}
+	e.at(e.now.Add(max(refusal.After, delay)), resend)
 	return true
 }
 
 func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 	op.Status, op.Result, op.UpdatedAt = protocol.OperationSucceeded, result, e.tick()
-	op.job = nil
+	op.job, op.waitsSince = nil, time.Time{}
 	if err != nil {
 		op.Status, op.Reason = protocol.OperationFailedFinal, err.Error()
 		if _, misfit := errors.AsType[misfitError](err); misfit {
@@ -215,6 +228,8 @@ func (e *Env) call(req tools.Request, op *operation) (_ json.RawMessage, err err
 
 // record invokes fn, and counts the request as an effect unless fn fails.
 func (e *Env) record(name string, request json.RawMessage, fn func(json.RawMessage) (json.RawMessage, error)) (json.RawMessage, error) {
+	e.inStub = true
+	defer func() { e.inStub = false }()
 	response, err := fn(request)
 	if err != nil {
 		return nil, err

@@ -79,7 +79,7 @@ class BusyError(NotExecutedError):
 
     Args:
         reason: It goes to the operation's evidence.
-        retry_after: The call waits for this many seconds or a backoff, whichever is longer.
+        retry_after: The seconds until the call is sent again. If a tenth of its wait so far is longer, that applies.
 
     Example:
         @app.tool
