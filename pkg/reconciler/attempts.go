@@ -4,19 +4,18 @@ import (
 	"context"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// usesAttempts reports whether capabilities.attempts decides what follows a query's reply.
-func (rd round) usesAttempts(reply sending.Verdict) bool {
-	return reply.Kind == tools.Absent && rd.capabilities.Attempts > 0 && !rd.capabilities.ReadOnly
-}
-
-// countDelivered returns tools.Facts.Delivered, or 0 if the round does not need it.
-func (r *Reconciler) countDelivered(ctx context.Context, rd round, reply sending.Verdict) (int, error) {
-	if !rd.usesAttempts(reply) {
+// countDelivered returns tools.Facts.Delivered. If the store cannot tell, every attempt counts.
+func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) {
+	if rd.op.NoneExecuted {
 		return 0, nil
+	}
+	if rd.op.Attempt <= 1 || rd.capabilities.ReadOnly || r.store.db == nil {
+		return rd.op.Attempt, nil
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
@@ -27,7 +26,7 @@ func (r *Reconciler) countDelivered(ctx context.Context, rd round, reply sending
 // recordAbsence journals the proof on which a resend relies. If that fails, the database refuses
 // the grant, unless a key or an operator allows it.
 func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Step, reply sending.Verdict) {
-	if !rd.usesAttempts(reply) {
+	if !resolution.RecordsAbsence(rd.capabilities, reply.Kind) {
 		return
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -12,28 +13,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// Reasons for manual review, in addition to those of tools.Converge and package sending.
+// Reasons for manual review, in addition to those of tools.Converge and the packages resolution and sending.
 const (
-	attentionNoResponse = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
 	attentionUnstorable = "the response could not be stored"
-	attentionRefused    = "the ledger refused the conclusion that was drawn"
 	attentionReadBug    = "the tool has a bug; the read is resent until that is fixed"
 	attentionWriteBug   = "the tool has a bug, and a query found no effect; fix the tool, and resend the call"
-	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
 	attentionEndlessJob = "the job has been in progress for over a day; it is still being polled"
 )
 
 // longestJob is the age at which an accepted job enters the inbox.
 const longestJob = 24 * time.Hour
-
-// Values of an operation's resolved_by column.
-const (
-	byQuery        = "query"
-	byRetry        = "retry"
-	byCancel       = "cancel"
-	byLateResponse = "late_response"
-	byCallback     = "callback"
-)
 
 // conclusion is the result of a round that has yet to be stored.
 type conclusion struct {
@@ -60,97 +49,58 @@ func (rd round) unresolved() conclusion {
 	}
 }
 
-func (rd round) fromLateResponse(late store.LateAnswer) conclusion {
+// decided returns the conclusion that stores d.
+func (rd round) decided(d resolution.Decision) conclusion {
 	c := rd.unresolved()
+	c.Status, c.Basis, c.ResolvedBy, c.Attention = d.Status, string(d.Basis), d.ResolvedBy, d.Attention
+	return c
+}
+
+func (rd round) fromLateResponse(d resolution.Decision, late store.LateAnswer) conclusion {
+	c := rd.decided(d)
 	reason := "a response arrived after its claim was lost"
-	c.Status, c.RemoteID, c.Result, c.ResolvedBy = late.Status, late.RemoteID, late.Result, byLateResponse
 	if late.CalledBack {
-		reason, c.ResolvedBy = "the tool called back", byCallback
+		reason, c.ResolvedBy = "the tool called back", resolution.ByCallback
 	}
-	c.Basis = string(tools.Rejected)
-	if late.Status == protocol.OperationSucceeded {
-		c.Basis = string(tools.Succeeded)
-	}
-	c.Evidence = roundEvidence(reason, sending.Verdict{})
+	c.RemoteID, c.Result, c.Evidence = late.RemoteID, late.Result, roundEvidence(reason, sending.Verdict{})
 	return c
 }
 
-// succeeded concludes success from the response to a query or cancellation. Without such a
-// response, the run would lack the operation's result, so it requests manual review instead.
-func (rd round) succeeded(f tools.Facts, reply sending.Verdict) conclusion {
-	c := rd.unresolved()
-	if reply.Kind != tools.Succeeded {
-		c.Attention = attentionNoResponse
-		return c
+// concluded returns the conclusion of a round without a resend. reply answers its query or cancellation, if it
+// had one. If rounds go on, the next is after left.
+func (rd round) concluded(f tools.Facts, s tools.Step, reply sending.Verdict, left time.Duration) conclusion {
+	d := resolution.Conclude(tools.Kind(rd.op.LastBasis), f, s)
+	c := rd.decided(d)
+	record := roundRecord{Reason: s.Reason, Asked: reply.Kind, Answer: reply.Evidence}
+	switch d.Status {
+	case protocol.OperationSucceeded:
+		c.RemoteID, c.Result = reply.RemoteID, reply.Result
+	case protocol.OperationFailedFinal:
+		if c.Result = reply.Result; c.Result == nil {
+			c.Result = jsonObject("reason", s.Reason)
+		}
+	default:
+		c.RemoteID = reply.RemoteID
+		record.EarlyQuery, record.AnsweredPoll = isEarlyQuery(f), isAnsweredPoll(f)
+		if !d.Parks {
+			c.NextAttempt = left
+		}
+		if reply.Accepted && rd.op.SinceSend > longestJob {
+			c.Attention = attentionEndlessJob
+		}
 	}
-	c.Status, c.RemoteID, c.Result, c.ResolvedBy = reply.Status, reply.RemoteID, reply.Result, byQuery
-	c.Basis, c.Evidence = string(reply.Kind), roundEvidence("a query confirmed the effect", reply)
-	if f.Cancelled != "" {
-		c.ResolvedBy, c.Evidence = byCancel, roundEvidence("the request took effect before it could be cancelled", reply)
-	}
-	return c
-}
-
-// failed concludes that the effect does not and will not exist. The database checks the basis
-// against the stored capabilities again.
-func (rd round) failed(f tools.Facts, s tools.Step, reply sending.Verdict) conclusion {
-	c := rd.unresolved()
-	c.Status, c.ResolvedBy, c.Basis = protocol.OperationFailedFinal, byRetry, string(f.Basis)
-	c.Evidence = roundEvidence(s.Reason, reply)
-	switch {
-	case f.Cancelled != "":
-		c.ResolvedBy, c.Basis = byCancel, string(f.Cancelled)
-	case f.Asked != "":
-		c.ResolvedBy, c.Basis = byQuery, string(f.Asked)
-	}
-	c.Result = reply.Result
-	if c.Result == nil {
-		c.Result = jsonObject("reason", s.Reason)
-	}
+	c.Evidence = record.encode()
 	return c
 }
 
 // resent returns the conclusion of a resend. If the operation stays unknown, its next round is
 // after left.
 func (rd round) resent(v sending.Verdict, left time.Duration) conclusion {
-	c := rd.unresolved()
-	c.Status, c.RemoteID, c.Result, c.Attention = v.Status, v.RemoteID, v.Result, v.Attention
-	c.Basis, c.Evidence = string(v.Kind), v.Evidence
-	if v.Status.Final() {
-		c.ResolvedBy = byRetry
-		return c
-	}
-	c.Result = nil
-	if c.Attention == "" {
+	c := rd.decided(resolution.AfterSend(v.Kind))
+	c.RemoteID, c.Result, c.Evidence, c.Attention = v.RemoteID, v.Result, v.Evidence, v.Attention
+	if !c.Status.Final() && c.Attention == "" {
 		c.NextAttempt = left // with attention set, it waits for an operator instead
 	}
-	return c
-}
-
-// postpone leaves the operation for a later round. An inconclusive query is no evidence about the
-// operation, so the basis changes only if the tool reported it as in progress.
-func (rd round) postpone(f tools.Facts, s tools.Step, reply sending.Verdict, left time.Duration) conclusion {
-	c := rd.unresolved()
-	if f.Asked == tools.InProgress || f.Cancelled == tools.InProgress {
-		c.Basis = string(tools.InProgress)
-	}
-	// After many rounds, s.Attention puts the operation in the inbox. The rounds continue.
-	c.RemoteID, c.NextAttempt, c.Attention = reply.RemoteID, left, s.Attention
-	if reply.Accepted && rd.op.SinceSend > longestJob {
-		c.Attention = attentionEndlessJob
-	}
-	c.Evidence = roundRecord{
-		Reason: s.Reason, Asked: reply.Kind, Answer: reply.Evidence, EarlyQuery: isEarlyQuery(f), AnsweredPoll: isAnsweredPoll(f),
-	}.encode()
-	return c
-}
-
-func (rd round) forReview(f tools.Facts, s tools.Step, reply sending.Verdict) conclusion {
-	c := rd.postpone(f, s, reply, 0)
-	if f.Asked == tools.KeyConflict || f.Cancelled == tools.KeyConflict {
-		c.Basis = string(tools.KeyConflict)
-	}
-	c.Attention = s.Attention
 	return c
 }
 

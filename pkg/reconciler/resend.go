@@ -38,8 +38,6 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 		"operation_id", claim.OperationID, "run_id", rd.op.RunID, "owner", claim.Owner, "revision", claim.Revision,
 		"tool", rd.op.Tool, "attempt", request.Attempt, "kind", v.Kind, "detail", v.Detail)
 
-	// A rejection is proposed as a failure. If it does not cover the earlier
-	// attempts, the database refuses it and settled records it as evidence.
 	c := rd.resent(v, max(left, r.resendDelay(rd, v)))
 	if !c.Status.Final() && c.Attention == "" {
 		c.Attention = step.Attention

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 	"github.com/leasehold/leasehold/pkg/internal/ledgerwriter"
@@ -82,14 +83,10 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 }
 
 // afterRefusal returns the replacement for a final conclusion that the database does not allow.
-// The operation stays unknown, and a later round tries again. After many rounds, a refusal points
-// to a defect, so the operation is flagged for manual review.
 func (r *Reconciler) afterRefusal(ctx context.Context, log *slog.Logger, c conclusion, err error) conclusion {
-	attention := ""
-	if c.rounds >= tools.RoundsBeforePerson {
-		attention = attentionRefused
-	}
-	open := c.asUnknown(attentionRefused, err, attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
+	d := resolution.AfterRefusal(tools.Kind(c.Basis), c.rounds)
+	open := c.asUnknown(resolution.Refused, err, d.Attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
+	open.Basis = string(d.Basis)
 	if c.Basis != string(tools.Rejected) {
 		log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
 		return open
@@ -97,8 +94,5 @@ func (r *Reconciler) afterRefusal(ctx context.Context, log *slog.Logger, c concl
 	// This is expected after a lost response. The operator needs to see the rejection.
 	log.InfoContext(ctx, "rejection does not cover every attempt")
 	open.Evidence = c.Evidence
-	if attention != "" {
-		open.Attention = attentionUncovered
-	}
 	return open
 }

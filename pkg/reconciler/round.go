@@ -1,9 +1,11 @@
 package reconciler
 
 import (
+	"cmp"
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -27,6 +29,8 @@ type round struct {
 	// capabilities is the snapshot from the operation's registration. If that cannot be parsed,
 	// capabilities is zero, which leads to manual review.
 	capabilities tools.Capabilities
+	// delivered counts the attempts that are not proven unexecuted.
+	delivered int
 	// steady is how long the database's clock is known to have run without a jump larger than
 	// maxJump.
 	steady, maxJump time.Duration
@@ -53,7 +57,8 @@ func (rd round) facts() tools.Facts {
 	d := rd.op
 	return tools.Facts{
 		Basis:         tools.Kind(d.LastBasis),
-		CoversAll:     rd.coversAll(),
+		CoversAll:     resolution.CoversAll(tools.Kind(d.LastBasis), rd.delivered, d.NoneExecuted),
+		Delivered:     rd.delivered,
 		RunLive:       d.RunLive,
 		ResendAfter:   d.ResendAfter - rd.after.Elapsed(),
 		RetentionLeft: d.RetentionLeft - rd.before.Elapsed(),
@@ -72,29 +77,17 @@ func (rd round) clockWait() time.Duration {
 	return min(d.SinceSend, d.SinceSend+d.SettleLeft) - rd.steady
 }
 
-// coversAll reports whether the newest evidence applies to every attempt. Whether
-// a rejection covers several attempts is decided by the database when it is
-// recorded, so one that left the operation unknown does not.
-func (rd round) coversAll() bool {
-	if basis := tools.Kind(rd.op.LastBasis); basis == tools.NotSent || basis == tools.NotExecuted {
-		return rd.op.NoneExecuted
-	}
-	return rd.op.Attempt <= 1
-}
-
 // runRound decides the next step for an operation with tools.Converge, and performs it. It returns
 // false if the claim was lost, in which case there is nothing to store.
 func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) {
-	facts := rd.facts()
-	if late := rd.op.Late; late != nil {
-		// The database reports a late rejection only if every attempt is covered.
-		switch {
-		case facts.Cancelling && late.Status == protocol.OperationSucceeded:
-			facts.Basis = tools.Succeeded // the cancellation may since have undone the effect
-		case facts.Cancelling && facts.ResendAfter > 0:
-		default:
-			return rd.fromLateResponse(*late), true
-		}
+	var err error
+	if rd.delivered, err = r.countDelivered(ctx, rd); err != nil {
+		return rd.notGranted("another attempt", err, r.backoff(rd)), true
+	}
+	late := cmp.Or(rd.op.Late, &store.LateAnswer{})
+	facts, decision, decides := resolution.WeighLate(rd.capabilities, rd.facts(), late.Status)
+	if decides {
+		return rd.fromLateResponse(decision, *late), true
 	}
 	request, err := toolcall.NewRequest(rd.op.ClaimedOperation)
 	if err != nil {
@@ -112,9 +105,6 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 		// settle window proves nothing, however long it took.
 		facts.RetentionLeft = rd.facts().RetentionLeft
 		facts.Asked, facts.RetryAfter = reply.Kind, reply.RetryAfter
-		if facts.Delivered, err = r.countDelivered(ctx, rd, reply); err != nil {
-			return rd.notGranted("another attempt", err, r.backoff(rd)), true
-		}
 		step = r.awaitFix(ctx, rd, facts, tools.Converge(rd.capabilities, facts))
 	}
 	if step.Do == tools.ActionCancel {
@@ -137,16 +127,7 @@ func (r *Reconciler) conclude(
 		return c, claimHeld
 	}
 	r.logStep(ctx, rd, facts, step)
-	switch step.Do {
-	case tools.ActionConcludeSucceeded:
-		return rd.succeeded(facts, reply), true
-	case tools.ActionConcludeFailed:
-		return rd.failed(facts, step, reply), true
-	case tools.ActionPerson:
-		return rd.forReview(facts, step, reply), true
-	case tools.ActionWait, tools.ActionQuery, tools.ActionPoll, tools.ActionCancel, tools.ActionResend:
-	}
-	return rd.postpone(facts, step, reply, r.delay(rd, facts, step, reply.Took)), true
+	return rd.concluded(facts, step, reply, r.delay(rd, facts, step, reply.Took)), true
 }
 
 func (r *Reconciler) logStep(ctx context.Context, rd round, f tools.Facts, s tools.Step) {

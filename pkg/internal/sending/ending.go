@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -48,13 +49,8 @@ func windowOf(o tools.Outcome, tool tools.Tool, d Deadline, took time.Duration) 
 	if !d.isLong() || o.Kind == tools.Succeeded {
 		return nil
 	}
-	declared := tool.Capabilities.MaxRequest()
-	// An error shortens nothing. After a gateway's 504 or a broken connection, the service may work for the whole timeout.
-	acts := max(declared, toolcall.Timeout(tool))
-	if o.Kind == tools.NotSent || o.Kind == tools.NotExecuted {
-		acts = min(declared, d.usualTTL)
-	}
-	// A long claim never gives a shorter window than a usual one, which counts from the claim's end.
-	left := max(0, d.usualTTL-took) + acts
+	left := resolution.LongCall{
+		Response: o.Kind, Timeout: toolcall.Timeout(tool), MaxRequest: tool.Capabilities.MaxRequest(), UsualTTL: d.usualTTL, Took: took,
+	}.Window()
 	return &window{LeftMS: left.Milliseconds() + 1, MaxRequestMS: tool.Capabilities.MaxRequestMS}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -107,7 +108,6 @@ func (r requestKind) skip(detail string) Verdict {
 func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 	v := Verdict{
 		Kind:       o.Kind,
-		Status:     protocol.OperationUnknown,
 		RemoteID:   Text(o.RemoteID),
 		Detail:     Text(o.Detail),
 		RetryAfter: min(max(0, o.RetryAfter), longestRetryAfter),
@@ -119,16 +119,11 @@ func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 		v.Detail = strings.TrimSpace(
 			fmt.Sprintf("the adapter returned the invalid outcome %q. %s", Text(string(o.Kind)), v.Detail))
 	}
-	switch v.Kind {
-	case tools.Succeeded:
-		v.Status = protocol.OperationSucceeded
+	if v.Status = resolution.AfterSend(v.Kind).Status; v.Status.Final() {
 		v.Result = document(o.Result)
-	case tools.Rejected:
-		v.Status = protocol.OperationFailedFinal
-		v.Result = document(o.Result)
-	case tools.KeyConflict:
+	}
+	if v.Kind == tools.KeyConflict {
 		v.Attention = AttentionKeyConflict
-	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.Absent, tools.Unknown:
 	}
 	v.Evidence = evidence(v.Detail, o, facts)
 	return v

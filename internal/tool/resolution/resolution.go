@@ -1,0 +1,139 @@
+// Package resolution has the decisions that a sender makes before and after [tools.Converge].
+//
+// They are pure functions, so that the model in test/property/spec can check the code that the dispatcher and
+// the reconciler run. Only the database makes a decision final, and it checks each one again.
+package resolution
+
+import (
+	"time"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
+)
+
+// Values of an operation's resolved_by column.
+const (
+	ByQuery        = "query"
+	ByRetry        = "retry"
+	ByCancel       = "cancel"
+	ByLateResponse = "late_response"
+	ByCallback     = "callback"
+)
+
+// Reasons for manual review.
+const (
+	attentionNoResponse = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
+	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
+	// Refused is also the reason in the evidence of each refusal.
+	Refused = "the ledger refused the conclusion that was drawn"
+)
+
+// Decision is what a reconciler asks the database to store about an unknown operation.
+type Decision struct {
+	Status protocol.OperationStatus
+	Basis  tools.Kind
+	// ResolvedBy is empty while Status is unknown.
+	ResolvedBy string
+	// Attention is the reason to show the operation in the inbox, or empty.
+	Attention string
+	// Parks is set if no round follows until an operator acts or new evidence arrives.
+	Parks bool
+}
+
+// CoversAll returns [tools.Facts.CoversAll]. delivered counts the attempts that are not proven unexecuted.
+//
+// The database decides whether a rejection covers several attempts when it records it. So one that has left
+// the operation unknown does not.
+func CoversAll(basis tools.Kind, delivered int, noneExecuted bool) bool {
+	if basis == tools.NotSent || basis == tools.NotExecuted {
+		return noneExecuted
+	}
+	return delivered <= 1
+}
+
+// WeighLate considers a response that arrived after its claim was lost, or a callback. late is its status, or empty
+// if there is none. If that response does not decide the operation, the round goes on with the returned facts.
+func WeighLate(c tools.Capabilities, f tools.Facts, late protocol.OperationStatus) (_ tools.Facts, _ Decision, decides bool) {
+	switch {
+	case late == protocol.OperationSucceeded:
+		// A cancellation may have removed the effect since.
+		f.Basis = tools.Succeeded
+		return f, Decision{Status: late, Basis: tools.Succeeded, ResolvedBy: ByLateResponse}, !f.Cancelling && tools.Converge(c, f).Do != tools.ActionWait
+	case late == protocol.OperationFailedFinal && (!f.Cancelling || f.ResendAfter <= 0):
+		// The database reports a late rejection only if it covers every attempt.
+		return f, Decision{Status: late, Basis: tools.Rejected, ResolvedBy: ByLateResponse}, true
+	}
+	return f, Decision{}, false
+}
+
+// Conclude returns the decision of a round that ends with step s, without a resend. stored is the basis in the ledger.
+func Conclude(stored tools.Kind, f tools.Facts, s tools.Step) Decision {
+	reply, by := f.Asked, ByQuery
+	if f.Cancelled != "" {
+		reply, by = f.Cancelled, ByCancel
+	}
+	open := Decision{Status: protocol.OperationUnknown, Basis: stored, Attention: s.Attention, Parks: s.Do == tools.ActionPerson}
+	switch {
+	case s.Do == tools.ActionConcludeSucceeded && reply == tools.Succeeded:
+		return Decision{Status: protocol.OperationSucceeded, Basis: reply, ResolvedBy: by}
+	case s.Do == tools.ActionConcludeSucceeded: // the run would lack the operation's result
+		open.Attention, open.Parks = attentionNoResponse, true
+	case s.Do == tools.ActionConcludeFailed && reply != "":
+		return Decision{Status: protocol.OperationFailedFinal, Basis: reply, ResolvedBy: by}
+	case s.Do == tools.ActionConcludeFailed:
+		return Decision{Status: protocol.OperationFailedFinal, Basis: f.Basis, ResolvedBy: ByRetry}
+	case reply == tools.InProgress, reply == tools.KeyConflict: // any other reply is no evidence about the operation
+		open.Basis = reply
+	}
+	return open
+}
+
+// AfterSend returns the decision after a call's response. A rejection is proposed as a failure. If it does not cover the
+// earlier attempts, the database refuses that.
+func AfterSend(response tools.Kind) Decision {
+	switch response {
+	case tools.Succeeded:
+		return Decision{Status: protocol.OperationSucceeded, Basis: response, ResolvedBy: ByRetry}
+	case tools.Rejected:
+		return Decision{Status: protocol.OperationFailedFinal, Basis: response, ResolvedBy: ByRetry}
+	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.KeyConflict, tools.Absent, tools.Unknown:
+	}
+	return Decision{Status: protocol.OperationUnknown, Basis: response}
+}
+
+// AfterRefusal replaces a final decision with this basis that the database has refused. The operation stays unknown, and
+// a later round tries again. After many rounds it also enters the inbox.
+func AfterRefusal(basis tools.Kind, rounds int) Decision {
+	open := Decision{Status: protocol.OperationUnknown, Basis: basis}
+	if rounds >= tools.RoundsBeforePerson {
+		open.Attention = Refused
+		if basis == tools.Rejected {
+			open.Attention = attentionUncovered
+		}
+	}
+	return open
+}
+
+// RecordsAbsence reports whether a resend after this reply to a query must journal its proof of absence first.
+func RecordsAbsence(c tools.Capabilities, asked tools.Kind) bool {
+	return asked == tools.Absent && c.Attempts > 0 && !c.ReadOnly
+}
+
+// LongCall is an attempt under a claim that was lengthened for its tool's timeout.
+type LongCall struct {
+	Response tools.Kind
+	// Timeout and MaxRequest are the tool's, and UsualTTL is the length of other tools' claims.
+	Timeout, MaxRequest, UsualTTL time.Duration
+	Took                          time.Duration
+}
+
+// Window returns how long after its end the attempt can still take effect.
+func (c LongCall) Window() time.Duration {
+	// An error shortens nothing. After a gateway's 504 or a broken connection, the service may work for the whole timeout.
+	acts := max(c.MaxRequest, c.Timeout)
+	if c.Response == tools.NotSent || c.Response == tools.NotExecuted {
+		acts = min(c.MaxRequest, c.UsualTTL)
+	}
+	// A long claim never gives a shorter window than a usual one, which counts from the claim's end.
+	return max(0, c.UsualTTL-c.Took) + acts
+}
