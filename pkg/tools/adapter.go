@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Request is one attempt of an operation. Only Attempt, FirstSentAt, RemoteID,
+// Request is one attempt of an operation. Only Attempt, NoneExecuted, FirstSentAt, RemoteID,
 // TraceParent and BriefEvidence change between attempts.
 type Request struct {
 	OperationID protocol.OperationID
@@ -41,6 +41,9 @@ type Request struct {
 	AnnotatedReadOnly bool
 	// Signature is the digest of a function tool's signature as the operation's caller knew it, or empty.
 	Signature string
+	// NoneExecuted is set for a resend if every earlier attempt is proven not to have been executed.
+	// A request that can never be sent may then be rejected, as in the first attempt.
+	NoneExecuted bool
 }
 
 // Adapter calls one tool. It must be safe for concurrent use.
@@ -141,7 +144,8 @@ const (
 
 // Capabilities declares how a tool behaves. Each operation stores a snapshot when
 // it is planned. The database enforces that snapshot, so configuration changes
-// cannot widen what an existing operation may do.
+// cannot widen what an existing operation may do. The exception is OnceWithinMS: a
+// call that waits as a repeat is sent if all processes drop or shorten that setting.
 type Capabilities struct {
 	Class Class `json:"class"`
 	// Query reports whether the adapter implements [Querier] for this tool.

@@ -9,8 +9,8 @@ import (
 
 // requestLog follows the HTTP requests of one call.
 //
-// A trace does not say which request an event belongs to, so each event is taken for the newest open request's. That is
-// exact for requests in sequence. Parallel requests that are all answered leave none open, whatever their order.
+// A trace does not say which request a response belongs to. So the log assumes the worst: reads are answered before
+// writes, and newer writes before older ones. Requests that are all answered leave none open, whatever their order.
 type requestLog struct {
 	mu sync.Mutex
 	// open has the requests without a response, oldest first. mu guards it.
@@ -22,6 +22,8 @@ type request struct {
 	// followed is set if a connection was asked for while the request was open.
 	followed bool
 }
+
+func (r request) writes() bool { return r.hasBody || r.hasKey }
 
 func (l *requestLog) trace() *httptrace.ClientTrace {
 	return &httptrace.ClientTrace{GetConn: l.noteConnect, WroteHeaderField: l.noteHeader, GotFirstResponseByte: l.noteResponse}
@@ -59,6 +61,10 @@ func (l *requestLog) noteHeader(name string, values []string) {
 func (l *requestLog) noteResponse() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if read := slices.IndexFunc(l.open, func(r request) bool { return !r.writes() }); read >= 0 {
+		l.open = slices.Delete(l.open, read, read+1)
+		return
+	}
 	l.open = l.open[:max(len(l.open)-1, 0)]
 }
 
@@ -66,5 +72,5 @@ func (l *requestLog) noteResponse() {
 func (l *requestLog) resentUnanswered() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.open, func(r request) bool { return r.followed && (r.hasBody || r.hasKey) })
+	return slices.ContainsFunc(l.open, func(r request) bool { return r.followed && r.writes() })
 }

@@ -132,3 +132,31 @@ func TestAnsweredParallelWritesKeepTheirRejection(t *testing.T) {
 		t.Errorf("the outcome is %+v", o)
 	}
 }
+
+func TestResponseToAReadDoesNotAnswerAWriteBesideIt(t *testing.T) {
+	t.Parallel()
+	reading, writing := make(chan struct{}), make(chan struct{})
+	server := httptest.NewServer(http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case "/read":
+			close(reading)
+			<-writing
+		case "/lost":
+			close(writing)
+			panic(http.ErrAbortHandler)
+		}
+	}))
+	t.Cleanup(server.Close)
+	s := service{t, server.URL, server.Client()}
+	tool := tools.Tool{Adapter: adapter{tools.Rejected, func(ctx context.Context) {
+		var read sync.WaitGroup
+		read.Go(func() { s.send(ctx, "GET /read") })
+		<-reading
+		s.send(ctx, "POST /lost body")
+		read.Wait()
+		s.send(ctx, "POST / body")
+	}}}
+	if got := usercall.Traced(tool, slog.New(slog.DiscardHandler))(t.Context(), tools.Request{}); got.Kind != tools.Unknown {
+		t.Errorf("the outcome is %s", got.Kind)
+	}
+}

@@ -58,7 +58,7 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 	switch {
 	case err != nil && req.Signature != "" && req.Signature != c.signature:
 		return otherSignature(err)
-	case err != nil && req.Attempt > 1:
+	case err != nil && req.Attempt > 1 && !req.NoneExecuted:
 		// A build with another input type may have executed an earlier attempt.
 		return failure(tools.Unknown, err)
 	case err != nil:

@@ -66,17 +66,17 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 func (a *adapter) send(ctx context.Context, req tools.Request) tools.Outcome {
 	v, err := a.values(req)
 	if err != nil {
-		return unsendable(err, req.Attempt)
+		return unsendable(err, req)
 	}
 	hreq, err := a.buildCall(v, a.known)
 	if err != nil {
-		return a.redact(unsendable(err, req.Attempt))
+		return a.redact(unsendable(err, req))
 	}
 	trace(hreq, req)
 	a.addPythonHeaders(hreq, req)
 	x, err := a.exchange(ctx, hreq)
 	if err != nil {
-		return a.redact(unsendable(err, req.Attempt))
+		return a.redact(unsendable(err, req))
 	}
 	o := a.withPythonWait(a.judgeCall(x, v, req), x.Header)
 	o.PauseByTenant = a.python && x.Header.Get(perTenantHeader) != ""
@@ -137,12 +137,11 @@ func trace(hreq sendonce.Request, req tools.Request) {
 }
 
 // unsendable returns the outcome of a request that could not be built.
-func unsendable(err error, attempt int) tools.Outcome {
+func unsendable(err error, req tools.Request) tools.Outcome {
 	o := verdict.Failure(tools.NotSent, "not sent", err)
 	// Reject a request that can never be sent, because retrying would block its run for ever. Do so
-	// only on the first attempt: later, a rejection would also cover earlier attempts, whose
-	// outcome is not known here.
-	if errors.Is(err, errUnfit) && attempt <= 1 {
+	// only if no earlier attempt can have been executed.
+	if errors.Is(err, errUnfit) && (req.Attempt <= 1 || req.NoneExecuted) {
 		o.Kind = tools.Rejected
 		o.Result = quoteObject("error", o.Detail)
 	}
@@ -166,7 +165,8 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	if replayed {
 		attempt = 1 // it is the response to the first attempt that was executed
 	}
-	if a.caps.ReadOnly {
+	// A Python app refuses a request that does not fit with 422. That is no key conflict if the key was never used.
+	if a.caps.ReadOnly || req.NoneExecuted && x.Status == http.StatusUnprocessableEntity {
 		attempt = 1 // no earlier attempt had an effect
 	}
 	o := a.call.judge(x, v, distrustProxy(x, func(status int) (tools.Kind, string) {

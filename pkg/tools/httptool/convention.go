@@ -33,6 +33,9 @@ func (s *spec) addConventions(cfg *Config) {
 		}
 	}
 	s.call.conventions = slices.Concat(p.errorCodes, p.progress, []convention{asyncHeader}, states)
+	if isStripeDelete(cfg) {
+		s.call.conventions = append(s.call.conventions, stripeMissing)
+	}
 	if s.query != nil {
 		s.query.conventions = slices.Concat(p.progress, states)
 	}

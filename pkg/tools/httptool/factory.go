@@ -31,7 +31,11 @@ func Factory() tools.Factory {
 			return s.caps, nil
 		},
 		New: func(name string, cfg any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
-			return newAdapter(cfg.(*Config))
+			config := cfg.(*Config)
+			if isStripeDelete(config) && config.Query == nil && deps.Logger != nil {
+				deps.Logger.Warn("Stripe ignores idempotency keys on DELETE, so a lost response needs an operator unless the tool has a query", "tool", name)
+			}
+			return newAdapter(config)
 		},
 	}
 }

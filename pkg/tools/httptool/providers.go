@@ -95,6 +95,22 @@ func stripeError(x response) verdict.Rule {
 	})
 }
 
+// isStripeDelete reports whether Stripe ignores the call's idempotency key.
+func isStripeDelete(cfg *Config) bool {
+	return cfg.Preset == "stripe" && strings.EqualFold(cfg.Method, http.MethodDelete)
+}
+
+// stripeMissing rejects a DELETE whose object is gone, also on a resend. An earlier attempt may have deleted it, and no
+// further resend can tell. A rejection covers only its own attempt, so a query or an operator then decides.
+func stripeMissing(x response) verdict.Rule {
+	return builtin("the Stripe error", x.Status == http.StatusNotFound, func(f *fieldReader) tools.Kind {
+		if f.text("/error/code") == "resource_missing" {
+			return tools.Rejected
+		}
+		return ""
+	})
+}
+
 // stripeCanceled recognises a canceled object, such as a refund that was never paid.
 func stripeCanceled(x response) verdict.Rule {
 	return builtin("the object's status", mentions(x, "canceled"), func(f *fieldReader) tools.Kind {
@@ -134,6 +150,10 @@ func awsError(x response) verdict.Rule {
 			"ProvisionedThroughputExceededException", "RequestLimitExceeded", "RequestThrottled", "RequestThrottledException",
 			"SlowDown", "ThrottledException", "Throttling", "ThrottlingException", "TooManyRequestsException",
 			"ExpiredToken", "ExpiredTokenException", "InvalidToken", "RequestExpired", "TokenRefreshRequired":
+			return tools.NotExecuted
+		case "AccessDeniedException", "IncompleteSignature", "IncompleteSignatureException", "InvalidSignatureException",
+			"MissingAuthenticationTokenException", "UnrecognizedClientException":
+			// The credentials are at fault. Services with a JSON protocol say so with 400 instead of 403.
 			return tools.NotExecuted
 		case "TransactionInProgressException":
 			// The SDKs retry it like throttling, but a request with this token is running.

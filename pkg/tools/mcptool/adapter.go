@@ -58,7 +58,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	args, err := a.arguments(req)
 	if err != nil {
 		o := verdict.Failure(tools.NotSent, "not sent", err)
-		if req.Attempt <= 1 {
+		if req.Attempt <= 1 || req.NoneExecuted {
 			// Reject a request that can never be sent, because retrying would block its run for
 			// ever.
 			o.Kind = tools.Rejected

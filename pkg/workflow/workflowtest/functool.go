@@ -106,7 +106,7 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (jso
 			}
 			continue
 		case step.Do == tools.ActionResend:
-			req.Attempt++
+			req.Attempt, req.NoneExecuted = req.Attempt+1, false
 			o = usercall.Redacted(ctx, req, call)
 			f.Basis, f.CoversAll = o.Kind, o.Kind == tools.Rejected && c.KeyCheckedFirst
 			if o.Kind != tools.NotExecuted {

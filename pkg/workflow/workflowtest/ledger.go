@@ -208,7 +208,7 @@ func (e *Env) call(req tools.Request, op *operation) (_ json.RawMessage, err err
 			return nil, misfitError{rejection.Error(err.Error())}
 		}
 		if stub == nil {
-			req.Attempt += op.refusals
+			req.Attempt, req.NoneExecuted = req.Attempt+op.refusals, op.refusals > 0
 			stub = func(json.RawMessage) (json.RawMessage, error) { return e.callLinked(t.linked, req, op.job) }
 		}
 	}

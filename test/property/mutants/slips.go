@@ -68,7 +68,7 @@ func slips() []mutant {
 		{"go tool: read's bug", "a read's bug starts the undos", never("pkg/internal/sending/reads.go", "v.bug"), read},
 		{"go tool: write's bug", "a write's bug starts the undos", never("pkg/reconciler/attempts.go", "bug.Recorded"), write},
 		{"go tool: hidden resend", "a throttled resend hides a charge", code(callGo, "usercall.Traced(tool, log)", "tool.Adapter.Call"), tool("TestTransportsThrottledResendIsUnknown")},
-		{"go tool: lost read", "a lost read makes a rejection unknown", code(traceGo, " && (r.hasBody || r.hasKey)", ""), trace},
+		{"go tool: lost read", "a lost read makes a rejection unknown", code(traceGo, "return r.hasBody || r.hasKey", "return true"), trace},
 		{"go tool: SDK's retry", "a retry through sendonce goes unseen", never(clientGo, "trace.GetConn != nil"), trace},
 		{"go tool: redirect", "a write follows a redirect", code(clientGo, ", CheckRedirect: followOnlyReads", ""), client},
 		{"go tool: not sent", "a lost response reads as not sent", code(clientGo, "!x.Sent || x.Unprocessed", "true"), client},
