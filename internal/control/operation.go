@@ -147,16 +147,22 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 	if err != nil {
 		caps = tools.Capabilities{Class: tools.ClassNone} // the most cautious class
 	}
+	limits, err := dbquery.ReadDecisionLimits(ctx, s.store, id)
+	if err != nil {
+		return Review{}, err
+	}
+	// The send fence can refuse a resend that was authorized as safe. The operator may then accept a duplicate.
+	pending := d.Authorized && (limits.AcceptedDuplicate || !limits.SkipsOnceWithin && (d.NoneExecuted || d.RetentionLeft > 0))
 	choices := tools.Choices(caps, tools.Desk{
 		Status: string(d.Status),
 		Facts: tools.Facts{
 			Basis: tools.Kind(d.LastBasis), CoversAll: d.NoneExecuted, RunLive: d.RunLive,
-			ResendAfter: d.ResendAfter, RetentionLeft: d.RetentionLeft, Authorized: d.Authorized,
+			ResendAfter: d.ResendAfter, RetentionLeft: d.RetentionLeft, Authorized: pending,
 		},
 		SeenSucceeded: d.SeenSucceeded, Settled: d.Settled, InHand: d.InHand, Paused: d.Paused,
 		NeedsApproval: d.NeedsApproval, Contradicted: d.Contradictions > 0,
 	})
-	r := Review{Facts: d, Capabilities: caps, Choices: afterLostHistory(d, choices)}
+	r := Review{Facts: d, Capabilities: caps, Choices: afterLostHistory(d, withinLimits(d, limits, choices))}
 	if d.Status == protocol.OperationDispatching || d.InHand > 0 {
 		if r.Running, err = dbquery.ReadRunningAttempt(ctx, s.store, id); err != nil {
 			return Review{}, err
@@ -173,6 +179,21 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 		r.NeedsResult = uses.NeedResult()
 	}
 	return r, err
+}
+
+// withinLimits makes the choices agree with what the database would refuse.
+func withinLimits(d store.Desk, limits dbquery.DecisionLimits, choices []tools.Choice) []tools.Choice {
+	for i, c := range choices {
+		switch {
+		case !c.Allowed:
+		case limits.EffectMayChange && (c.Decision == tools.DecideHappened || c.Decision == tools.DecideSettle):
+			choices[i] = tools.Choice{Decision: c.Decision, Why: "a request may still be in flight, and change the effect", NotBefore: d.ResendAfter}
+		case limits.SkipsOnceWithin && c.Decision == tools.DecideResend:
+			choices[i].AcceptDuplicate = true
+			choices[i].Why = "the call is older than its tool's once_within, so another task may make the same call"
+		}
+	}
+	return choices
 }
 
 // afterLostHistory adapts the choices for an operation that a lost history may have sent.

@@ -3,6 +3,7 @@ package reconciler_test
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -12,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/reconciler"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 )
@@ -122,5 +124,41 @@ func TestReadsAreNotRejectedInAnOutage(t *testing.T) {
 	up.Store(true)
 	for _, id := range ids {
 		b.awaitStatus(id, protocol.OperationSucceeded)
+	}
+}
+
+func TestMisfitIsRejectedOnlyIfNoAttemptWasExecuted(t *testing.T) {
+	t.Parallel()
+	for basis, want := range map[tools.Kind]protocol.OperationStatus{tools.NotSent: protocol.OperationFailedFinal, tools.Unknown: protocol.OperationUnknown} {
+		t.Run(string(basis), func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			options := functool.Options{
+				Timeout: time.Second, MaxRequest: time.Second, Class: tools.ClassIdempotencyKey, Retention: time.Hour, KeyCheckedFirst: true,
+			}
+			adapter, c, err := functool.New("pay", options, func(context.Context, struct{ Cents int }) (int, error) { return 0, nil }).New("pay", nil, tools.Deps{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			id := b.unknownOperation(t, "pay", c, basis, false)
+			b.startSenders(t, tools.Tool{Name: "pay", Adapter: adapter, Capabilities: c, Slots: 1})
+			b.Until("the resend's result", func() bool { return b.Column(id, "attempts") != "1" && b.Column(id, "reconcile_owner") == "null" })
+			if got := b.Status(id); got != want {
+				t.Errorf("the call is %s, want %s", got, want)
+			}
+		})
+	}
+}
+
+func TestStartWarnsOfARetentionWithoutTimeForAResend(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	for retention, want := range map[time.Duration]bool{3 * time.Minute: true, 4 * time.Minute: false} {
+		var log strings.Builder
+		tool := goTool(t, "pay", functool.Options{Class: tools.ClassIdempotencyKey, Retention: retention}, findsNothing, nil)
+		_, err := reconciler.New(fast(), b.Reconciler, ledgertest.Registry(t, tool), slog.New(slog.NewTextHandler(&log, nil)), reconciler.Hooks{})
+		if err != nil || strings.Contains(log.String(), "no time for a resend") != want {
+			t.Errorf("with %s: error %v, log %q", retention, err, &log)
+		}
 	}
 }

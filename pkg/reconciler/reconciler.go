@@ -70,6 +70,7 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	})
 	r.writer = ledgerwriter.New(r.writerConfig())
 	r.store.warnMissing(log)
+	r.warnOfShortRetentions()
 	return r, nil
 }
 

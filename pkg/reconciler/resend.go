@@ -25,7 +25,7 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 		return refused.conclusion, refused.claimHeld
 	}
 	rd.op.Claim = claim
-	request.Attempt = rd.op.Attempt + 1
+	request.Attempt, request.NoneExecuted = rd.op.Attempt+1, rd.op.NoneExecuted
 	began := time.Now()
 	v := r.callTool(ctx, "resend", rd, request, r.grantDeadline(rd, granted), sending.Call)
 	r.hooks.Resent(rd.group, string(v.Kind), v.Took, tracing.Kept(ctx))
@@ -96,4 +96,19 @@ func (r *Reconciler) grant(
 		return claim, &refusal{conclusion: rd.notGranted(what, err, r.backoff(rd)), claimHeld: true, limited: errors.Is(err, store.ErrFleetLimit)}
 	}
 	return claim, nil
+}
+
+// warnOfShortRetentions names the tools whose key expires before a call with a lost response can be resent.
+func (r *Reconciler) warnOfShortRetentions() {
+	for _, name := range r.tools.Names() {
+		tool, _ := r.tools.Get(name)
+		c := tool.Capabilities
+		// A resend waits for the first claim and max_request, and its whole grant must fit.
+		needs := 2*toolcall.ClaimLength(tool, r.cfg.ClaimTTL, r.cfg.Margin) + c.MaxRequest()
+		if allowed := tools.Legal(c).Resend; c.Class == tools.ClassIdempotencyKey && c.RetentionMS > 0 && allowed <= needs {
+			r.log.Warn("a tool's retention leaves no time for a resend, so a lost response can need an operator",
+				"tool", name, "retention", c.Retention().String(), "max_request", c.MaxRequest().String(),
+				"resend_allowed_for", allowed.String(), "resend_needs", needs.String())
+		}
+	}
 }

@@ -154,6 +154,7 @@ var withoutLease = map[string]string{
 	"export_run":                "reads one run",
 	"blocked_runs":              "reads which runs are blocked",
 	"last_entry":                "reads one journal entry",
+	"read_decision_limits":      "reads one operation",
 	"read_desk":                 "reads one operation",
 	"set_canary":                "operator; says where new tasks go, moves none, audited",
 	"set_gate":                  "operator; audited",

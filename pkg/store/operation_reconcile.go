@@ -185,7 +185,7 @@ func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revis
 	}
 }
 
-// inFlightAdvice says when an unknown operation can be marked failed.
+// inFlightAdvice says when an unknown operation can be decided.
 func (s *Store) inFlightAdvice(ctx context.Context, id protocol.OperationID) string {
 	const why = "its last request may still be in flight and take effect. "
 	desk, err := s.ReadDesk(ctx, id)

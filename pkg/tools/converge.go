@@ -66,9 +66,12 @@ type Facts struct {
 	RetryAfter time.Duration
 	// Rounds is the number of earlier reconciliation rounds.
 	Rounds int
-	// Delivered is the number of attempts that are not proven unexecuted. Only [Capabilities.Attempts] uses it.
+	// Delivered is the number of attempts that are not proven unexecuted.
 	Delivered int
 }
+
+// windowLeft returns the time until no request can be in flight, and a query sees what the last one did.
+func (f Facts) windowLeft() time.Duration { return max(f.ResendAfter, f.SettleLeft) }
 
 // Step is the result of [Converge].
 type Step struct {
@@ -102,7 +105,9 @@ func Converge(c Capabilities, f Facts) Step {
 		working := f.Asked == InProgress || f.Asked == "" && f.Basis == InProgress && (c.Query || c.Polls || !c.CallsBack)
 		// A call with attempts ends by itself while its query answers, however many rounds that takes.
 		retrying := c.Attempts > 0 && !c.ReadOnly && f.Asked == Absent
-		if f.Rounds >= RoundsBeforePerson && !working && !retrying {
+		// A grant uses an authorization up. So if one is still there, the database may be refusing the resend.
+		refused := f.Authorized && s.Do == ActionResend
+		if f.Rounds >= RoundsBeforePerson && (refused || !working && !retrying) {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
 		}
 	}
@@ -116,9 +121,13 @@ func decide(c Capabilities, f Facts) Step {
 	if f.Cancelled != "" {
 		return afterCancel(f)
 	}
-	if f.Cancelling && f.ResendAfter > 0 {
-		// The cancellation could still undo any effect that is observed now.
-		return wait(f.ResendAfter, "a cancellation request may still be in flight")
+	if f.Cancelling && f.windowLeft() > 0 {
+		// The cancellation could still undo any effect that is observed now, or may not be visible yet.
+		return wait(f.windowLeft(), "a cancellation request may still be in flight")
+	}
+	if c.Class == ClassDeterministicID && !c.ReadOnly && f.Delivered > 1 && f.ResendAfter > 0 && (f.Basis == Succeeded || f.Asked == Succeeded) {
+		// The effect may be an earlier attempt's. If the run went on and deleted it, the resend would create it again.
+		return wait(f.ResendAfter, "the effect exists, but a resend may still be in flight")
 	}
 	if f.Asked != "" {
 		return afterQuery(c, f)
@@ -174,6 +183,9 @@ func afterQuery(c Capabilities, f Facts) Step {
 	case Succeeded:
 		return Step{Do: ActionConcludeSucceeded, Reason: "a query confirmed the effect"}
 	case Rejected:
+		if !f.CoversAll && !c.ReadOnly && f.windowLeft() > 0 {
+			return wait(f.windowLeft(), "a query showed a rejection, but a later attempt may still take effect")
+		}
 		return failed("a query showed that the request was rejected")
 	case KeyConflict:
 		return manualReview("the identifier belongs to a different request")
@@ -226,7 +238,7 @@ func afterCancel(f Facts) Step {
 // absent returns the next step after a query found nothing. That alone is no proof: the effect may
 // not be visible yet, or an attempt may still be in flight.
 func absent(c Capabilities, f Facts) Step {
-	if early := max(f.SettleLeft, f.ResendAfter, f.RetryAfter); early > 0 {
+	if early := max(f.windowLeft(), f.RetryAfter); early > 0 {
 		return wait(early, "the query found nothing, but the effect may not be visible yet or an attempt may be in flight")
 	}
 	if f.Authorized {

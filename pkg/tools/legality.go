@@ -9,7 +9,7 @@ const Always = time.Duration(1<<63 - 1)
 // executed, while its run is live. [Converge] stays within these limits.
 type Legality struct {
 	// Resend is how long after the first send a resend is allowed. Zero means never. A
-	// tenth of the key's retention is kept as a margin.
+	// tenth of the key's retention is kept as a margin, or the maximum request time if that is longer.
 	Resend time.Duration
 	// AutoFail reports whether the operation can fail without a rejection.
 	AutoFail bool
@@ -25,7 +25,7 @@ func Legal(c Capabilities) Legality {
 	case c.ReadOnly || c.Class == ClassDeterministicID:
 		l.Resend = Always
 	case c.Class == ClassIdempotencyKey:
-		l.Resend = c.Retention() - c.Retention()/10
+		l.Resend = max(0, c.Retention()-max(c.Retention()/10, c.MaxRequest()))
 	}
 	l.Deadline = l.Resend
 	if c.Query {

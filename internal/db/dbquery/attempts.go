@@ -85,3 +85,25 @@ func ReadRunningAttempt(ctx context.Context, db Database, id protocol.OperationI
 	}
 	return rows[0], err
 }
+
+// DecisionLimits has the reasons, beyond those of store.Desk, for which the database refuses a decision on an unknown operation.
+type DecisionLimits struct {
+	// EffectMayChange is set while a request in flight can remove the effect, or create it again.
+	EffectMayChange bool
+	// SkipsOnceWithin is set if the operation has had no effect, and is older than its tool's once_within.
+	SkipsOnceWithin bool
+	// AcceptedDuplicate is set if an operator has accepted a duplicate for the next resend.
+	AcceptedDuplicate bool
+}
+
+// -- name: ReadDecisionLimits
+const readDecisionLimitsSQL = `SELECT effect_may_change, skips_once_within, accepted_duplicate FROM leasehold.read_decision_limits($1)`
+
+// ReadDecisionLimits returns the zero value for an operation that is not unknown.
+func ReadDecisionLimits(ctx context.Context, db Database, id protocol.OperationID) (DecisionLimits, error) {
+	rows, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("read the limits of a decision", readDecisionLimitsSQL, string(id)), pgx.RowToStructByPos[DecisionLimits])
+	if len(rows) == 0 {
+		return DecisionLimits{}, err
+	}
+	return rows[0], err
+}

@@ -84,6 +84,9 @@ func Conclude(stored tools.Kind, f tools.Facts, s tools.Step) Decision {
 		return Decision{Status: protocol.OperationFailedFinal, Basis: f.Basis, ResolvedBy: ByRetry}
 	case reply == tools.InProgress, reply == tools.KeyConflict: // any other reply is no evidence about the operation
 		open.Basis = reply
+	case f.Cancelled != "" && stored == tools.Rejected:
+		// Under the cancellation's grant, the old basis would read as "the service has cancelled the request".
+		open.Basis = tools.Unknown
 	}
 	return open
 }

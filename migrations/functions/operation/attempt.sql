@@ -107,6 +107,13 @@ BEGIN
   RETURN coalesce((p_capabilities ->> p_key)::bigint, 0) * interval '1 millisecond';
 END $$;
 
+-- max_request_of returns the longer of the max_request that is stored with p, and that of its last reconciler.
+CREATE OR REPLACE FUNCTION leasehold.max_request_of(p leasehold.tool_operations) RETURNS interval
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms'));
+END $$;
+
 -- send_window_end returns when the last claim or grant has ended and the remote can no longer be
 -- executing a request made under it.
 --
@@ -122,7 +129,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_max_request interval := greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms'));
+  v_max_request interval := max_request_of(p);
 BEGIN
   RETURN least(coalesce(p.last_send_until, p.created_at) + v_max_request, (
     SELECT max(greatest(e.created_at, a.created_at) + greatest(
@@ -140,17 +147,30 @@ CREATE OR REPLACE FUNCTION leasehold.in_flight_until(p leasehold.tool_operations
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT least(send_window_end(p), unexecuted_at(p.operation_id)) $$;
 
--- resend_until returns until when the remote deduplicates a resend, with a tenth of the key's
--- retention as margin. It is null if the remote does not, or the retention is unknown.
-CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
+-- effect_may_change reports whether a request in flight can still overturn what an operator sees at the remote. A
+-- cancellation can remove the effect. A resend with a deterministic id can create it again after it has been undone.
+CREATE OR REPLACE FUNCTION leasehold.effect_may_change(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT CASE
-    WHEN p.capabilities ->> 'class' = 'deterministic_id' OR (p.capabilities ->> 'read_only')::boolean
-      THEN p.created_at + interval '100 years'
-    WHEN p.capabilities ->> 'class' = 'idempotency_key' AND capability_ms(p.capabilities, 'retention_ms') > interval '0'
-      THEN p.first_send_at + least(capability_ms(p.capabilities, 'retention_ms'), capability_ms(last_promises(p), 'retention_ms')) * 0.9
-  END
+  SELECT in_flight_until(p) > p_at
+     AND (cancel_requested(p.operation_id) OR (p.capabilities @> '{"class":"deterministic_id"}' AND delivered_attempts(p.operation_id) > 1))
 $$;
+
+-- resend_until returns until when a resend may leave and still be deduplicated. It is null if the remote does not
+-- deduplicate, or the retention is unknown. The margin is a tenth of the retention. It is at least max_request, because
+-- the remote may look at the key that long after the request has left.
+CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_retention interval := capability_ms(p.capabilities, 'retention_ms');
+BEGIN
+  IF p.capabilities ->> 'class' = 'deterministic_id' OR (p.capabilities ->> 'read_only')::boolean THEN
+    RETURN p.created_at + interval '100 years';
+  ELSIF p.capabilities ->> 'class' = 'idempotency_key' AND v_retention > interval '0' THEN
+    v_retention := least(v_retention, capability_ms(last_promises(p), 'retention_ms'));
+    RETURN p.first_send_at + v_retention - greatest(v_retention / 10, max_request_of(p));
+  END IF;
+  RETURN NULL;
+END $$;
 
 -- deduplicates_at reports whether the remote still deduplicates a resend at p_until.
 CREATE OR REPLACE FUNCTION leasehold.deduplicates_at(p leasehold.tool_operations, p_until timestamptz) RETURNS boolean

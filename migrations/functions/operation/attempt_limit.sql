@@ -1,15 +1,25 @@
 -- capabilities.attempts: a write is sent again after a query has proven its absence, and a read is rejected after
 -- repeated errors. A proof of absence is not evidence of "not executed": the attempt did reach the tool.
 
--- delivered_attempts counts the attempts that their senders did not record as unsent or unexecuted.
-CREATE OR REPLACE FUNCTION leasehold.delivered_attempts(p_id text) RETURNS integer
+-- delivered_after counts the attempts after a revision that their senders did not record as unsent or unexecuted.
+CREATE OR REPLACE FUNCTION leasehold.delivered_after(p_id text, p_revision bigint) RETURNS integer
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT count(*)::integer FROM operation_journal a
-  WHERE a.operation_id = p_id AND a.entry = 0 AND a.kind IN ('claim','resend')
+  WHERE a.operation_id = p_id AND a.revision > p_revision AND a.entry = 0 AND a.kind IN ('claim','resend')
     AND NOT EXISTS (
       SELECT FROM operation_journal e
       WHERE e.operation_id = p_id AND e.claim_revision = a.revision AND e.owner = a.owner
         AND e.kind IN ('result','query') AND e.trusted AND e.basis IN ('not_sent','not_executed'))
+$$;
+
+CREATE OR REPLACE FUNCTION leasehold.delivered_attempts(p_id text) RETURNS integer
+LANGUAGE sql STABLE AS $$ SELECT leasehold.delivered_after(p_id, 0) $$;
+
+-- has_no_effect reports whether each attempt was not executed, or came before a proof of absence.
+CREATE OR REPLACE FUNCTION leasehold.has_no_effect(p_id text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT delivered_after(p_id, coalesce(max(j.revision), 0)) = 0 AND NOT has_hold(p_id, 'failover')
+  FROM operation_journal j WHERE j.operation_id = p_id AND j.kind = 'query' AND j.evidence @> '{"absence_proven":true}'
 $$;
 
 -- in_outage reports whether p's tool was paused for failing calls, and no probe has succeeded since. A batch of bad

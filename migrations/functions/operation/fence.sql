@@ -26,12 +26,13 @@ LANGUAGE sql STABLE AS $$
     WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'a callback has reported its success'
     WHEN leasehold.is_paused(p, p_at) THEN 'the tool is paused'
     WHEN p.settled_at IS NOT NULL THEN 'an operator has settled it'
-    WHEN leasehold.none_executed(p.operation_id) THEN leasehold.missed_guard(p, p_required)
+    WHEN leasehold.missed_guard(p, p_required) IS NOT NULL THEN 'it would skip a rule that is newer than the call'
+    WHEN leasehold.none_executed(p.operation_id) THEN NULL
     WHEN leasehold.last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
     -- An operator has accepted a duplicate.
     WHEN leasehold.resend_authorized(p.operation_id, p.revision) THEN NULL
     WHEN leasehold.sender_differs(p.operation_id) THEN 'it was sent with other settings'
-    WHEN leasehold.may_resend_absent(p, p_at) THEN leasehold.missed_guard(p, p_required)
+    WHEN leasehold.may_resend_absent(p, p_at) THEN NULL
     WHEN leasehold.may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
     WHEN NOT leasehold.deduplicates_at(p, p_until) THEN 'the tool may have forgotten the key'
   END
@@ -43,14 +44,24 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.missed_guard(p leasehold.tool_operations, p_required jsonb) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  IF (p_required ? 'approval' AND p.approved_until IS NULL AND NOT p.capabilities ? 'approval')
-     OR (p_required ? 'once_within_ms' AND NOT p.capabilities ?| '{once_within_ms,read_only}') THEN
-    RETURN CASE WHEN (none_executed(p.operation_id) OR has_absence_proof(p))
-                 AND NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'authorize')
-      THEN 'it was not executed, and its tool has since got approval or once_within, which a resend would skip: '
-           'resend it only if no other call has its intent, or mark it failed' END;
+  -- Another task can take the intent at any time, so an authorization covers only the next resend.
+  IF skips_once_within(p, p_required) AND resend_authorized(p.operation_id, p.revision) IS NOT TRUE THEN
+    RETURN 'it has had no effect, and its tool has since got once_within, which a resend would skip. Another task may have made '
+           'the same call, or may make it later: mark this one failed, or resend it and accept a duplicate';
+  END IF;
+  -- An operator's authorization of any resend counts as the approval.
+  IF p_required ? 'approval' AND p.approved_until IS NULL AND NOT p.capabilities ? 'approval' AND has_no_effect(p.operation_id)
+     AND NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'authorize') THEN
+    RETURN 'it has had no effect, and its tool has since got approval: resend it to approve it, or mark it failed';
   END IF;
   RETURN NULL;
+END $$;
+
+-- skips_once_within reports whether a resend would be p's first effect, although p has never taken its intent.
+CREATE OR REPLACE FUNCTION leasehold.skips_once_within(p leasehold.tool_operations, p_required jsonb) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (p_required ? 'once_within_ms') IS TRUE AND NOT p.capabilities ?| '{once_within_ms,read_only}' AND has_no_effect(p.operation_id);
 END $$;
 
 CREATE OR REPLACE FUNCTION leasehold.run_may_send(p_run leasehold.agent_runs, p_at timestamptz) RETURNS boolean

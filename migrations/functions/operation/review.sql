@@ -54,6 +54,8 @@ BEGIN
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
     WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at)
       THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'
+    WHEN NOT p_accept_duplicate AND skips_once_within(v_op, required_of(v_op.tool_name))
+      THEN 'it is older than its tool''s once_within, and another task may make the same call: the risk of a duplicate must be accepted'
     WHEN NOT p_accept_duplicate AND sender_differs(p_id) THEN 'it was sent with other settings: the risk of a duplicate must be accepted'
     WHEN NOT p_accept_duplicate AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at <= v_at)
       THEN 'a failover may have lost the record of a send: the risk of a duplicate must be accepted'
@@ -156,6 +158,15 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_desk TO leasehold_operator, leasehold_auditor;
 
+-- read_decision_limits returns a dbquery.DecisionLimits.
+CREATE OR REPLACE FUNCTION leasehold.read_decision_limits(p_id text)
+RETURNS TABLE (effect_may_change boolean, skips_once_within boolean, accepted_duplicate boolean)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT effect_may_change(o, clock_timestamp()), skips_once_within(o, required_of(o.tool_name)), resend_authorized(p_id, o.revision) IS TRUE
+  FROM tool_operations o WHERE o.operation_id = p_id AND o.status = 'unknown'
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.read_decision_limits TO leasehold_operator, leasehold_auditor;
+
 -- decide_operation records an operator's verdict on an unknown operation, if the operation is still
 -- at the revision that they saw. A prepared one that a lost history may have sent can be marked succeeded.
 -- outcome: ok | missing | terminal | conflict | not_allowed | proposed | same_person
@@ -183,8 +194,8 @@ BEGIN
     RETURN QUERY SELECT v_outcome, v_op.status, v_op.revision;
     RETURN;
   END IF;
-  -- An operation cannot be marked failed while a request may still be in flight.
-  IF NOT (CASE v_op.status WHEN 'unknown' THEN p_status = 'succeeded' OR in_flight_until(v_op) <= v_at
+  -- The operator cannot see a request that is in flight, so refuse a verdict that it could overturn.
+  IF NOT (CASE v_op.status WHEN 'unknown' THEN (p_status = 'succeeded' AND NOT effect_may_change(v_op, v_at)) OR in_flight_until(v_op) <= v_at
                            WHEN 'prepared' THEN p_status = 'succeeded' AND has_hold(p_id, 'failover') ELSE false END) THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision;
     RETURN;

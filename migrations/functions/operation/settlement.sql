@@ -62,6 +62,7 @@ BEGIN
     outcome := decision_outcome(v_op, v_op.revision <> p_revision);
     why := CASE WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
                 WHEN v_op.settled_at IS NOT NULL THEN 'it is already marked compensated'
+                WHEN effect_may_change(v_op, clock_timestamp()) THEN 'a request may still be in flight, and change its effect'
                 WHEN p_give_up THEN 'its outcome is unknown: resolve it before you give up its undo' END;
   END IF;
   why := CASE

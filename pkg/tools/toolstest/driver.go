@@ -34,6 +34,7 @@ func (tr *trial) call(late bool) tools.Outcome {
 	tr.senderEnds = tr.now.Add(claimTTL)
 	req := tr.req
 	req.Attempt, req.FirstSentAt = tr.attempts, tr.first
+	req.NoneExecuted = tr.attempts > 1 && tr.noneExecuted
 
 	before := tr.remote.Arrivals(tr.id)
 	o := tr.enter(late, req, usercall.Traced(tr.tool, slog.New(slog.DiscardHandler)))
@@ -163,14 +164,14 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 // sendable checks what a grant requires in addition to Converge: the key must outlive the grant.
 func (tr *trial) sendable() bool { return tr.noneExecuted || tr.keyUntil().After(tr.now.Add(claimTTL)) }
 
-// keyUntil returns how long resends are deduplicated, less a tenth of the retention as a margin.
+// keyUntil returns until when a resend may leave.
 func (tr *trial) keyUntil() time.Time {
 	c := tr.tool.Capabilities
 	switch {
 	case c.Class == tools.ClassDeterministicID || c.ReadOnly:
 		return tr.now.Add(forever)
 	case c.RetentionMS > 0:
-		return tr.first.Add(c.Retention() - c.Retention()/10)
+		return tr.first.Add(tools.Legal(c).Resend)
 	}
 	return tr.first
 }

@@ -18,7 +18,7 @@ func rollouts() []mutant {
 		},
 		{
 			"rollout: refused call", "a call that was turned away misses a new approval",
-			change("operation/fence", "send_fence", "operation_id) THEN leasehold.missed_guard(p, p_required)", "operation_id) THEN NULL"),
+			change("operation/fence", "send_fence", "leasehold.missed_guard(p, p_required) IS NOT NULL", "false"),
 			store("TestUnexecutedCallNeedsAnOperatorAfterANewApproval"),
 		},
 		{
