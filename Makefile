@@ -164,7 +164,7 @@ docs: ## Build the manual's site in dist/docs/site, and check its links and the 
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run all three tiers, on fresh databases
-	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos chaos-managed ordinary deploys test-checkout test-provision slow-tools test-k8s mutants bench SHORT=1 BENCH=-complete
+	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos chaos-managed ordinary deploys test-checkout test-provision slow-tools test-k8s spec mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: test-rare
 test-rare: ## Run the tests that the build tag release adds, and all product tests with the race detector
@@ -197,6 +197,11 @@ chaos-managed: ## Run chaos for DURATION (default 3m) with the settings of a man
 slow-tools: ## Test a Python call of three minutes and an outage of two, with default settings
 	@.ci/setup.sh clients
 	go test -tags suite,slowtools -count=1 -parallel 2 -vet=off -timeout 30m -v -run '^TestSlowTools' ./test/python
+
+.PHONY: spec
+spec: ## Explore the protocol's model to its deep bounds, and replay it on PostgreSQL
+	@.ci/setup.sh test
+	go test -tags ci,suite -count=1 -vet=off -parallel 2 -timeout 30m -v -run 'Leases|InDepth|SQL' ./test/property/spec -faults 6 -faults2 3
 
 .PHONY: mutants
 mutants: ## Remove each guard in turn and check that its test fails

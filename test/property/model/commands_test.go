@@ -20,13 +20,10 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 	out := make(map[string]func(*rapid.T))
 	always := func() int { return 1 }
 	runs := func() int { return len(m.w.runs) }
-	ops := func() int { return len(m.w.operations(func(*operation) bool { return true })) }
 	leases := func() int { return len(m.leases) }
 	writes := func() int { return len(m.writes) }
-	claims := func() int { return len(m.claims) }
-	results := func() int { return len(m.results) }
-	grants := func() int { return len(m.grants) }
-	verdicts := func() int { return len(m.verdicts) }
+	claims := func() int { return len(m.w.withStatus(protocol.OperationDispatching)) }
+	unknown := func() int { return len(m.w.withStatus(protocol.OperationUnknown)) }
 	for _, c := range []struct {
 		name   string
 		weight int
@@ -47,15 +44,7 @@ func (m *machine) commands() map[string]func(*rapid.T) {
 		{"repeat write", 2, writes, m.repeatWrite},
 		{"claim", 4, always, m.claim},
 		{"result", 4, claims, m.result},
-		{"repeat result", 1, results, m.repeatResult},
-		{"evidence", 1, claims, m.evidence},
-		{"expire", 2, always, m.expire},
-		{"claim unknown", 4, always, m.takeUnknown},
-		{"grant", 3, claims, m.grant},
-		{"repeat grant", 1, grants, m.repeatGrant},
-		{"resolve", 4, claims, m.resolve},
-		{"repeat resolve", 1, verdicts, m.repeatResolve},
-		{"decide", 1, ops, m.decide},
+		{"decide", 1, unknown, m.decide},
 	} {
 		for i := range c.weight {
 			// Do nothing instead of calling Skip, because rapid ends a sequence after many skips.

@@ -133,7 +133,7 @@ func (w *world) apply(r *run, write store.Write, live bool) {
 			for _, o := range r.ops {
 				if o.step == n.StepID && o.version < n.EffectVersion && o.status == protocol.OperationPrepared {
 					o.held = false
-					o.become(w, record{kind: "cancel", to: protocol.OperationCancelled})
+					w.move(o, protocol.OperationCancelled)
 				}
 			}
 			if r.operation(n.ID) == nil {

@@ -1,4 +1,4 @@
-// Package model tests the store against a model of the protocol.
+// Package model tests the store against a model of tasks, runs and leases. Package spec models the ledger.
 //
 // The model implements pkg/protocol/README.md in memory, without clocks or locks. The model and
 // the store on PostgreSQL get the same random commands, including stale, repeated and forged ones.

@@ -19,7 +19,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Simulated clients call the store in random order, with the leases, revisions, claims and call ids
+// Simulated clients call the store in random order, with the leases, revisions and call ids
 // that they have collected. Many of those are stale. No time or id is drawn, so a failing sequence
 // can be shrunk and reproduced.
 func TestStoreMatchesProtocolModel(t *testing.T) {
@@ -68,25 +68,15 @@ type machine struct {
 	w        *world
 	workflow string
 	leases   []protocol.Lease
-	claims   []store.ClaimedOperation // dispatch claims, reconciler claims and resend grants
 	writes   []store.Write
-	results  []store.OperationResult
-	verdicts []store.Resolution
-	grants   []grant
-}
-
-type grant struct {
-	claim protocol.Claim
-	call  protocol.CallID
 }
 
 func (e *env) machine(rt *rapid.T) *machine {
 	e.count++
 	tag := strconv.Itoa(e.count)
 	m := &machine{env: e, workflow: "wf-" + tag, w: &world{tools: []*tool{
-		{name: "keyed-" + tag, keyed: true, absence: true, capabilities: `{"class":"idempotency_key","query":true,"retention_ms":86400000,"absence_is_proof":true}`},
+		{name: "keyed-" + tag, capabilities: `{"class":"idempotency_key","query":true,"retention_ms":86400000,"absence_is_proof":true}`},
 		{name: "blind-" + tag, capabilities: `{"class":"none"}`},
-		{name: "lasting-" + tag, keyed: true, completes: true, capabilities: `{"class":"deterministic_id","query":true,"on_cancel":"complete"}`},
 	}}}
 	m.create(rt)
 	m.acquire(rt)
@@ -159,10 +149,7 @@ func (m *machine) finish(rt *rapid.T) {
 			if f.Code == "intent-after-success" {
 				continue
 			}
-			// The commands may produce contradictory responses, which the doctor rightly reports.
-			if o := m.w.operation(protocol.OperationID(row.Subject)); o == nil || !o.contradicted() {
-				rt.Fatalf("the doctor found %s", key)
-			}
+			rt.Fatalf("the doctor found %s", key)
 		}
 	}
 	for _, r := range m.w.runs {
@@ -170,7 +157,6 @@ func (m *machine) finish(rt *rapid.T) {
 			m.cancelRun(rt, r)
 		}
 	}
-	m.expire(rt)
 }
 
 // wantCoverage fails if an important outcome never occurred.
@@ -183,8 +169,7 @@ func (e *env) wantCoverage(t *testing.T) {
 		"acquire: ok", "acquire: held", "acquire: terminal", "take from queue: ok", "renew: ok", "renew: lease lost",
 		"release: ok", "requeue: ok", "step: ok", "step: lease lost", "plan: ok", "plan: lease lost", "plan: conflict",
 		"park: ok", "retry: ok", "complete: ok", "fail: ok", "repeat write: ok", "repeat write: lease lost", "cancel: ok",
-		"claim: ok", "result: ok", "result: claim lost", "expire: ok", "evidence: ok", "claim unknown: ok", "grant: claim lost",
-		"resolve: ok", "resolve: claim lost", "retry task: ok", "retry task: run live", "create: created",
+		"claim: ok", "result: ok", "retry task: ok", "retry task: run live", "create: created",
 		"create: task conflict", "read: ok", "read: lease lost",
 	} {
 		if e.seen[want] == 0 {

@@ -13,7 +13,7 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// Sequences must be long for an operation to reach a resend. Flags on the command line are
+	// Sequences must be long for a run to park and be retried. Flags on the command line are
 	// parsed later, and override these.
 	for name, value := range map[string]string{
 		"rapid.checks": cmp.Or(os.Getenv("LEASEHOLD_TEST_MODEL_RUNS"), "40"),

@@ -58,13 +58,7 @@ type entry struct {
 }
 
 // tool holds a tool's capabilities.
-type tool struct {
-	name, capabilities string
-
-	keyed     bool // deduplicates requests
-	absence   bool // an empty query result proves that there was no effect
-	completes bool // is still resent after its run is cancelled
-}
+type tool struct{ name, capabilities string }
 
 func (w *world) tool(name string) *tool {
 	for _, t := range w.tools {
@@ -90,32 +84,10 @@ type operation struct {
 	digest  string
 	since   int // updated_at
 
-	status         protocol.OperationStatus
-	revision       protocol.Revision
-	attempts       int
-	held           bool
-	claimer        protocol.Owner
-	expired        bool // the claim has expired
-	sending        bool // the last claim or grant has not expired, so a request may be in flight
-	reconcileOwner protocol.Owner
-	reconciling    bool   // the reconciler's claim has not expired
-	due            *place // when a reconciler may claim it; nil if it needs an operator
-	attention      string
-	by             string
-	log            []record
-}
-
-// record is a row of the operation's journal.
-type record struct {
-	kind     string
+	status   protocol.OperationStatus
 	revision protocol.Revision
-	to       protocol.OperationStatus
-	owner    protocol.Owner
-	claim    protocol.Revision
-	basis    string
-	trusted  bool
-	call     protocol.CallID
-	evidence bool // not a transition
+	held     bool
+	claim    protocol.Claim
 }
 
 func (w *world) run(id protocol.RunID) *run {
@@ -177,26 +149,17 @@ func (w *world) end(r *run, status protocol.RunStatus) {
 	for _, o := range r.ops {
 		if o.status == protocol.OperationPrepared {
 			o.held = false
-			o.become(w, record{kind: "cancel", to: protocol.OperationCancelled})
+			w.move(o, protocol.OperationCancelled)
 		}
 	}
 }
 
-// become records a transition of an operation.
-func (o *operation) become(w *world, rec record) {
+// move changes an operation's status. A final one wakes its run, if that waits for nothing else.
+func (w *world) move(o *operation, to protocol.OperationStatus) {
 	o.revision++
-	rec.revision = o.revision
-	o.status, o.since = rec.to, w.now
-	o.log = append(o.log, rec)
-}
-
-// finish completes a final operation, and wakes its run if that waits for nothing else.
-func (w *world) finish(o *operation, by string) {
-	o.by = by
-	o.due, o.attention = nil, ""
-	o.reconcileOwner, o.reconciling = protocol.Owner{}, false
+	o.status, o.since = to, w.now
 	r := o.run
-	if i := slices.Index(r.wait, o); i >= 0 {
+	if i := slices.Index(r.wait, o); i >= 0 && to.Final() {
 		r.wait = slices.Delete(r.wait, i, i+1)
 		if len(r.wait) == 0 {
 			r.enqueue(w.now)

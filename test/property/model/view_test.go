@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"github.com/google/uuid"
-
-	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // view is the state of one sequence, in a form that both the model and the database can produce.
@@ -33,15 +31,9 @@ type runView struct {
 }
 
 type operationView struct {
-	ID, Status              string
-	Revision                int64
-	Attempts                int
-	Held                    bool
-	Claimer, ReconcileOwner string
-	Claimed, Sending        bool // the claim, or the last permission to send, has not expired
-	Reconciling             bool
-	Due, Attention, By      string
-	Log                     []string
+	ID, Status string
+	Revision   int64
+	Held       bool
 }
 
 // viewSQL reads the state of all runs of one workflow. It runs after every instant lifetime has
@@ -67,17 +59,7 @@ SELECT json_build_object(
     LEFT JOIN leasehold.run_queue q USING (run_id) LEFT JOIN leasehold.run_waits w USING (run_id)
     WHERE r.workflow = $1),
   'Operations', (SELECT coalesce(json_agg(json_build_object(
-      'ID', o.operation_id, 'Status', o.status, 'Revision', o.revision, 'Attempts', o.attempts,
-      'Held', o.hold IS NOT NULL, 'Claimer', coalesce(o.dispatch_owner, ''), 'ReconcileOwner', coalesce(o.reconcile_owner, ''),
-      'Claimed', o.status = 'dispatching' AND o.dispatch_until > clock_timestamp(),
-      'Sending', coalesce(o.last_send_until > clock_timestamp(), false),
-      'Reconciling', coalesce(o.reconcile_until > clock_timestamp(), false),
-      'Due', CASE WHEN o.status <> 'unknown' OR o.next_attempt_at IS NULL THEN ''
-                  WHEN o.next_attempt_at <= clock_timestamp() THEN 'now' ELSE 'later' END,
-      'Attention', coalesce(o.attention, ''), 'By', coalesce(o.resolved_by, ''),
-      'Log', (SELECT json_agg(concat_ws(' ', j.revision, j.kind, j.to_status, coalesce(j.owner, '-'),
-                coalesce(j.claim_revision, 0), coalesce(j.basis, '-'), j.trusted, coalesce(j.call_id::text, '-'))
-              ORDER BY j.revision, j.entry) FROM leasehold.operation_journal j WHERE j.operation_id = o.operation_id)
+      'ID', o.operation_id, 'Status', o.status, 'Revision', o.revision, 'Held', o.hold IS NOT NULL
     ) ORDER BY o.operation_id), '[]')
     FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id) WHERE r.workflow = $1))`
 
@@ -129,17 +111,7 @@ func (p *place) view() string {
 }
 
 func (o *operation) view() operationView {
-	v := operationView{
-		ID: string(o.id), Status: string(o.status), Revision: int64(o.revision), Attempts: o.attempts, Held: o.held,
-		Claimer: text(uuid.UUID(o.claimer), ""), ReconcileOwner: text(uuid.UUID(o.reconcileOwner), ""),
-		Claimed: o.status == protocol.OperationDispatching && !o.expired, Sending: o.sending,
-		Reconciling: o.reconciling, Due: o.due.view(), Attention: o.attention, By: o.by,
-	}
-	for _, e := range o.log {
-		v.Log = append(v.Log, words(int64(e.revision), e.kind, string(e.to), text(uuid.UUID(e.owner), "-"),
-			int64(e.claim), cmp.Or(e.basis, "-"), e.trusted, text(uuid.UUID(e.call), "-")))
-	}
-	return v
+	return operationView{ID: string(o.id), Status: string(o.status), Revision: int64(o.revision), Held: o.held}
 }
 
 func text(id uuid.UUID, none string) string {

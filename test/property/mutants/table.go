@@ -18,6 +18,7 @@ const (
 	reconcileSQL = "migrations/functions/operation/reconcile.sql"
 	registerSQL  = "migrations/functions/operation/register.sql"
 	repeatSQL    = "migrations/functions/operation/repeat.sql"
+	resolutionGo = "internal/tool/resolution/resolution.go"
 	resultSQL    = "migrations/functions/operation/result.sql"
 	refusalSQL   = "migrations/functions/task/retry_refusal.sql"
 	retrySQL     = "migrations/functions/task/retry.sql"
@@ -26,7 +27,7 @@ const (
 
 // table lists all mutants: those of the four invariants, then those of the send fence, of replay, of deploys, of slips, of apps, of tenants and of purging.
 func table() []mutant {
-	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), recovery(), restores(), attempts(), rollouts(), undoing(), replay(), deploys(), slips(), apps(), tenants(), retention())
+	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), modelled(), recovery(), restores(), attempts(), rollouts(), undoing(), replay(), deploys(), slips(), apps(), tenants(), retention())
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }

@@ -1,0 +1,56 @@
+package main
+
+// modelled lists the faults that the protocol's model must find. It calls the Go code, and its replay checks the SQL.
+func modelled() []mutant {
+	const convergeGo = "pkg/tools/converge.go"
+	model := test{"./test/property/spec", "TestLedgerKeepsItsPropertiesInDepth"}
+	replay := test{"./test/property/spec", "TestSQLFollowsTheModel"}
+	replace := func(file, old, with string) []edit { return []edit{{file: file, old: old, new: with}} }
+	return []mutant{
+		{
+			"model: key's margin", "a slow resend is executed after its key has expired",
+			replace("pkg/tools/legality.go", "max(c.Retention()/10, c.MaxRequest())", "c.Retention()/10"), model,
+		},
+		{
+			"model: key's margin in SQL", "the database grants that resend",
+			replace(attemptSQL, "greatest(v_retention / 10, max_request_of(p))", "v_retention / 10"), replay,
+		},
+		{
+			"model: newer once_within", "one authorization lets every resend skip once_within",
+			replace("migrations/functions/operation/fence.sql", "resend_authorized(p.operation_id, p.revision) IS NOT TRUE",
+				"NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'authorize')"), replay,
+		},
+		{
+			"model: earlier rejection", "a query fails a call whose resend is in flight",
+			replace(convergeGo, "!f.CoversAll && !c.ReadOnly && f.windowLeft() > 0", "false"), model,
+		},
+		{
+			"model: inconclusive cancellation", "an old rejection counts as the response to a cancellation",
+			replace(resolutionGo, "open.Basis = tools.Unknown", "open.Basis = stored"), model,
+		},
+		{
+			"model: operator's success", "an operator confirms an effect that is being cancelled",
+			replace(attemptSQL, "cancel_requested(p.operation_id) OR ", ""), replay,
+		},
+		{
+			"model: refused resend", "an authorized resend is refused for ever, outside the inbox",
+			replace(convergeGo, "f.Authorized && s.Do == ActionResend", "false"), model,
+		},
+		{
+			"model: slow service", "an error ends the window of a long call early",
+			replace(resolutionGo, "acts := max(c.MaxRequest, c.Timeout)", "acts := min(c.MaxRequest, c.UsualTTL)"), model,
+		},
+		{
+			"model: resend after an undo", "a resend creates an effect again that was undone",
+			replace(convergeGo, "f.Delivered > 1", "false"), model,
+		},
+		{
+			"model: lag after a cancellation", "a lagging query confirms an effect that was cancelled",
+			replace(convergeGo, "f.Cancelling && f.windowLeft() > 0", "f.Cancelling && f.ResendAfter > 0"), model,
+		},
+		{
+			"model: accepted job", "the absence of an accepted job counts as proof",
+			replace("migrations/functions/operation/sender.sql", "seen_accepted(p.operation_id)", "false"), replay,
+		},
+	}
+}

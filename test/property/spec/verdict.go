@@ -1,0 +1,113 @@
+package spec
+
+// conclusion is what a dispatcher or a reconciler asks the database to store.
+type conclusion struct {
+	status     status
+	basis      kind
+	resolvedBy source
+	// inInbox shows the operation to operators, and parks also ends its rounds.
+	inInbox, parks bool
+	// The rest is in the evidence. window is how long the request of a long call can still act.
+	replayed, accepted bool
+	window             timer
+}
+
+// verdictIsProven reports whether the evidence supports a final status. It is what stops a false failure.
+func (s *scenario) verdictIsProven(r row, number int8, c conclusion) bool {
+	s.journal(&r, number, c)
+	switch {
+	case c.status == succeeded:
+		// After a cancellation request, an effect that was seen earlier may be gone.
+		return !r.cancelRequested() || c.resolvedBy == byCancel || c.resolvedBy == byQuery && s.inFlightUntil(&r) == 0
+	case r.lateSuccess:
+		return false
+	case s.ReadOnly && r.runEnded:
+		return true
+	case c.basis == rejected:
+		return c.resolvedBy == byQuery || s.rejectionCoversAll(&r)
+	case c.basis == absent:
+		return s.absenceIsProven(&r)
+	}
+	return c.basis == notExecuted && r.noneExecuted() && r.runEnded
+}
+
+// journal records evidence. number is the writer's grant, or 0.
+func (s *scenario) journal(r *row, number int8, c conclusion) {
+	r.basis = c.basis
+	r.seenAccepted = r.seenAccepted || c.accepted
+	if number > 0 && (c.basis == rejected || c.basis == notExecuted) {
+		g := &r.grants[number-1]
+		g.response, g.replayed = c.basis, c.replayed
+		g.keyRetained = c.basis == rejected && s.deduplicatesAt(r, 0)
+	}
+}
+
+// storeResult is complete_operations and resolve_operations, for the row's owner.
+func (s *scenario) storeResult(r *row, number int8, c conclusion, ruleInForce bool) string {
+	switch {
+	case r.status.isFinal(): // an operator was faster
+		return claimLost
+	case c.status == unknown:
+		s.leaveUnknown(r, number, c, ruleInForce)
+	case r.status == unknown && !s.verdictIsProven(*r, number, c):
+		return notAllowed
+	default:
+		s.finish(r, c.status, c.resolvedBy)
+	}
+	return ok
+}
+
+func (s *scenario) leaveUnknown(r *row, number int8, c conclusion, ruleInForce bool) {
+	byDispatcher := r.status == dispatching
+	if byDispatcher && r.claimLeft == 0 && c.basis == notExecuted {
+		c.basis = lost // it counts only under a live claim
+	}
+	s.journal(r, number, c)
+	r.inInbox = c.inInbox || !byDispatcher && s.missedGuard(r, ruleInForce)
+	switch {
+	case byDispatcher, r.unread:
+		r.due = 0
+	case c.parks:
+		r.due = never
+	default:
+		r.due = 1
+	}
+	if c.window > 0 { // send_window_end
+		if c.basis != notExecuted {
+			c.window = max(c.window, s.maxRequest)
+		}
+		r.windowLeft = min(r.windowLeft, c.window+s.settle)
+	}
+	r.status = unknown
+	r.claimLeft, r.hasAbsenceProof, r.unread = 0, false, false
+}
+
+// storeEvidence keeps the conclusion of a sender that has lost the row. It is trusted only if that sender had a grant.
+func (s *scenario) storeEvidence(r *row, number int8, c conclusion) string {
+	if r.status.isFinal() {
+		return claimLost
+	}
+	if c.basis == notExecuted {
+		c.basis = lost // another sender may have sent since
+	}
+	if number > 0 {
+		s.journal(r, number, c)
+		r.lateSuccess = r.lateSuccess || c.status == succeeded
+		r.lateRejection = r.lateRejection || c.status == failed
+		r.unread = r.unread || c.status.isFinal()
+	}
+	if r.lateSuccess && c.status == succeeded || r.lateRejection && c.status == failed {
+		r.due = 0
+	}
+	return claimLost
+}
+
+// finish makes a row final. It forgets what no longer matters, which saves states.
+func (s *scenario) finish(r *row, to status, by source) {
+	final := row{status: to, resolvedBy: by, hasTurn: r.hasTurn, settled: r.settled}
+	if to == succeeded {
+		final.intentLeft = s.onceWithin
+		final.runEnded = r.runEnded && s.hasUndo
+	}
+	*r = final
+}
