@@ -76,7 +76,8 @@ func (rd round) concluded(f tools.Facts, s tools.Step, reply sending.Verdict, le
 	case protocol.OperationSucceeded:
 		c.RemoteID, c.Result = reply.RemoteID, reply.Result
 	case protocol.OperationFailedFinal:
-		if c.Result = reply.Result; c.Result == nil {
+		c.Result = reply.Result
+		if c.Result == nil {
 			c.Result = jsonObject("reason", s.Reason)
 		}
 	default:

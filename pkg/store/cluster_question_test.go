@@ -322,6 +322,7 @@ func TestQuestionSaysThatACallWasAccepted(t *testing.T) {
 		UPDATE leasehold.operation_journal SET evidence = '{"accepted": true}' WHERE basis = 'in_progress';
 		UPDATE leasehold.tool_operations SET remote_id = 'vm-7'; END $$`)
 	b.startRecovery()
+	b.lookUp("boot", "absent")
 	if s := b.subject(string(id)); s.Finding != "accepted" || s.RemoteID != "vm-7" {
 		t.Errorf("the question is %+v", s)
 	}

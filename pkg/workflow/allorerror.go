@@ -138,7 +138,8 @@ func (r *Run) resolveReady(ctx context.Context, futures []*future) *future {
 		if _, ok := f.poll(ctx, &waitSet{}); !ok {
 			continue
 		}
-		if f.resolve(ctx); f.err != nil {
+		f.resolve(ctx)
+		if f.err != nil {
 			return f
 		}
 	}

@@ -106,10 +106,12 @@ func (c *cloud) execute(w http.ResponseWriter, r *http.Request) (lost bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	previous := c.now
-	if c.now = c.Now(); c.now.Unix() != previous.Unix() {
+	c.now = c.Now()
+	if c.now.Unix() != previous.Unix() {
 		c.requests = 0
 	}
-	if c.requests++; c.PerSecond > 0 && c.requests > c.PerSecond {
+	c.requests++
+	if c.PerSecond > 0 && c.requests > c.PerSecond {
 		c.refuse(w, http.StatusTooManyRequests, "rate_limit_exceeded", "too many requests")
 		return false
 	}
@@ -117,7 +119,8 @@ func (c *cloud) execute(w http.ResponseWriter, r *http.Request) (lost bool) {
 	if r.Method == http.MethodGet || c.LoseEvery == 0 || strings.HasPrefix(r.URL.Path, "/age/") {
 		return false
 	}
-	if c.writes++; c.writes%c.LoseEvery != 0 {
+	c.writes++
+	if c.writes%c.LoseEvery != 0 {
 		return false
 	}
 	fmt.Fprintln(c.Log, "lost response")

@@ -13,7 +13,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
 $$;
 
 CREATE OR REPLACE FUNCTION leasehold.delivered_attempts(p_id text) RETURNS integer
-LANGUAGE sql STABLE AS $$ SELECT leasehold.delivered_after(p_id, 0) $$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ BEGIN RETURN delivered_after(p_id, 0); END $$;
 
 -- has_no_effect reports whether each attempt was not executed, or came before a proof of absence.
 CREATE OR REPLACE FUNCTION leasehold.has_no_effect(p_id text) RETURNS boolean

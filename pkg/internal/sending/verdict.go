@@ -119,7 +119,8 @@ func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 		v.Detail = strings.TrimSpace(
 			fmt.Sprintf("the adapter returned the invalid outcome %q. %s", Text(string(o.Kind)), v.Detail))
 	}
-	if v.Status = resolution.AfterSend(v.Kind).Status; v.Status.Final() {
+	v.Status = resolution.AfterSend(v.Kind).Status
+	if v.Status.Final() {
 		v.Result = document(o.Result)
 	}
 	if v.Kind == tools.KeyConflict {
