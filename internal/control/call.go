@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// callPrefix begins the task id of each call. migrations/functions/operation/call.sql has the rest.
+	// callPrefix begins the task id of each call. migrations/functions/mcp/call.sql has the rest.
 	callPrefix = "mcp-call/"
 	// callStep is the only step of a call's plan.
 	callStep = "call"

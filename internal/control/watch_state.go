@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// watchKind says what a client waits for. See migrations/functions/task/watch.sql.
+// watchKind says what a client waits for. See migrations/functions/views/watch.sql.
 type watchKind string
 
 const (

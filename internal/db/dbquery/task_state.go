@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// TaskState is a row of watch_tasks_v2. See migrations/functions/task/watch.sql.
+// TaskState is a row of watch_tasks_v2. See migrations/functions/views/watch.sql.
 type TaskState struct {
 	Run              protocol.RunID
 	Tenant, Workflow string

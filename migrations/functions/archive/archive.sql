@@ -218,24 +218,3 @@ END $$;
 
 -- Functions that do not keep the count can archive until this file replaces them.
 UPDATE leasehold.retention_state SET archived_tasks = (SELECT count(*) FROM leasehold.archived_tasks) WHERE archived_tasks IS NULL;
-
--- find_operation returns a live or archived operation. Archived columns are matched by name; a JSON
--- null in them reads as NULL.
-CREATE OR REPLACE FUNCTION leasehold.find_operation(p_id text) RETURNS SETOF leasehold.tool_operations
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-BEGIN
-  RETURN QUERY
-    SELECT o.* FROM tool_operations o WHERE o.operation_id = p_id
-    UNION ALL
-    SELECT o.* FROM archived_operations a, jsonb_populate_record(NULL::tool_operations, to_jsonb(a)) o WHERE a.operation_id = p_id;
-END $$;
-
--- operation_events returns the live and archived journal entries of an operation.
-CREATE OR REPLACE FUNCTION leasehold.operation_events(p_id text) RETURNS SETOF leasehold.operation_journal
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-BEGIN
-  RETURN QUERY
-    SELECT e.* FROM operation_journal e WHERE e.operation_id = p_id
-    UNION ALL
-    SELECT e.* FROM archived_operation_journal a, jsonb_populate_record(NULL::operation_journal, to_jsonb(a)) e WHERE a.operation_id = p_id;
-END $$;

@@ -2,14 +2,6 @@
 -- archived and purged in segments. A segment is a run that continued as new, with the runs since the
 -- previous continue-as-new that failed before it. No replay or retry reads a segment again.
 
--- has_continued reports whether a run in the live tables has continued as new.
-CREATE OR REPLACE FUNCTION leasehold.has_continued(p_run uuid) RETURNS boolean
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-BEGIN
-  RETURN (SELECT entry_action(j.kind, j.step_id) FROM run_journal j WHERE j.run_id = p_run ORDER BY j.revision DESC LIMIT 1)
-    IS NOT DISTINCT FROM 'continue';
-END $$;
-
 -- ends_segment reports whether a run can be moved apart from its task. One that was archived with
 -- its task cannot, because the task's digest covers it.
 CREATE OR REPLACE FUNCTION leasehold.ends_segment(p_run uuid) RETURNS boolean

@@ -30,35 +30,6 @@ BEGIN
     * interval '1 millisecond';
 END $$;
 
--- stored_runs returns live and archived runs without their documents.
-CREATE OR REPLACE FUNCTION leasehold.stored_runs(p_runs uuid[])
-RETURNS TABLE (run_id uuid, task_id text, tenant_id text, workflow text, queue text, status text, finished_at timestamptz, archived boolean)
-LANGUAGE sql STABLE AS $$
-  SELECT x.run_id, x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.finished_at, false FROM leasehold.agent_runs x WHERE x.run_id = ANY (p_runs)
-  UNION ALL
-  SELECT x.run_id, x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.finished_at, true FROM leasehold.archived_runs x WHERE x.run_id = ANY (p_runs)
-$$;
-
--- stored_operations returns the live and archived operations of runs, without their documents.
-CREATE OR REPLACE FUNCTION leasehold.stored_operations(p_runs uuid[]) RETURNS TABLE (operation_id text, status text, capabilities jsonb)
-LANGUAGE sql STABLE AS $$
-  SELECT x.operation_id, x.status, x.capabilities FROM leasehold.tool_operations x WHERE x.run_id = ANY (p_runs)
-  UNION ALL
-  SELECT x.operation_id, x.status, x.capabilities FROM leasehold.archived_operations x WHERE x.run_id = ANY (p_runs)
-$$;
-
--- events_of returns the ids of the runs' rows in run_events. Only unreceived events are indexed by
--- run; the journal names the others.
-CREATE OR REPLACE FUNCTION leasehold.events_of(p_runs uuid[]) RETURNS bigint[]
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-BEGIN
-  RETURN ARRAY(
-    SELECT e.event_id FROM run_events e WHERE e.run_id = ANY (p_runs) AND NOT e.received
-    UNION ALL
-    SELECT (j.payload #>> '{received,event_id}')::bigint FROM run_journal j
-    WHERE j.run_id = ANY (p_runs) AND j.kind = 'event' AND j.payload ? 'received');
-END $$;
-
 -- is_candidate reports whether a pass should list a finished run: it is its task's active run, or it ends a segment.
 -- Compensation tasks are not listed, nor are child tasks in a purge.
 CREATE OR REPLACE FUNCTION leasehold.is_candidate(p_run uuid, p_task text, p_purge boolean) RETURNS boolean

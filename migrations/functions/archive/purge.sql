@@ -27,16 +27,6 @@ BEGIN
   END LOOP;
 END $$;
 
--- family_root returns the task at the top of a task's family. A compensation belongs to what it undoes.
-CREATE OR REPLACE FUNCTION leasehold.family_root(p_task text) RETURNS text
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_above text := run_task(coalesce((SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = p_task),
-                                    (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = p_task)));
-BEGIN
-  RETURN CASE WHEN v_above IS NULL THEN p_task ELSE family_root(v_above) END;
-END $$;
-
 -- ended_upwards reports whether a task and its ancestors ended before p_before, with nothing left to undo.
 CREATE OR REPLACE FUNCTION leasehold.ended_upwards(p_task text, p_before timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -259,3 +249,36 @@ BEGIN
   PERFORM write_audit(p_actor, 'erase', p_task, v_task.active_run_id, NULL, p_reason, jsonb_build_object('tasks', tasks, 'runs', runs));
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.erase_task TO leasehold_operator;
+
+-- erase_notifications deletes the notifications that may have text of the tasks. If one cannot be deleted yet,
+-- it deletes none and returns why.
+CREATE OR REPLACE FUNCTION leasehold.erase_notifications(p_tasks text[], p_dry_run boolean) RETURNS text
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v         record;
+  v_refusal text;
+  v_tasks   text[] := '{}';
+  v_runs    uuid[] := '{}';
+BEGIN
+  IF NOT p_dry_run THEN
+    -- A reconciler may have read a task's error, and be about to announce it.
+    UPDATE notification_routes r SET round = r.round + 1;
+    -- The other events of a refused summary are still announced again.
+    PERFORM record_deliveries(r.tool_name) FROM notification_routes r;
+  END IF;
+  FOR v IN
+    SELECT n.notification, m.tasks, m.runs
+    FROM (SELECT DISTINCT s.notification FROM notification_subjects s WHERE s.task_id = ANY (p_tasks)) n, purge_members(n.notification, NULL) m
+  LOOP
+    v_refusal := CASE WHEN p_dry_run THEN family_refusal(v.tasks, v.runs, NULL) ELSE lock_for_purge(v.notification, NULL, v.tasks, v.runs, NULL) END;
+    IF v_refusal IS NOT NULL THEN
+      RETURN format('task %s announces it and cannot be erased yet: %s', v.notification, v_refusal);
+    END IF;
+    v_tasks := v_tasks || v.tasks;
+    v_runs := v_runs || v.runs;
+  END LOOP;
+  IF NOT p_dry_run AND v_tasks <> '{}' THEN
+    PERFORM delete_members(v_tasks, v_runs, '{}');
+  END IF;
+  RETURN NULL;
+END $$;

@@ -27,23 +27,6 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
     ELSE false END
 $$;
 
-CREATE OR REPLACE FUNCTION leasehold.refuse(p_op text, p_table text, p_why text) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-BEGIN
-  RAISE EXCEPTION '% on %: %', p_op, p_table, p_why USING ERRCODE = 'LH004';
-END $$;
--- refuse_value raises the error of a CHECK constraint, for an invalid value from the caller.
-CREATE OR REPLACE FUNCTION leasehold.refuse_value(p_table text, p_why text) RETURNS void
-LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-BEGIN
-  RAISE EXCEPTION '%: %', p_table, p_why USING ERRCODE = 'check_violation';
-END $$;
-CREATE OR REPLACE FUNCTION leasehold.refuse_illegal() RETURNS trigger
-LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-BEGIN
-  RAISE EXCEPTION '% on %: %', TG_OP, TG_TABLE_NAME, TG_ARGV[0] USING ERRCODE = 'LH004';
-END $$;
-
 -- Tasks --------------------------------------------------------------------
 
 CREATE OR REPLACE TRIGGER agent_tasks_identity BEFORE UPDATE ON leasehold.agent_tasks

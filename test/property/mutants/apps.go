@@ -47,7 +47,7 @@ func apps() []mutant {
 		},
 		{
 			"app: failed read", "a release undoes a run whose read has failed only in the recovery",
-			[]edit{{file: "migrations/functions/cluster/lost_release.sql", old: " OR step_failed_since_loss(r.task_id)", new: ""}},
+			[]edit{{old: " OR step_failed_since_loss(r.task_id)", new: ""}},
 			test{"./pkg/store", "TestReleaseDoesNotUndoARunThatHasRacedSinceTheLoss"},
 		},
 		{

@@ -3,15 +3,11 @@ package main
 // attempts lists the guards of long calls and of capabilities.attempts.
 func attempts() []mutant {
 	const (
-		limitSQL = "migrations/functions/operation/attempt_limit.sql"
 		endingGo = "pkg/internal/sending/ending.go"
 		readsGo  = "pkg/internal/sending/reads.go"
 	)
-	sql := func(file, in, old, replacement string) []edit {
-		return []edit{{file: file, in: function(in), old: old, new: replacement}}
-	}
 	code := func(file, old, replacement string) []edit { return []edit{{file: file, old: old, new: replacement}} }
-	without := func(condition string) []edit { return sql(limitSQL, "may_resend_absent", condition, "true") }
+	without := func(condition string) []edit { return sql("may_resend_absent", condition, "true") }
 	fence := store("TestAbsentCallIsResentOnlyWithAFreshProof")
 	window := test{"./pkg/internal/sending", "TestLongCallRecordsHowLongItCanStillAct"}
 	text := test{"./pkg/internal/sending", "TestLastErrorOfAReadHasItsTextUnlessAPolicyApplies"}
@@ -22,20 +18,20 @@ func attempts() []mutant {
 		{"attempts: proof", "a write is resent without a query", without("has_absence_proof(p)"), fence},
 		{"attempts: rejection", "a rejected write is resent", without("last_basis(p.operation_id) <> 'rejected'"), fence},
 		{"attempts: late success", "a confirmed effect is resent", without("absence_is_proven(p, p_at)"), store("TestLateSuccessVoidsAProofOfAbsence")},
-		{"attempts: limit", "a write is resent for ever", sql(limitSQL, "may_resend_absent", "delivered_attempts(p.operation_id)", "0"), fence},
-		{"attempts: early query", "a query proves absence while the call runs", sql(limitSQL, "record_absence", "(v_op, p_asked)", "(v_op, v_at)"), fence},
-		{"attempts: old proof", "a proof outlives its round", sql(limitSQL, "has_absence_proof", "j.owner = p.reconcile_owner", "true"), fence},
+		{"attempts: limit", "a write is resent for ever", sql("may_resend_absent", "delivered_attempts(p.operation_id)", "0"), fence},
+		{"attempts: early query", "a query proves absence while the call runs", sql("record_absence", "(v_op, p_asked)", "(v_op, v_at)"), fence},
+		{"attempts: old proof", "a proof outlives its round", sql("has_absence_proof", "j.owner = p.reconcile_owner", "true"), fence},
 		{
 			"attempts: new approval", "a resend skips a new approval",
-			sql(sendFenceSQL, "missed_guard", "has_no_effect(", "none_executed("), fence,
+			sql("missed_guard", "has_no_effect(", "none_executed("), fence,
 		},
 		{
 			"attempts: withdrawn", "a reconciler uses attempts that its entry no longer has",
-			sql("migrations/functions/operation/sender.sql", "reliable_capabilities", "NOT last_promises(p) ? 'attempts'", "false"), fence,
+			sql("reliable_capabilities", "NOT last_promises(p) ? 'attempts'", "false"), fence,
 		},
 		{
 			"attempts: later attempt", "a proof of absence covers the resend after it",
-			sql(attemptSQL, "rejection_covers_all", "j.revision >= d.revision", "true"), store("TestProofOfAbsenceCoversNoLaterAttempt"),
+			sql("rejection_covers_all", "j.revision >= d.revision", "true"), store("TestProofOfAbsenceCoversNoLaterAttempt"),
 		},
 		{"attempts: outage", "an outage fails reads", code(readsGo, " || past.InOutage", ""), outage},
 		{"attempts: pause", "failing reads pause nothing", code("pkg/internal/sending/outage.go", "return attempt <= 1", "return false"), outage},
@@ -56,11 +52,11 @@ func attempts() []mutant {
 		},
 		{
 			"long call: max_request", "a sender overrides another process's longer max_request",
-			sql(attemptSQL, "send_window_end", ">= v_max_request", "IS NOT NULL"), store("TestSenderOfALongCallEndsItsWindow"),
+			sql("send_window_end", ">= v_max_request", "IS NOT NULL"), store("TestSenderOfALongCallEndsItsWindow"),
 		},
 		{
 			"long call: lost query", "an audit finds nothing while a lost call runs",
-			sql("migrations/functions/cluster/lost_lookup.sql", "lost_sends_end", "greatest(capability_ms(p.capabilities, 'max_", "least(capability_ms(p.capabilities, 'max_"), audit,
+			sql("lost_sends_end", "greatest(capability_ms(p.capabilities, 'max_", "least(capability_ms(p.capabilities, 'max_"), audit,
 		},
 		{"long call: lost list", "an audit lists nothing while a lost call runs", code("internal/failover/audit/lookup.go", "&& l.mayOutlastList()", "&& false"), audit},
 		{

@@ -5,7 +5,6 @@ func deploys() []mutant {
 	const (
 		engine = "pkg/workflow/"
 		host   = "internal/python/apphost/"
-		sql    = "migrations/functions/run/"
 	)
 	worker := func(name string) test { return test{"./pkg/worker", name} }
 	app := func(name string) test { return test{"./internal/python/apphost", name} }
@@ -32,7 +31,7 @@ func deploys() []mutant {
 		},
 		{
 			"deploy: renamed tool", "a call is repeated under its tool's new name without a permission",
-			[]edit{{file: sql + "block.sql", old: "v_repeats AND p_repeat IS NOT TRUE", new: "false"}},
+			[]edit{{old: "v_repeats AND p_repeat IS NOT TRUE", new: "false"}},
 			worker("TestCallOfARenamedToolNeedsPermissionToRepeat"),
 		},
 		{
@@ -42,7 +41,7 @@ func deploys() []mutant {
 		},
 		{
 			"deploy: bug", "a bug in a child undoes its ancestors",
-			[]edit{{file: "migrations/functions/task/effect.sql", old: "  v_root := coalesce(", through: "\n"}},
+			[]edit{{old: "  v_root := coalesce(", through: "\n"}},
 			worker("TestBugInAChildBlocksIfAnAncestorWouldBeUndone"),
 		},
 	}

@@ -13,11 +13,11 @@ func modelled() []mutant {
 		},
 		{
 			"model: key's margin in SQL", "the database grants that resend",
-			replace(attemptSQL, "greatest(v_retention / 10, max_request_of(p))", "v_retention / 10"), replay,
+			sql("resend_until", "greatest(v_retention / 10, max_request_of(p))", "v_retention / 10"), replay,
 		},
 		{
 			"model: newer once_within", "one authorization lets every resend skip once_within",
-			replace("migrations/functions/operation/fence.sql", "resend_authorized(p.operation_id, p.revision) IS NOT TRUE",
+			sql("missed_guard", "resend_authorized(p.operation_id, p.revision) IS NOT TRUE",
 				"NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'authorize')"), replay,
 		},
 		{
@@ -30,7 +30,7 @@ func modelled() []mutant {
 		},
 		{
 			"model: operator's success", "an operator confirms an effect that is being cancelled",
-			replace(attemptSQL, "cancel_requested(p.operation_id) OR ", ""), replay,
+			sql("effect_may_change", "cancel_requested(p.operation_id) OR ", ""), replay,
 		},
 		{
 			"model: refused resend", "an authorized resend is refused for ever, outside the inbox",
@@ -50,7 +50,7 @@ func modelled() []mutant {
 		},
 		{
 			"model: accepted job", "the absence of an accepted job counts as proof",
-			replace("migrations/functions/operation/sender.sql", "seen_accepted(p.operation_id)", "false"), replay,
+			sql("reliable_capabilities", "seen_accepted(p.operation_id)", "false"), replay,
 		},
 	}
 }

@@ -1,7 +1,9 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,6 +20,7 @@ type mutant struct {
 
 // edit is one change of one file.
 type edit struct {
+	// file is empty for a change in migrations/functions. It is then the one file there that has in, or else old.
 	file string
 	// in is the start of the SQL or Go function that contains old, and must occur exactly once. If
 	// it is empty, the whole file is searched.
@@ -39,6 +42,12 @@ func (t test) String() string { return strings.TrimPrefix(t.pkg, "./") + " " + t
 func (m mutant) mutated(dir string) (map[string]string, error) {
 	files := make(map[string]string)
 	for _, e := range m.edits {
+		if e.file == "" {
+			var err error
+			if e.file, err = sqlFileWith(dir, cmp.Or(e.in, e.old)); err != nil {
+				return nil, fmt.Errorf("mutant %q did not apply: %w", m.name, err)
+			}
+		}
 		text, changed := files[e.file]
 		if !changed {
 			raw, err := os.ReadFile(filepath.Join(dir, filepath.FromSlash(e.file)))
@@ -54,6 +63,25 @@ func (m mutant) mutated(dir string) (map[string]string, error) {
 		files[e.file] = next
 	}
 	return files, nil
+}
+
+func sqlFileWith(dir, text string) (string, error) {
+	tree := os.DirFS(dir)
+	names, _ := fs.Glob(tree, "migrations/functions/*/*.sql") // the pattern is valid
+	var found []string
+	for _, name := range names {
+		content, err := fs.ReadFile(tree, name)
+		if err != nil {
+			return "", err
+		}
+		if strings.Contains(string(content), text) {
+			found = append(found, name)
+		}
+	}
+	if len(found) != 1 {
+		return "", fmt.Errorf("%q is in the SQL files %v, and not in exactly one", text, found)
+	}
+	return found[0], nil
 }
 
 func (e edit) apply(text string) (string, error) {

@@ -5,37 +5,37 @@ func ordering() []mutant {
 	return []mutant{
 		{
 			"fence: revision", "two writes with the same expected revision are both accepted",
-			[]edit{{file: fenceSQL, old: "    WHEN (p_run.revision = p_expected) IS NOT TRUE THEN 'conflict'\n"}},
+			[]edit{{old: "    WHEN (p_run.revision = p_expected) IS NOT TRUE THEN 'conflict'\n"}},
 			store("TestExactlyOneWriteWinsPerRevision"),
 		},
 		{
 			"single step: revision", "the single-step fast path accepts a stale revision",
-			[]edit{{file: fastSQL, in: function("commit_step"), old: "  v_at := clock_timestamp();", new: "  v_at := clock_timestamp();\n  p_expected := v_run.revision;"}},
+			[]edit{{in: function("commit_step"), old: "  v_at := clock_timestamp();", new: "  v_at := clock_timestamp();\n  p_expected := v_run.revision;"}},
 			store("TestExactlyOneWriteWinsPerRevision"),
 		},
 		{
 			"step batch: revision", "the batch fast path accepts a stale revision",
-			[]edit{{file: fastSQL, in: function("commit_steps"), old: "p_expected[i], p_kind[i]", new: "v_runs[i].revision, p_kind[i]"}},
+			[]edit{{in: function("commit_steps"), old: "p_expected[i], p_kind[i]", new: "v_runs[i].revision, p_kind[i]"}},
 			store("TestFastPathsDeclineIrregularWrites"),
 		},
 		{
 			"write: repeated call", "a committed write is refused when it is repeated after a lost response",
-			[]edit{{file: commitSQL, in: function("explain_refusal"), old: "j.call_id = p_call", new: "false"}},
+			[]edit{{in: function("explain_refusal"), old: "j.call_id = p_call", new: "false"}},
 			store("TestWriteIsIdempotentByCallID"),
 		},
 		{
 			"result: revision", "the result of an earlier attempt counts for a later one",
-			[]edit{{file: resultSQL, in: function("check_results"), old: " AND o.revision = q.revision"}},
+			[]edit{{in: function("check_results"), old: " AND o.revision = q.revision"}},
 			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
 			"success batch: revision", "the success of an earlier attempt counts for a later one",
-			[]edit{{file: resultSQL, in: function("complete_successes"), old: " AND o.revision = q.revision"}},
+			[]edit{{in: function("complete_successes"), old: " AND o.revision = q.revision"}},
 			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
 			"resolution: revision", "the response to an earlier query resolves a later attempt",
-			[]edit{{file: reconcileSQL, in: function("check_resolutions"), old: " OR o.revision <> q.revision"}},
+			[]edit{{in: function("check_resolutions"), old: " OR o.revision <> q.revision"}},
 			store("TestResendAndResolveRequireTheReconcilersClaim"),
 		},
 		{

@@ -11,14 +11,14 @@ func outcomes() []mutant {
 		},
 		{
 			"claim: journaled", "an attempt is sent without a journal entry",
-			[]edit{{file: claimSQL, in: function("start_claims"), old: "FROM claimed c\n", new: "FROM claimed c WHERE false\n"}},
+			[]edit{{in: function("start_claims"), old: "FROM claimed c\n", new: "FROM claimed c WHERE false\n"}},
 			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),
 		},
 		{
 			"claim: expiry", "an operation that may have been sent becomes prepared again",
 			[]edit{
 				{
-					file: resultSQL, in: function("abandon_claims"), old: "SET status = 'unknown', dispatch_owner = NULL",
+					in: function("abandon_claims"), old: "SET status = 'unknown', dispatch_owner = NULL",
 					new: "SET status = 'prepared', dispatch_owner = NULL",
 				},
 				trigger("tool_operations_transition"),
@@ -27,51 +27,51 @@ func outcomes() []mutant {
 		},
 		{
 			"result: late \"not sent\"", "\"not sent\" is accepted after the claim has expired",
-			[]edit{{file: resultSQL, in: function("write_results"), old: "o.dispatch_until <= p_at", new: "false"}},
+			[]edit{{in: function("write_results"), old: "o.dispatch_until <= p_at", new: "false"}},
 			store("TestNotSentAfterClaimExpiryCountsAsUnknown"),
 		},
 		{
 			"evidence: digest", "evidence about another request is trusted",
-			[]edit{{file: evidenceSQL, in: function("store_evidence"), old: "o.request_digest IS NOT DISTINCT FROM q.digest AND "}},
+			[]edit{{in: function("store_evidence"), old: "o.request_digest IS NOT DISTINCT FROM q.digest AND "}},
 			store("TestEvidenceIsTrustedOnlyWithItsClaimAndItsDigest"),
 		},
 		{
 			"resend: refusal", "the refusal of a second attempt also settles the first",
 			[]edit{{
-				file: attemptSQL, in: function("none_executed"), old: "delivered_attempts(p_operation) = 0",
+				in: function("none_executed"), old: "delivered_attempts(p_operation) = 0",
 				new: "last_basis(p_operation) IN ('not_sent','not_executed')",
 			}},
 			store("TestUnexecutedResendDoesNotResolveTheFirstAttempt"),
 		},
 		{
 			"absence: declared proof", "\"not found\" fails an operation of a tool whose queries lag",
-			[]edit{{file: attemptSQL, in: function("absence_is_proven"), old: `reliable_capabilities(p) @> '{"absence_is_proof":true}'`, new: "true"}},
+			[]edit{{in: function("absence_is_proven"), old: `reliable_capabilities(p) @> '{"absence_is_proof":true}'`, new: "true"}},
 			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{
 			"absence: settled", "\"not found\" fails an operation that may still take effect",
-			[]edit{{file: attemptSQL, in: function("absence_is_proven"), old: " AND absence_proven_at(p) <= p_at"}},
+			[]edit{{in: function("absence_is_proven"), old: " AND absence_proven_at(p) <= p_at"}},
 			store("TestNotFoundFailsAnOperationOnlyIfAbsenceIsProofAndSettled"),
 		},
 		{
 			"rejection: every attempt", "a rejected resend fails an operation whose first attempt took effect",
-			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "rejection_covers_all(o, q.resolved_by, q.evidence, p_at)", new: "true"}},
+			[]edit{{in: function("verdict_is_proven"), old: "rejection_covers_all(o, q.resolved_by, q.evidence, p_at)", new: "true"}},
 			test{"./test/property/verdict", "TestVerdictsMatchRemoteEffects"},
 		},
 		{
 			"resolution: success", "an unknown operation succeeds without evidence",
-			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "    WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN false\n"}},
+			[]edit{{in: function("verdict_is_proven"), old: "    WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN false\n"}},
 			store("TestResolveRejectsAVerdictWithoutEvidence"),
 		},
 		{
 			"resolution: failure", "an unknown operation fails without evidence",
-			[]edit{{file: reconcileSQL, in: function("verdict_is_proven"), old: "ELSE false END THEN false", new: "ELSE true END THEN false"}},
+			[]edit{{in: function("verdict_is_proven"), old: "ELSE false END THEN false", new: "ELSE true END THEN false"}},
 			store("TestResolveRejectsAVerdictWithoutEvidence"),
 		},
 		{
 			"complete: open operations", "a run succeeds while one of its operations is open",
 			[]edit{
-				{file: endSQL, in: function("check_ends"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"},
+				{in: function("check_ends"), old: "o.status IN ('prepared','dispatching','unknown')", new: "false"},
 				trigger("agent_runs_end"),
 			},
 			store("TestARunGoesFromTheQueueThroughAnOperationToSucceeded"),

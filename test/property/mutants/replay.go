@@ -59,7 +59,7 @@ func replay() []mutant {
 		},
 		{
 			"replay: retry resumes", "a task retry starts with an empty journal",
-			[]edit{{file: retrySQL, old: "NULL ELSE v_old.run_id", new: "NULL ELSE NULL::uuid"}},
+			[]edit{{old: "NULL ELSE v_old.run_id", new: "NULL ELSE NULL::uuid"}},
 			system("TestRetryRepeatsOnlyTheFuturesThatFailed"),
 		},
 		{

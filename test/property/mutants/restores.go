@@ -2,49 +2,42 @@ package main
 
 // restores lists the guards that detect a restored dump or lost commits, and those that keep an audit from recording another call's effect.
 func restores() []mutant {
-	const (
-		copySQL     = "migrations/functions/cluster/copy.sql"
-		contractSQL = "migrations/functions/cluster/contract.sql"
-	)
-	sql := func(file, in, old, replacement string) []edit {
-		return []edit{{file: file, in: function(in), old: old, new: replacement}}
-	}
-	anyID := func(condition string) []edit { return sql(lostEffectSQL, "id_names_request", condition, "true") }
+	anyID := func(condition string) []edit { return sql("id_names_request", condition, "true") }
 	changed := store("TestGateRejectsWritesAfterTheServerIdentityChanges")
 	closed := store("TestRestoredCopyStaysClosedUntilItIsAcknowledged")
 	noTasks := store("TestCopyWithoutTasksIsClosedIfItCanGetSome")
 	derived := store("TestDerivedIDProvesAnEffectOnlyOfItsWholeRequest")
 	return []mutant{
-		{"restore: table", "a restored dump accepts writes", sql(gateSQL, "enter_gate", "g.table_oid = g.tableoid::bigint", "true"), changed},
-		{"restore: database", "a cloned database accepts writes", sql(gateSQL, "enter_gate", "g.database_oid = leasehold.live_database()", "true"), changed},
-		{"restore: tasks", "a dump with tasks counts as empty", sql(copySQL, "is_restored_copy", "EXISTS (SELECT FROM agent_tasks)", "false"), closed},
-		{"restore: schedules", "a restored schedule fires again", sql(copySQL, "is_restored_copy", "EXISTS (SELECT FROM schedules)", "false"), noTasks},
-		{"restore: unfinished", "a half-loaded dump counts as empty", sql(copySQL, "is_restored_copy", "< 2", "< 0"), noTasks},
-		{"restore: restart", "a restored dump passes for a restart", sql(contractSQL, "reopen_after_restart", " OR is_restored_copy()", ""), closed},
-		{"restore: synchronous", "a standby rules out the loss of a dump", sql(contractSQL, "contract_state", "'-copy'", "''"), closed},
+		{"restore: table", "a restored dump accepts writes", sql("enter_gate", "g.table_oid = g.tableoid::bigint", "true"), changed},
+		{"restore: database", "a cloned database accepts writes", sql("enter_gate", "g.database_oid = leasehold.live_database()", "true"), changed},
+		{"restore: tasks", "a dump with tasks counts as empty", sql("is_restored_copy", "EXISTS (SELECT FROM agent_tasks)", "false"), closed},
+		{"restore: schedules", "a restored schedule fires again", sql("is_restored_copy", "EXISTS (SELECT FROM schedules)", "false"), noTasks},
+		{"restore: unfinished", "a half-loaded dump counts as empty", sql("is_restored_copy", "< 2", "< 0"), noTasks},
+		{"restore: restart", "a restored dump passes for a restart", sql("reopen_after_restart", " OR is_restored_copy()", ""), closed},
+		{"restore: synchronous", "a standby rules out the loss of a dump", sql("contract_state", "'-copy'", "''"), closed},
 		{
 			"restore: template", "the first task closes the gate of an empty clone",
-			sql(copySQL, "require_known_database", ", database_oid = live_database()", ""), store("TestEmptyCopyStaysOpenAfterItsFirstTask"),
+			sql("require_known_database", ", database_oid = live_database()", ""), store("TestEmptyCopyStaysOpenAfterItsFirstTask"),
 		},
 		{
 			"platform: declared late", "a durability that is declared after a failover rules out its loss",
-			sql(failoverSQL, "set_durability", "PERFORM require_known_database();", "NULL;"), store("TestDurabilityCannotBeRaisedAfterAFailover"),
+			sql("set_durability", "PERFORM require_known_database();", "NULL;"), store("TestDurabilityCannotBeRaisedAfterAFailover"),
 		},
 		{
 			"platform: drained late", "a gate that is closed after a failover rules out its loss",
-			sql(failoverSQL, "mark_drained", "PERFORM require_known_database();", ""), store("TestGateCannotBeDrainedAfterAFailover"),
+			sql("mark_drained", "PERFORM require_known_database();", ""), store("TestGateCannotBeDrainedAfterAFailover"),
 		},
 		{
 			"platform: heartbeat", "calls are sent while no heartbeat could reveal their loss",
-			sql(gateSQL, "enter_gate", "v_durability <> 'asynchronous'", "v_durability = 'synchronous'"), store("TestPlatformDurabilityClaimsWithARecentHeartbeatAndNoStandby"),
+			sql("enter_gate", "v_durability <> 'asynchronous'", "v_durability = 'synchronous'"), store("TestPlatformDurabilityClaimsWithARecentHeartbeatAndNoStandby"),
 		},
 		{
 			"platform: claims", "a claim outlasts a loss",
-			sql(failoverSQL, "acknowledge_failover_v2", " AND NOT p_lost", ""), store("TestOnlyALosslessFailoverOfThePlatformKeepsClaims"),
+			sql("acknowledge_failover_v2", " AND NOT p_lost", ""), store("TestOnlyALosslessFailoverOfThePlatformKeepsClaims"),
 		},
-		{"restore: digest", "an id with another digest proves an effect", sql(lostEffectSQL, "id_names_request", "= left(p.request_digest, 10)", "IS NOT NULL"), derived},
+		{"restore: digest", "an id with another digest proves an effect", sql("id_names_request", "= left(p.request_digest, 10)", "IS NOT NULL"), derived},
 		{"restore: amendment", "the id of an amended call proves an effect", anyID("p.effect_version = 1"), derived},
 		{"restore: hidden argument", "an id without a hidden argument proves an effect", anyID("p.capabilities #> '{hidden,request}' IS NULL"), derived},
-		{"restore: encrypted argument", "an id without an encrypted argument proves an effect", sql(lostEffectSQL, "id_names_request", `"request"`, `"none"`), derived},
+		{"restore: encrypted argument", "an id without an encrypted argument proves an effect", sql("id_names_request", `"request"`, `"none"`), derived},
 	}
 }

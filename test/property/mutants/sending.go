@@ -1,28 +1,18 @@
 package main
 
-const (
-	sendFenceSQL   = "migrations/functions/operation/fence.sql"
-	lostHistorySQL = "migrations/functions/cluster/lost_history.sql"
-	lostReleaseSQL = "migrations/functions/cluster/lost_release.sql"
-	lostEffectSQL  = "migrations/functions/cluster/lost_effect.sql"
-)
-
 // sending lists each refusal of the send fence, and the guards that give it its holds.
 func sending() []mutant {
 	first, resend := store("TestSendFenceDecidesEveryFirstSend"), store("TestSendFenceRefusesResendsThatTheKeyWouldAllow")
 	byClass, byKey := store("TestResendIsGrantedOnlyIfItCannotDuplicateAnEffect"), store("TestOnlySurvivorsAndPlanStepsPassOnTheirKey")
 	unaccounted := store("TestUnaccountedEffectHoldsItsFamilyPastTheRelease")
-	change := func(file, in, old, replacement string) []edit {
-		return []edit{{file: file, in: function(in), old: old, new: replacement}}
-	}
-	without := func(condition string) []edit { return change(sendFenceSQL, "send_fence", condition, "false") }
+	without := func(condition string) []edit { return sql("send_fence", condition, "false") }
 	return []mutant{
 		{"send fence: status", "a cancelled operation is claimed", without("p.status NOT IN ('prepared','unknown')"), first},
 		{"send fence: approval", "an operation is sent unapproved", without("p.hold IS NOT NULL"), first},
 		{"send fence: hold", "a held operation is resent", without("p_held_from <= p_until"), resend},
 		{
 			"send fence: later hold", "a key expires during the claim",
-			change(sendFenceSQL, "send_fence", "p_held_from <= p_until", "p_held_from <= p_at"), first,
+			sql("send_fence", "p_held_from <= p_until", "p_held_from <= p_at"), first,
 		},
 		{"send fence: deadline", "a first send follows the run's deadline", without("p_run_live IS NOT TRUE"), first},
 		{"send fence: ended run", "a cancelled run's operation is resent", without("NOT leasehold.outlives_run(p)"), byClass},
@@ -34,37 +24,37 @@ func sending() []mutant {
 		{"send fence: conflict", "another request's key is used", without("leasehold.last_basis(p.operation_id) = 'key_conflict'"), byClass},
 		{
 			"send fence: class", "a tool that cannot deduplicate gets a resend",
-			change(sendFenceSQL, "send_fence", "'the tool cannot recognise a repeated request'", "NULL"), byClass,
+			sql("send_fence", "'the tool cannot recognise a repeated request'", "NULL"), byClass,
 		},
 		{"send fence: retention", "a forgotten key is resent", without("NOT leasehold.deduplicates_at(p, p_until)"), byClass},
 		{
 			"lost history: release", "a release also approves",
-			change(lostReleaseSQL, "release_operation", "'{failover}'", "'{failover,approval}'"), store("TestEachHoldIsLiftedOnItsOwn"),
+			sql("release_operation", "'{failover}'", "'{failover,approval}'"), store("TestEachHoldIsLiftedOnItsOwn"),
 		},
 		{
 			"lost history: key", "a call that code has chosen passes on its key",
-			change(lostHistorySQL, "key_protects_until", "  RETURN '-infinity';", "  RETURN 'infinity';"), byKey,
+			sql("key_protects_until", "  RETURN '-infinity';", "  RETURN 'infinity';"), byKey,
 		},
 		{
 			"lost history: evidence", "\"not executed\" from before the loss counts",
-			change(attemptSQL, "none_executed", "has_hold(p_operation, 'failover')", "false"), store("TestNotExecutedBeforeALossProvesNothing"),
+			sql("none_executed", "has_hold(p_operation, 'failover')", "false"), store("TestNotExecutedBeforeALossProvesNothing"),
 		},
 		{
 			"lost history: cancel", "a call that may have been sent is reported as unsent",
-			change(endSQL, "cancel_prepared", "withdraw_possible_sends(p_runs, NULL, p_at)", "NULL"), store("TestCallThatMayHaveBeenSentIsNotCancelled"),
+			sql("cancel_prepared", "withdraw_possible_sends(p_runs, NULL, p_at)", "NULL"), store("TestCallThatMayHaveBeenSentIsNotCancelled"),
 		},
 		{
 			"lost history: undo", "an undo gets a new id",
-			change("migrations/functions/run/compensation.sql", "start_compensations", "compensation_run_id(v_run.run_id)", "new_run_id()"),
+			sql("start_compensations", "compensation_run_id(v_run.run_id)", "new_run_id()"),
 			store("TestUndoIsHeldAndNamedByWhatItUndoes"),
 		},
 		{
 			"lost history: audit", "a release sends what an audit has found",
-			change(lostHistorySQL, "failover_hold_start", "has_lost_effects(p.run_id)", "false"), unaccounted,
+			sql("failover_hold_start", "has_lost_effects(p.run_id)", "false"), unaccounted,
 		},
 		{
 			"lost history: proof", "another request's effect is recorded",
-			change(lostEffectSQL, "is_same_call", "has_fixed_request(p)", "true"), unaccounted,
+			sql("is_same_call", "has_fixed_request(p)", "true"), unaccounted,
 		},
 	}
 }

@@ -3,25 +3,7 @@ package main
 import "slices"
 
 const (
-	acquireSQL   = "migrations/functions/run/acquire.sql"
-	attemptSQL   = "migrations/functions/operation/attempt.sql"
-	claimSQL     = "migrations/functions/operation/claim.sql"
-	commitSQL    = "migrations/functions/run/commit.sql"
-	endSQL       = "migrations/functions/run/end.sql"
-	evidenceSQL  = "migrations/functions/operation/evidence.sql"
-	failoverSQL  = "migrations/functions/cluster/failover.sql"
-	fastSQL      = "migrations/functions/run/commit_fast.sql"
-	fenceSQL     = "migrations/functions/run/fence.sql"
-	gateSQL      = "migrations/functions/cluster/gate.sql"
-	guardSQL     = "migrations/functions/guard/transition.sql"
-	leaseSQL     = "migrations/functions/run/lease.sql"
-	reconcileSQL = "migrations/functions/operation/reconcile.sql"
-	registerSQL  = "migrations/functions/operation/register.sql"
-	repeatSQL    = "migrations/functions/operation/repeat.sql"
 	resolutionGo = "internal/tool/resolution/resolution.go"
-	resultSQL    = "migrations/functions/operation/result.sql"
-	refusalSQL   = "migrations/functions/task/retry_refusal.sql"
-	retrySQL     = "migrations/functions/task/retry.sql"
 	schemaSQL    = "migrations/schema/0001_create_ledger.sql"
 )
 
@@ -36,14 +18,19 @@ func failover(name string) test { return test{"./test/e2e/failover", name} }
 // function returns the text that begins a SQL function, for edit.in.
 func function(name string) string { return "FUNCTION leasehold." + name + "(" }
 
-// trigger removes a trigger of guard/transition.sql.
+// sql replaces text in a SQL function.
+func sql(name, old, replacement string) []edit {
+	return []edit{{in: function(name), old: old, new: replacement}}
+}
+
+// trigger removes a trigger.
 func trigger(name string) edit {
-	return edit{file: guardSQL, old: "CREATE OR REPLACE TRIGGER " + name + " ", through: ";\n"}
+	return edit{old: "CREATE OR REPLACE TRIGGER " + name + " ", through: ";\n"}
 }
 
 // anyOperationID removes the trigger's check of the format of an operation id.
 func anyOperationID() edit {
-	return edit{file: guardSQL, old: "OR substr(a.operation_id,", through: "a.effect_version\n"}
+	return edit{old: "OR substr(a.operation_id,", through: "a.effect_version\n"}
 }
 
 // oneTermPerEpoch removes the key of lease_journal, which also rejects a reused epoch.

@@ -2,34 +2,32 @@ package main
 
 // undoing lists the guards of undos and retries.
 func undoing() []mutant {
-	without := func(file, in, condition string) []edit {
-		return []edit{{file: "migrations/functions/" + file, in: function(in), old: condition, new: "false"}}
-	}
+	without := func(in, condition string) []edit { return sql(in, condition, "false") }
 	return []mutant{
 		{
 			"undo: settled", "an effect is undone by hand while its compensation is live",
-			without("operation/settlement.sql", "lock_undoable_effect", "task_is_live(v_task)"), store("TestFailedUndoHasThreeExits"),
+			without("lock_undoable_effect", "task_is_live(v_task)"), store("TestFailedUndoHasThreeExits"),
 		},
 		{
 			"undo: amended", "the original amount of an amended call is refunded",
-			without("operation/amend.sql", "hold_outdated_request", "undoes_amended(v_op)"), store("TestRequestsThatPredateAnAmendmentAwaitApproval"),
+			without("hold_outdated_request", "undoes_amended(v_op)"), store("TestRequestsThatPredateAnAmendmentAwaitApproval"),
 		},
 		{
 			"undo: order", "a parent is undone before its child",
-			without("run/compensation.sql", "undoes_in_order", "edition_of(r.journal_format) >= 2"), store("TestEdition2UndoesChildrenFirstAndKeepsTheKey"),
+			without("undoes_in_order", "edition_of(r.journal_format) >= 2"), store("TestEdition2UndoesChildrenFirstAndKeepsTheKey"),
 		},
 		{
 			"undo: late child", "a child that succeeds during its parent's end keeps its effects",
-			[]edit{{file: "migrations/functions/run/end.sql", old: "x.kind = 'ended'", new: "false"}},
+			[]edit{{old: "x.kind = 'ended'", new: "false"}},
 			store("TestChildThatSucceedsDuringItsParentsEndIsUndone"),
 		},
 		{
 			"undo: late child's retry", "a retry reuses a late child that is undone",
-			without("run/late_child.sql", "compensation_cause", "t.compensates = p_run"), store("TestNoRetryReusesALateChildThatWasUndone"),
+			without("compensation_cause", "t.compensates = p_run"), store("TestNoRetryReusesALateChildThatWasUndone"),
 		},
 		{
 			"undo: retry", "a retry builds on an effect that is undone",
-			without("task/retry_refusal.sql", "undo_refusal", "run_task(compensation_cause(e.taken_by)) = ANY (v_above)"), store("TestNoRetryBuildsOnAnUndoneEffect"),
+			without("undo_refusal", "run_task(compensation_cause(e.taken_by)) = ANY (v_above)"), store("TestNoRetryBuildsOnAnUndoneEffect"),
 		},
 	}
 }

@@ -1,0 +1,42 @@
+-- The edition and journal format of a run, and the edition of the fleet.
+
+-- edition_of returns the edition that a journal format encodes. Edition 2 uses format 4, so that older workers skip its
+-- runs. An agent's run that workers of format 4 would misread has an extended format: 5 under edition 1, and 6 under
+-- edition 2. This function and the next two are inlined.
+CREATE OR REPLACE FUNCTION leasehold.edition_of(p_format integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_format IN (4, 6) THEN 2 ELSE 1 END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.is_extended(p_format integer) RETURNS boolean
+LANGUAGE sql IMMUTABLE AS $$ SELECT p_format >= 5 $$;
+
+CREATE OR REPLACE FUNCTION leasehold.extended_format(p_format integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT greatest(p_format, 4 + leasehold.edition_of(p_format)) $$;
+
+-- acquired_format is the journal format of p after a worker of p_edition has acquired it. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.acquired_format(p leasehold.agent_runs, p_edition integer) RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$
+  SELECT CASE WHEN p_edition >= 2 AND p.revision <= 1 AND p.attempts = 0 AND p.resumed_from IS NULL
+              THEN CASE WHEN leasehold.is_extended(p.journal_format) THEN 6 ELSE 4 END ELSE p.journal_format END
+$$;
+
+-- first_journal_format keeps a plan or an agent from the workers that would fail it as invalid. It has no
+-- settings, so that it is inlined.
+CREATE OR REPLACE FUNCTION leasehold.first_journal_format(p_workflow text, p_input jsonb) RETURNS integer
+LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
+  SELECT CASE WHEN p_workflow = 'agent' AND (p_input ?| '{bind,approve_unless,parallel_writes,inherited}'
+                OR p_input @? '$.agents.** ? (exists(@.bind) || exists(@.approve_unless) || exists(@.parallel_writes))') THEN 5
+              WHEN p_workflow <> 'plan' THEN 1
+              WHEN p_input @? '$.steps[*] ? (exists(@.follows) || exists(@.on_repeat))' THEN 3
+              WHEN p_input @? '$.steps[*].signal' THEN 2 ELSE 1 END
+$$;
+
+-- fleet_edition returns the edition for decisions that belong to no run. It is the lowest edition of the live processes, or
+-- of the stopped ones if none is live. Once reached, an edition stays until some processes with tools are live and all of
+-- them have a lower one.
+CREATE OR REPLACE FUNCTION leasehold.fleet_edition() RETURNS integer
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT greatest(
+    coalesce(min(p.edition) FILTER (WHERE p.expires_at > now()), min(p.edition), 1),
+    least(coalesce(max(p.fleet_edition), 1), max(p.edition) FILTER (WHERE p.expires_at > now() AND p.has_tools)))
+  FROM process_reports p WHERE NOT p.dismissed
+$$;

@@ -1,0 +1,60 @@
+-- The records of one call, live or archived. Their cost does not depend on the size of the run.
+
+-- step_operations lists the effect versions of a step. Their ids begin with tenant/run/step/, and '0' follows '/'.
+CREATE OR REPLACE FUNCTION leasehold.step_operations(p_tenant text, p_run uuid, p_step text)
+RETURNS TABLE (operation_id text, created_at timestamptz)
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_prefix text := p_tenant || '/' || p_run || '/' || p_step;
+BEGIN
+  RETURN QUERY SELECT o.operation_id, o.created_at FROM all_operations o WHERE o.operation_id > v_prefix || '/' AND o.operation_id < v_prefix || '0';
+END $$;
+
+-- call_entries returns the journal entries of a run that describe calls or discharge their compensations. A plain
+-- call has none. With p_step, it returns only those that register, undo or discharge that step.
+CREATE OR REPLACE FUNCTION leasehold.call_entries(p_run uuid, p_step text) RETURNS TABLE (revision bigint, payload jsonb, created_at timestamptz)
+LANGUAGE plpgsql STABLE ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = on AS $$
+DECLARE
+  v_keys jsonb[];
+BEGIN
+  IF p_step IS NULL THEN
+    RETURN QUERY
+      SELECT j.revision, j.payload, j.created_at FROM all_run_journal j
+      WHERE j.run_id = p_run AND ((j.kind = 'plan' AND j.payload -> 'calls' <> '[]') OR (j.kind = 'event' AND j.payload ? 'discharge'));
+    RETURN;
+  END IF;
+  v_keys := ARRAY(
+    SELECT jsonb_build_object(p_run, ARRAY[k.name]) FROM (
+      SELECT p_step UNION ALL
+      SELECT o.operation_id FROM step_operations((SELECT r.tenant_id FROM all_runs r WHERE r.run_id = p_run), p_run, p_step) o) k(name));
+  -- The first two conditions repeat the definition of run_journal_call_idx.
+  RETURN QUERY
+    SELECT j.revision, j.payload, j.created_at FROM all_run_journal j
+    WHERE jsonb_set('{}', ARRAY[j.run_id::text], jsonb_path_query_array(j.payload, '$.calls.operation_id')
+            || jsonb_path_query_array(j.payload, '$.calls.undoes') || jsonb_path_query_array(j.payload, '$.discharge')) @> ANY (v_keys)
+      AND j.payload @? '$ ? (exists(@.calls.operation_id) || exists(@.discharge))'
+      AND (j.kind = 'plan' OR (j.kind = 'event' AND j.payload ? 'discharge'));
+END $$;
+
+-- planned_call returns what the run's journal adds to an operation or to the one that it amends, or null.
+CREATE OR REPLACE FUNCTION leasehold.planned_call(p leasehold.tool_operations) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT c.call || jsonb_build_object('operation_id', p.operation_id)
+    FROM call_entries(p.run_id, p.step_id) j, jsonb_path_query(j.payload, '$.calls[*]') AS c(call)
+    WHERE split_part(c.call ->> 'operation_id', '/', 3) = p.step_id
+    ORDER BY j.revision DESC LIMIT 1);
+END $$;
+
+-- amended_to is the operation that took p_operation's place unsent, after all amendments, or
+-- p_operation itself: what undoes the one undoes the other. An id ends in its effect version.
+CREATE OR REPLACE FUNCTION leasehold.amended_to(p_operation text) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_version integer := (SELECT o.amended_version FROM all_operations o WHERE o.operation_id = p_operation);
+BEGIN
+  RETURN CASE WHEN v_version IS NULL THEN p_operation ELSE amended_to(regexp_replace(p_operation, '[0-9]+$', v_version::text)) END;
+END $$;

@@ -1,0 +1,139 @@
+-- What the journal proves about each attempt of an operation. An attempt is a
+-- journaled claim or resend grant, identified by its revision and owner.
+
+-- last_attempt_results returns what the holder of the newest claim or grant recorded while it held it. It returns
+-- nothing if that grant was for a cancellation.
+CREATE OR REPLACE FUNCTION leasehold.last_attempt_results(p_operation text) RETURNS SETOF leasehold.operation_journal
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT e.*
+  FROM (SELECT j.revision, j.owner, j.kind FROM operation_journal j
+        WHERE j.operation_id = p_operation AND j.entry = 0 AND j.kind IN ('claim','resend','ask_cancel')
+        ORDER BY j.revision DESC LIMIT 1) a
+  JOIN operation_journal e ON e.operation_id = p_operation AND e.claim_revision = a.revision AND e.owner = a.owner
+  WHERE a.kind <> 'ask_cancel' AND e.kind IN ('result','query') AND e.trusted;
+END $$;
+
+-- unexecuted_at returns when the holder of the newest claim or grant recorded that
+-- its request was not sent or not executed, or null if it has not.
+CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT min(e.created_at) FROM last_attempt_results(p_operation) e WHERE e.basis IN ('not_sent','not_executed') $$;
+
+-- extend_send_window returns last_send_until for a new grant. The column may only
+-- grow, and a grant after an unexecuted attempt can end before that attempt's claim.
+CREATE OR REPLACE FUNCTION leasehold.extend_send_window(p leasehold.tool_operations, p_until timestamptz) RETURNS timestamptz
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT greatest(p_until, p.last_send_until + interval '1 microsecond') $$;
+
+-- max_request_of returns the longer of the max_request that is stored with p, and that of its last reconciler.
+CREATE OR REPLACE FUNCTION leasehold.max_request_of(p leasehold.tool_operations) RETURNS interval
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN greatest(capability_ms(p.capabilities, 'max_request_ms'), capability_ms(last_promises(p), 'max_request_ms'));
+END $$;
+
+-- send_window_end returns when the last claim or grant has ended and the remote can no longer be
+-- executing a request made under it.
+--
+-- A claim for a long call may last an hour, although the call fails in its first second. Its holder therefore records with
+-- the result how long the attempt can still act. That time cannot be computed here: the stored max_request is the
+-- worker's, which may not have the sender's long timeout yet.
+--
+-- A sender of protocol 6 records too short a time after a function's error. So an attempt that may
+-- have been executed gets at least its sender's max_request.
+--
+-- If the clock was set back during the call, the result is dated before its claim. The time then counts from the claim.
+-- Otherwise it could be over as soon as the clock is corrected, while the service is still working.
+CREATE OR REPLACE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_max_request interval := max_request_of(p);
+BEGIN
+  RETURN least(coalesce(p.last_send_until, p.created_at) + v_max_request, (
+    SELECT max(greatest(e.created_at, a.created_at) + greatest(
+             capability_ms(e.evidence -> 'window', 'left_ms'),
+             CASE WHEN e.basis NOT IN ('not_sent','not_executed') THEN capability_ms(e.evidence -> 'window', 'max_request_ms') END))
+    FROM last_attempt_results(p.operation_id) e
+    JOIN operation_journal a ON a.operation_id = p.operation_id AND a.revision = e.claim_revision AND a.entry = 0
+    WHERE e.evidence ? 'window' AND capability_ms(e.evidence -> 'window', 'max_request_ms') >= v_max_request));
+END $$;
+
+-- in_flight_until returns when no request of the operation can be in flight any more. Only the
+-- newest attempt matters, because its grant waited for all earlier ones. Attempts of a read-only
+-- tool may overlap, but have no effect.
+CREATE OR REPLACE FUNCTION leasehold.in_flight_until(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT least(send_window_end(p), unexecuted_at(p.operation_id)) $$;
+
+-- effect_may_change reports whether a request in flight can still overturn what an operator sees at the remote. A
+-- cancellation can remove the effect. A resend with a deterministic id can create it again after it has been undone.
+CREATE OR REPLACE FUNCTION leasehold.effect_may_change(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT in_flight_until(p) > p_at
+     AND (cancel_requested(p.operation_id) OR (p.capabilities @> '{"class":"deterministic_id"}' AND delivered_attempts(p.operation_id) > 1))
+$$;
+
+-- resend_until returns until when a resend may leave and still be deduplicated. It is null if the remote does not
+-- deduplicate, or the retention is unknown. The margin is a tenth of the retention. It is at least max_request, because
+-- the remote may look at the key that long after the request has left.
+CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_retention interval := capability_ms(p.capabilities, 'retention_ms');
+BEGIN
+  IF p.capabilities ->> 'class' = 'deterministic_id' OR (p.capabilities ->> 'read_only')::boolean THEN
+    RETURN p.created_at + interval '100 years';
+  ELSIF p.capabilities ->> 'class' = 'idempotency_key' AND v_retention > interval '0' THEN
+    v_retention := least(v_retention, capability_ms(last_promises(p), 'retention_ms'));
+    RETURN p.first_send_at + v_retention - greatest(v_retention / 10, max_request_of(p));
+  END IF;
+  RETURN NULL;
+END $$;
+
+-- deduplicates_at reports whether the remote still deduplicates a resend at p_until.
+CREATE OR REPLACE FUNCTION leasehold.deduplicates_at(p leasehold.tool_operations, p_until timestamptz) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT coalesce(resend_until(p) > p_until, false) $$;
+
+-- last_basis returns the basis of the newest trusted evidence. A claim or a grant counts, with the
+-- basis "unknown", because its request may have been sent.
+CREATE OR REPLACE FUNCTION leasehold.last_basis(p_operation text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT j.basis FROM operation_journal j
+  WHERE j.operation_id = p_operation AND j.trusted AND j.basis IS NOT NULL
+  ORDER BY j.revision DESC, j.entry DESC LIMIT 1
+$$;
+
+-- none_executed reports whether every attempt is proven to have had no effect. The proof must carry
+-- the attempt's own owner and revision: a refused second attempt says nothing about the first, and
+-- a throttled query nothing about any. After a loss of history, the journal may lack an attempt.
+CREATE OR REPLACE FUNCTION leasehold.none_executed(p_operation text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT delivered_attempts(p_operation) = 0 AND NOT has_hold(p_operation, 'failover')
+$$;
+
+-- cancel_requested reports whether the tool has been asked to cancel the operation.
+CREATE OR REPLACE FUNCTION leasehold.cancel_requested(p_id text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT EXISTS (SELECT FROM operation_journal j
+                 WHERE j.operation_id = p_id AND j.entry = 0 AND j.kind = 'ask_cancel')
+$$;
+
+-- seen_succeeded reports whether trusted evidence says that the effect exists.
+CREATE OR REPLACE FUNCTION leasehold.seen_succeeded(p_id text) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT EXISTS (SELECT FROM operation_journal e
+                 WHERE e.operation_id = p_id AND e.entry > 0 AND e.trusted AND e.to_status = 'succeeded')
+$$;
+
+-- seen_accepted reports whether a call or a query has said that the service has started a job (tools.Outcome.Accepted).
+-- A reconciler's round has the evidence of its query under "answer".
+CREATE OR REPLACE FUNCTION leasehold.seen_accepted(p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM operation_journal e
+    WHERE e.operation_id = p_id AND e.basis = 'in_progress'
+      AND (e.evidence @> '{"accepted":true}' OR e.evidence @> '{"asked":"in_progress","answer":{"accepted":true}}'));
+END $$;

@@ -1,0 +1,123 @@
+-- Cancelling runs and unsent operations. An operation that may have been sent is never cancelled.
+
+-- cancel_prepared cancels the prepared operations of runs that are about to end. The caller must
+-- have locked the runs in an earlier statement. In the same statement, it would miss an operation
+-- inserted by a commit that the lock waited for.
+CREATE OR REPLACE FUNCTION leasehold.cancel_prepared(p_runs uuid[], p_at timestamptz) RETURNS integer
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_count integer;
+BEGIN
+  PERFORM withdraw_possible_sends(p_runs, NULL, p_at);
+  WITH gone AS (
+    UPDATE tool_operations o
+    SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at
+    WHERE o.run_id = ANY (p_runs) AND o.status = 'prepared'
+    RETURNING o.operation_id, o.revision
+  )
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, created_at)
+  SELECT g.operation_id, g.revision, 'cancel', 'prepared', 'cancelled', p_at FROM gone g;
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  RETURN v_count;
+END $$;
+
+-- apply_cancel cancels a run and its prepared operations. Dispatching and unknown operations keep
+-- their status until their outcome is known. Repeating a call id returns 'ok'.
+-- outcome: ok | missing | terminal (status says how the run ended).
+CREATE OR REPLACE FUNCTION leasehold.apply_cancel(
+  p_run uuid, p_call uuid, p_actor text, p_reason text, p_by_parent boolean
+) RETURNS TABLE (outcome text, status text, revision bigint)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_at  timestamptz;
+  v_run agent_runs;
+BEGIN
+  PERFORM lock_run(p_run);
+  PERFORM enter_gate(false);
+  v_at := clock_timestamp();
+  SELECT * INTO v_run FROM agent_runs r WHERE r.run_id = p_run;
+  IF v_run.run_id IS NULL THEN
+    SELECT * INTO v_run FROM archived_runs r WHERE r.run_id = p_run;
+  END IF;
+  IF v_run.run_id IS NULL THEN
+    RETURN QUERY SELECT 'missing', NULL::text, NULL::bigint;
+    RETURN;
+  END IF;
+  IF v_run.status IN ('succeeded','failed','cancelled') THEN
+    RETURN QUERY SELECT
+      CASE WHEN EXISTS (SELECT FROM run_journal j
+                        WHERE j.run_id = p_run AND j.revision = v_run.revision AND j.call_id = p_call)
+           THEN 'ok' ELSE 'terminal' END,
+      v_run.status, v_run.revision;
+    RETURN;
+  END IF;
+
+  INSERT INTO run_journal (run_id, revision, kind, payload, call_id, created_at)
+  VALUES (p_run, v_run.revision + 1, 'cancel', jsonb_build_object('actor', p_actor, 'reason', p_reason), p_call, v_at);
+  PERFORM cancel_prepared(ARRAY[p_run], v_at);
+  UPDATE agent_runs r
+  SET status = 'cancelled', revision = r.revision + 1, updated_at = v_at, finished_at = v_at
+  WHERE r.run_id = p_run;
+  PERFORM compensate_runs(ARRAY[p_run], v_at);
+  DELETE FROM worker_leases l WHERE l.run_id = p_run;
+  -- Queue before wait, as in wake_waiters. The second delete removes the queue row of a wake-up
+  -- that held the wait first.
+  DELETE FROM run_queue q WHERE q.run_id = p_run;
+  DELETE FROM run_waits w WHERE w.run_id = p_run;
+  DELETE FROM run_queue q WHERE q.run_id = p_run;
+  PERFORM insert_audit(p_actor, 'cancel', v_run.task_id, p_run, NULL, p_reason, NULL, p_by_parent);
+  RETURN QUERY SELECT 'ok', 'cancelled', v_run.revision + 1;
+END $$;
+
+-- cancel_run is apply_cancel for an operator.
+CREATE OR REPLACE FUNCTION leasehold.cancel_run(
+  p_run uuid, p_call uuid, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, revision bigint)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT * FROM apply_cancel(p_run, p_call, p_actor, p_reason, false)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.cancel_run TO leasehold_operator;
+
+-- cancel_task is cancel_run for the task's active run. While the task is locked, that run cannot
+-- continue as new.
+CREATE OR REPLACE FUNCTION leasehold.cancel_task(
+  p_task text, p_call uuid, p_actor text, p_reason text
+) RETURNS TABLE (outcome text, status text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+DECLARE
+  v_run uuid;
+BEGIN
+  SELECT t.active_run_id INTO v_run FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
+  RETURN QUERY SELECT 'terminal', t.purged_status, v_run FROM agent_tasks t WHERE t.task_id = p_task AND t.purged_at IS NOT NULL;
+  IF FOUND THEN
+    RETURN;
+  END IF;
+  RETURN QUERY SELECT c.outcome, c.status, v_run FROM cancel_run(v_run, p_call, p_actor, p_reason) c;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.cancel_task TO leasehold_operator;
+
+-- cancel_steps cancels the unsent operations of some steps, or the child of one. With 'undo', it compensates that child.
+CREATE OR REPLACE FUNCTION leasehold.cancel_steps(p_run uuid, p_cancel jsonb, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF p_cancel ? 'undo' THEN
+    PERFORM compensate_child(p_run, p_cancel ->> 'child', p_at);
+    RETURN;
+  END IF;
+  PERFORM withdraw_possible_sends(ARRAY[p_run], ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')), p_at);
+  -- An operation that a dispatcher claims first no longer matches once its lock is free.
+  WITH cancelled AS (
+    UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at
+    WHERE o.run_id = p_run AND o.step_id = ANY (ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')))
+      AND o.status IS NOT DISTINCT FROM 'prepared'
+    RETURNING o.operation_id, o.revision
+  )
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, evidence, created_at)
+  SELECT c.operation_id, c.revision, 'cancel', 'prepared', 'cancelled', '{"by": "workflow"}', p_at FROM cancelled c;
+  INSERT INTO child_updates (task_id, kind)
+  SELECT c.task_id, 'cancel' FROM child_tasks c WHERE c.task_id = p_cancel ->> 'child' AND c.parent_run_id = p_run;
+END $$;

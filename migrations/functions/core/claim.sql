@@ -1,0 +1,209 @@
+-- Claims of prepared operations. order/lane.sql decides their order.
+
+-- claim_operations_v4 claims at most p_slots[i] operations of each tool, and 100 in all. It never
+-- waits. With p_repeat, after a lost response, it first returns the claims that p_owner already holds.
+-- The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools (rules/sender.sql).
+--
+-- A row without an operation_id says that a fleet-wide limit held its tool back, and when to try
+-- again. Its limited_by is null if another transaction was using the limit. With 'fleet.tenant_rate', only some
+-- tenants wait, and a new call of another can be claimed sooner.
+CREATE OR REPLACE FUNCTION leasehold.claim_operations_v4(
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
+  p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],
+  p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[], p_senders jsonb,
+  p_tenant_rate double precision[], p_tenant_burst integer[]
+) RETURNS TABLE (
+  operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
+  request_digest text, attempts integer, first_send_at timestamptz, remote_id text, prepared_at timestamptz,
+  waited_ms bigint, registered_incarnation bigint, registered_epoch bigint, request_body jsonb, capabilities jsonb,
+  lane text, lane_head timestamptz, limited_by text, retry_ms bigint
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_ttl   interval := checked_ttl(p_ttl_ms, 'claim ttl');
+  v_empty CONSTANT claim_batch := ROW('{}', '{}', '{}', '{}');
+  v_all   claim_batch := v_empty;
+  v_batch claim_batch;
+  v_want  integer;
+  v_room  integer;
+  v_from  integer;
+  v_to    integer := 0;
+  v_skip  boolean;
+  v_probe boolean;
+  v_picked      integer;
+  v_limited     boolean;
+  v_has_buckets boolean;
+  -- The capabilities that each tool's rules require.
+  v_required jsonb := '{}';
+BEGIN
+  IF p_repeat THEN
+    RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM live_claims(p_owner, clock_timestamp()) c;
+    IF FOUND THEN
+      RETURN;
+    END IF;
+  END IF;
+  FOR i IN 1 .. cardinality(p_tools) LOOP
+    v_from := v_to + 1;
+    v_to := coalesce(p_lanes_end[i], 0);
+    v_want := least(p_slots[i], 100 - cardinality(v_all.ids));
+    v_room := v_want;
+    tool_name := p_tools[i];
+    CONTINUE WHEN v_want <= 0;
+    SELECT lacks_data_rule(for_tool(p_senders, p_tools[i]), r.rules)
+           OR (r.disputed <> '{}' AND awaits_leading_sender(r, 'dispatcher', for_tool(p_senders, p_tools[i]))) IS TRUE OR EXISTS (
+             SELECT FROM tool_state s WHERE s.tool_name IN (p_tools[i], tool_pattern(p_tools[i])) AND s.paused_until > clock_timestamp()),
+           CASE WHEN r.required <> '{}' THEN jsonb_set(v_required, p_tools[i:i], r.required) ELSE v_required END,
+           EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = '' AND s.tool_name IN (p_tools[i], tool_pattern(p_tools[i]))),
+           EXISTS (SELECT FROM tenant_usage u WHERE u.tool_name = p_tools[i])
+    INTO v_skip, v_required, v_probe, v_has_buckets FROM (SELECT) one LEFT JOIN rules_of(p_tools[i]) r ON true;
+    CONTINUE WHEN v_skip;
+    IF v_has_buckets THEN
+      PERFORM unthrottle_due_tenants(p_tools[i], coalesce(p_tenant_rate[i], 0), p_tenant_burst[i]);
+      FOR k IN v_from .. v_to LOOP
+        p_since[k] := '-infinity';  -- a call that has moved back may be older than the caller's bound
+      END LOOP;
+    END IF;
+    v_limited := p_fleet_slots[i] > 0 OR p_fleet_rate[i] > 0 OR p_tenant_rate[i] > 0;
+    -- An idle poll must take no lock.
+    IF (v_limited OR v_probe) IS TRUE AND (next_open_lane(p_tools[i], '', p_lanes[v_from:v_to], p_since[v_from:v_to])).name IS NULL THEN
+      v_batch := v_empty;
+    ELSE
+      IF v_limited THEN
+        SELECT least(f.room, v_want), f.limited_by, f.retry_ms INTO v_room, limited_by, retry_ms
+        FROM try_fleet_room(p_tools[i], p_fleet_slots[i], p_fleet_rate[i], p_fleet_burst[i]) f;
+      END IF;
+      v_batch := CASE WHEN v_room = 0 THEN v_empty WHEN v_probe THEN probe_turn(v_empty, p_tools[i], NULL, v_room)
+                      ELSE lock_prepared(p_tools[i], v_room, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to]) END;
+    END IF;
+    v_picked := cardinality(v_batch.ids);
+    IF p_tenant_rate[i] > 0 AND v_picked > 0 THEN
+      v_batch := spend_tenant_tokens(p_tools[i], v_batch, p_tenant_rate[i], p_tenant_burst[i]);
+    END IF;
+    v_all := ROW(v_all.ids || v_batch.ids, v_all.lanes || v_batch.lanes, v_all.heads || v_batch.heads, v_all.resources);
+    IF p_fleet_rate[i] > 0 AND cardinality(v_batch.ids) > 0 THEN
+      PERFORM spend_tokens(p_tools[i], cardinality(v_batch.ids), p_fleet_rate[i], p_fleet_burst[i]);
+    END IF;
+    IF v_room < v_want AND cardinality(v_batch.ids) = v_room THEN
+      RETURN NEXT;
+    ELSIF p_tenant_rate[i] > 0 THEN
+      limited_by := 'fleet.tenant_rate';
+      -- Calls without a token may have taken the places of other tenants' calls.
+      retry_ms := CASE WHEN v_picked = v_room AND cardinality(v_batch.ids) < v_picked THEN 1
+                       ELSE next_tenant_due_ms(p_tools[i], p_tenant_rate[i], p_tenant_burst[i]) END;
+      CONTINUE WHEN retry_ms IS NULL;
+      RETURN NEXT;
+    END IF;
+  END LOOP;
+  IF cardinality(v_all.ids) > 0 THEN
+    PERFORM enter_gate(true);
+    RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM start_claims(p_owner, v_all, v_required, p_senders, v_ttl, clock_timestamp()) c;
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v4 TO leasehold_dispatcher;
+
+-- start_claims claims the locked operations that send_fence lets through, and journals each claim as an attempt.
+--
+-- A run joined into the search would have been read before the lock. So it is read here, in a later
+-- statement, and never locked. A cancellation that commits after this read waits in cancel_prepared
+-- for the operation's lock, and then finds it dispatching.
+--
+-- Requests are returned only if all are small. read_claimed returns the others.
+CREATE OR REPLACE FUNCTION leasehold.start_claims(
+  p_owner text, p_batch leasehold.claim_batch, p_required jsonb, p_senders jsonb, p_ttl interval, p_at timestamptz
+) RETURNS SETOF leasehold.claimed_operation
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_until timestamptz := p_at + p_ttl;
+  v_count integer;
+BEGIN
+  RETURN QUERY
+    WITH live AS (
+      SELECT f.*, o.updated_at AS prepared_at, bool_and(o.size IS NOT NULL) OVER () AND sum(o.size + length(f.lane)) OVER () <= 37000 AS small
+      FROM unnest(p_batch.ids, p_batch.lanes, p_batch.heads) AS f(id, lane, head)
+      CROSS JOIN LATERAL (
+        SELECT x.updated_at,
+               -- A compressed value may be 100 times larger.
+               CASE WHEN pg_column_compression(x.request_body) IS NULL THEN pg_column_size(x.request_body) + pg_column_size(x.capabilities) END AS size
+        FROM tool_operations x
+        WHERE x.operation_id = f.id AND send_fence(
+          x, (SELECT run_may_send(r, p_at) AND run_wants(r, x) FROM agent_runs r WHERE r.run_id = x.run_id),
+          (SELECT min(hold_start(h, x, p_senders)) FROM operation_holds h WHERE h.operation_id = x.operation_id),
+          p_required -> x.tool_name, p_at, v_until) IS NULL
+        OFFSET 0) o
+    ), claimed AS (
+      UPDATE tool_operations o
+      SET status = 'dispatching', dispatch_owner = p_owner, dispatch_until = v_until,
+          last_send_until = v_until, first_send_at = coalesce(o.first_send_at, p_at),
+          attempts = o.attempts + 1, revision = o.revision + 1, updated_at = p_at
+      FROM live f WHERE o.operation_id = ANY (ARRAY[f.id])
+      RETURNING o.operation_id, o.revision, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
+                o.attempts, o.first_send_at, o.remote_id, f.prepared_at, milliseconds(p_at - f.prepared_at),
+                o.registered_incarnation, o.registered_epoch,
+                CASE WHEN f.small THEN o.request_body END, CASE WHEN f.small THEN o.capabilities END, f.lane, f.head
+    ), journaled AS (
+      -- Invariant 4: the request may be sent from now on, so the newest evidence says "unknown".
+      INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, evidence, created_at)
+      SELECT c.operation_id, c.revision, 'claim', 'prepared', 'dispatching', p_owner, c.revision, 'unknown', true,
+             CASE WHEN p_senders IS NOT NULL THEN jsonb_strip_nulls(jsonb_build_object(
+               'sender', for_tool(p_senders, c.tool_name) -> 'contract', 'paths', for_tool(p_senders, c.tool_name) -> 'paths')) END, p_at
+      FROM claimed c
+    )
+    SELECT * FROM claimed;
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  IF v_count < cardinality(p_batch.ids) THEN
+    -- A hold whose time has come takes its operation out of the queue.
+    PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h JOIN tool_operations o USING (operation_id)
+    WHERE h.operation_id = ANY (p_batch.ids) AND hold_start(h, o, p_senders) <= v_until;
+    PERFORM add_hold(f.id, 'unwanted') FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared' AND is_interrupted(o);
+    -- p_required was read before the locks. A call that is newer than that would keep a rule that has been dismissed since.
+    PERFORM bind_prepared(o, required_of(o.tool_name), p_at)
+    FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared';
+  END IF;
+END $$;
+
+-- live_claims returns an owner's unexpired claims, without their requests.
+CREATE OR REPLACE FUNCTION leasehold.live_claims(p_owner text, p_at timestamptz) RETURNS SETOF leasehold.claimed_operation
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN QUERY
+    SELECT o.operation_id, o.revision, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
+           o.attempts, o.first_send_at, o.remote_id, o.updated_at, 0::bigint, o.registered_incarnation, o.registered_epoch,
+           NULL::jsonb, NULL::jsonb, NULL::text, NULL::timestamptz
+    FROM tool_operations o WHERE o.status = 'dispatching' AND o.dispatch_owner = p_owner AND o.dispatch_until > p_at;
+END $$;
+
+-- read_claimed returns the requests of an owner's claims. It takes no lock, so a dispatcher that
+-- freezes while it reads a large response blocks no other process.
+CREATE OR REPLACE FUNCTION leasehold.read_claimed(p_owner text, p_ids text[]) RETURNS TABLE (
+  operation_id text, request_body jsonb, capabilities jsonb
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+#variable_conflict use_column
+BEGIN
+  RETURN QUERY
+    SELECT o.operation_id, o.request_body, o.capabilities
+    FROM unnest(p_ids) AS i(id)
+    CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
+    WHERE o.status = 'dispatching' AND o.dispatch_owner = p_owner;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_claimed TO leasehold_dispatcher;
+
+-- prepared_tools returns the tools that have prepared operations, with one index probe for each.
+CREATE OR REPLACE FUNCTION leasehold.prepared_tools() RETURNS SETOF text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  v_tool text := '';
+BEGIN
+  LOOP
+    SELECT o.tool_name INTO v_tool FROM tool_operations o
+    WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name > v_tool ORDER BY o.tool_name LIMIT 1;
+    EXIT WHEN NOT FOUND;
+    RETURN NEXT v_tool;
+  END LOOP;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.prepared_tools TO leasehold_dispatcher;

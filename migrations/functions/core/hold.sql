@@ -1,0 +1,90 @@
+-- Holds: the reasons for which an operation waits. Each is added and lifted on its own.
+--
+--   reason     added when                                    lifted by
+--   approval   its tool or step requires approval            an approval
+--   intent     its task has the same intent open             an approval
+--   repeat     it waits for its turn under once_within       decide_repeat
+--   rule       its request lacks a key, or fits no schema    lift_rule_holds
+--   failover   a lost history may have sent it               an answer or a release
+--   withdrawn  it has that hold, and its run has given it up nothing
+--   lookup     its family has survived a loss                record_lookup
+--   unwanted   it is interrupted, or follows a failed write  nothing; its agent cancels it
+--
+-- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes
+-- and released programs read that column. A hold that comes with the registration is only there
+-- until the holds change. Callers of these functions have locked the operations.
+
+-- holds_of lists the holds of an open operation that have started.
+CREATE OR REPLACE FUNCTION leasehold.holds_of(p_id text) RETURNS text[]
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_shown text := (SELECT o.hold FROM tool_operations o WHERE o.operation_id = p_id);
+  v_holds text[] := ARRAY(SELECT h.reason FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at = '-infinity' ORDER BY 1);
+BEGIN
+  IF v_shown IS NULL OR v_shown = ANY (v_holds) THEN
+    RETURN v_holds;
+  END IF;
+  -- Up to protocol 3, 'failover' and 'repeat' overwrote an earlier hold. 'repeat' saved it in operation_intents. 'failover'
+  -- did not save it, so assume 'approval'.
+  RETURN array_remove(v_holds || v_shown || CASE v_shown
+    WHEN 'failover' THEN 'approval'
+    WHEN 'repeat' THEN (SELECT replace(i.hold, 'failover', 'approval') FROM operation_intents i WHERE i.operation_id = p_id) END, NULL);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.holds_of TO leasehold_operator, leasehold_auditor;
+
+-- has_hold also counts a hold that has not started.
+CREATE OR REPLACE FUNCTION leasehold.has_hold(p_id text, p_reason text) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = p_id AND h.reason = p_reason) OR p_reason = ANY (holds_of(p_id));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.has_hold TO leasehold_operator, leasehold_auditor;
+
+-- add_hold adds a hold, or moves its start to an earlier time.
+CREATE OR REPLACE FUNCTION leasehold.add_hold(p_id text, p_reason text, p_starts_at timestamptz DEFAULT '-infinity') RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  INSERT INTO operation_holds (operation_id, reason) SELECT p_id, unnest(holds_of(p_id)) ON CONFLICT DO NOTHING;
+  INSERT INTO operation_holds AS h VALUES (p_id, p_reason, p_starts_at)
+  ON CONFLICT (operation_id, reason) DO UPDATE SET starts_at = p_starts_at WHERE p_starts_at < h.starts_at;
+  PERFORM show_hold(p_id, NULL);
+END $$;
+
+-- hold_for_approval holds an unsent operation for a reason of its own, which the approver should read.
+CREATE OR REPLACE FUNCTION leasehold.hold_for_approval(p_id text, p_why text, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM add_hold(p_id, 'approval');
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  VALUES (p_id, 0, nextval('operation_evidence_seq'), 'hold', 'prepared', jsonb_build_object('reason', p_why), p_at);
+END $$;
+
+-- lift_holds removes the given holds and no others.
+CREATE OR REPLACE FUNCTION leasehold.lift_holds(p_id text, p_reasons text[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  INSERT INTO operation_holds (operation_id, reason) SELECT p_id, unnest(holds_of(p_id)) ON CONFLICT DO NOTHING;
+  DELETE FROM operation_holds h WHERE h.operation_id = p_id AND h.reason = ANY (p_reasons);
+  PERFORM show_hold(p_id, p_at);
+END $$;
+
+-- show_hold updates tool_operations.hold. A repeat comes first, because it may need no operator at
+-- all. Claims skip what is older than their last read, so lifting a hold moves updated_at to p_at.
+CREATE OR REPLACE FUNCTION leasehold.show_hold(p_id text, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_hold text := (SELECT h.reason FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at = '-infinity'
+                  ORDER BY array_position('{repeat,failover,approval,intent,rule,unwanted,lookup}', h.reason) LIMIT 1);
+BEGIN
+  UPDATE tool_operations o SET hold = v_hold, updated_at = coalesce(p_at, o.updated_at)
+  WHERE o.operation_id = p_id AND o.status IS NOT DISTINCT FROM 'prepared' AND o.hold IS DISTINCT FROM v_hold;
+END $$;
+
+-- needs_approval reports whether an operation waits for an operator: its tool or step requires
+-- approval, its intent was already open, or a failover may have lost an earlier send. An expired
+-- approval counts as none, so no sweep has to revoke it.
+CREATE OR REPLACE FUNCTION leasehold.needs_approval(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN p.status = 'prepared' AND (coalesce(p.hold IN ('approval','intent','failover'), false) OR coalesce(p.approved_until <= p_at, false));
+END $$;

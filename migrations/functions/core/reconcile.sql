@@ -1,0 +1,210 @@
+-- Reconciliation. An unknown operation is resolved by a query, late evidence, a resend under the
+-- same id (resend.sql) or an operator (operator/review.sql).
+
+-- take_doubts_v2 reserves due unknown operations for a reconciler until the TTL ends. The revision
+-- stays, because nothing new is known. p_senders describes the caller's tools (rules/sender.sql).
+CREATE OR REPLACE FUNCTION leasehold.take_doubts_v2(
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb
+) RETURNS TABLE (
+  operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
+  request_digest text, attempts integer, first_send_at timestamptz, remote_id text, rounds integer,
+  unknown_ms bigint, resend_after_ms bigint, retention_left_ms bigint, settle_left_ms bigint,
+  run_live boolean, last_basis text, none_executed boolean, late_status text,
+  taken_at timestamptz, since_send_ms bigint, cancelling boolean, authorized boolean,
+  registered_incarnation bigint, registered_epoch bigint
+)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_ttl   interval := checked_ttl(p_ttl_ms, 'reconcile ttl');
+  v_at    timestamptz;
+  v_found text[] := '{}';
+BEGIN
+  FOR i IN 1 .. cardinality(p_tools) LOOP
+    CONTINUE WHEN p_slots[i] <= 0 OR EXISTS (
+      SELECT FROM rules_of(p_tools[i]) r WHERE lacks_data_rule(for_tool(p_senders, p_tools[i]), r.rules)
+        OR (r.disputed <> '{}' AND awaits_leading_sender(r, 'reconciler', for_tool(p_senders, p_tools[i]))));
+    EXIT WHEN cardinality(v_found) >= 100;
+    v_found := v_found || ARRAY(
+      SELECT o.operation_id FROM tool_operations o
+      WHERE o.status = 'unknown' AND o.tool_name = p_tools[i] AND o.next_attempt_at <= now()
+      ORDER BY o.next_attempt_at
+      LIMIT least(p_slots[i], 100 - cardinality(v_found)) FOR NO KEY UPDATE SKIP LOCKED);
+  END LOOP;
+  IF cardinality(v_found) = 0 THEN
+    RETURN;
+  END IF;
+  PERFORM enter_gate(false);
+  v_at := clock_timestamp();
+  PERFORM compare_senders(v_found, p_senders);
+  RETURN QUERY
+    WITH taken AS (
+      UPDATE tool_operations o
+      SET reconcile_owner = p_owner, reconcile_until = v_at + v_ttl, next_attempt_at = v_at + v_ttl,
+          rounds = o.rounds + 1
+      FROM unnest(v_found) AS f(id)
+      WHERE o.operation_id = ANY (ARRAY[f.id]) AND o.next_attempt_at <= v_at
+      RETURNING o.*
+    )
+    SELECT o.operation_id, o.revision, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
+           o.attempts, o.first_send_at, o.remote_id, o.rounds,
+           milliseconds(v_at - o.unknown_since),
+           milliseconds(in_flight_until(o) - v_at),
+           coalesce(milliseconds(resend_until(o) - v_at), 0),
+           milliseconds(absence_proven_at(o) - v_at),
+           run_wants(r, o), last_basis(o.operation_id), none_executed(o.operation_id),
+           (SELECT l.to_status FROM late_verdict(o) l),
+           v_at,
+           milliseconds(v_at - (SELECT j.created_at FROM operation_journal j
+            WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.kind IN ('claim','resend','ask_cancel')
+            ORDER BY j.revision DESC LIMIT 1)),
+           cancel_requested(o.operation_id), resend_authorized(o.operation_id, o.revision) IS NOT NULL,
+           o.registered_incarnation, o.registered_epoch
+    FROM taken o JOIN agent_runs r ON r.run_id = o.run_id;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.take_doubts_v2 TO leasehold_reconciler;
+
+-- due_tools returns the tools that have an unknown operation due, with one index probe for each
+-- tool that has any scheduled.
+CREATE OR REPLACE FUNCTION leasehold.due_tools() RETURNS SETOF text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
+DECLARE
+  v_tool text := '';
+  v_due  timestamptz;
+BEGIN
+  LOOP
+    SELECT o.tool_name, o.next_attempt_at INTO v_tool, v_due FROM tool_operations o
+    WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL AND o.tool_name > v_tool
+    ORDER BY o.tool_name, o.next_attempt_at LIMIT 1;
+    EXIT WHEN NOT FOUND;
+    IF v_due <= now() THEN
+      RETURN NEXT v_tool;
+    END IF;
+  END LOOP;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.due_tools TO leasehold_reconciler;
+
+-- read_doubts returns the requests and late responses of the operations that p_owner has reserved.
+-- It takes no lock.
+CREATE OR REPLACE FUNCTION leasehold.read_doubts(p_owner text, p_ids text[]) RETURNS TABLE (
+  operation_id text, request_body jsonb, capabilities jsonb, late_status text, late_remote_id text, late_result jsonb,
+  late_called_back boolean
+)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+  SELECT o.operation_id, o.request_body, reliable_capabilities(o), late.to_status, late.remote_id, late.result,
+         late.message IS NOT NULL
+  FROM tool_operations o
+  LEFT JOIN LATERAL late_verdict(o) late ON true
+  WHERE o.operation_id = ANY (p_ids) AND o.status = 'unknown' AND o.reconcile_owner = p_owner
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.read_doubts TO leasehold_reconciler;
+
+-- resolve_operations resolves unknown operations, or reschedules them with new evidence. A verdict
+-- that the evidence does not support is 'not_allowed', and the operation stays unknown.
+-- outcome: ok | claim_lost | not_allowed | busy | missing.
+CREATE OR REPLACE FUNCTION leasehold.resolve_operations(
+  p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
+  p_remote_id text[], p_result jsonb[], p_resolved_by text[], p_basis text[], p_evidence jsonb[],
+  p_attention text[], p_next_ms bigint[], p_lock_timeout_ms integer
+) RETURNS TABLE (item integer, outcome text, revision bigint)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_at        timestamptz;
+  v_results   operation_result[];
+  v_locked    text[];
+  v_outcomes  text[];
+  v_revisions bigint[];
+BEGIN
+  IF EXISTS (SELECT FROM unnest(p_status, p_resolved_by) AS s(v, b)
+             WHERE s.v NOT IN ('succeeded','failed_final','unknown')
+                OR (s.v <> 'unknown' AND (s.b IS NULL OR s.b NOT IN ('response','query','retry','late_response','callback','cancel')))) THEN
+    RAISE EXCEPTION 'status must be succeeded or failed_final with resolved_by response, query, retry, late_response, callback or cancel, or unknown'
+      USING ERRCODE = 'LH003';
+  END IF;
+  v_results := operation_results(p_id, p_owner, p_revision, p_call, p_digest, p_status, p_remote_id, p_result, p_basis, p_evidence,
+                                 p_attention, p_next_ms, p_resolved_by);
+  v_locked := lock_operations(p_id, lock_wait_ms(cardinality(p_id), p_lock_timeout_ms));
+  PERFORM enter_gate(false);
+  v_at := clock_timestamp();
+  SELECT c.outcomes, c.revisions INTO v_outcomes, v_revisions FROM check_resolutions(v_results, v_locked, v_at) c;
+  PERFORM write_resolutions(ARRAY(SELECT r FROM unnest(v_results) r WHERE v_outcomes[r.item] = 'ok'), v_at);
+  PERFORM keep_late_results(v_results, v_outcomes, v_locked, v_at);
+  RETURN QUERY
+    SELECT o.i::integer, CASE o.outcome WHEN 'repeat' THEN 'ok' ELSE o.outcome END,
+           CASE WHEN o.outcome = 'ok' AND p_status[o.i] <> 'unknown' THEN o.revision + 1 ELSE o.revision END
+    FROM unnest(v_outcomes, v_revisions) WITH ORDINALITY AS o(outcome, revision, i);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.resolve_operations TO leasehold_reconciler;
+
+-- check_resolutions is check_results for a reconciler.
+CREATE OR REPLACE FUNCTION leasehold.check_resolutions(
+  p_results leasehold.operation_result[], p_locked text[], p_at timestamptz, OUT outcomes text[], OUT revisions bigint[]
+)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  SELECT array_agg(x.outcome ORDER BY x.item), array_agg(x.revision ORDER BY x.item) INTO outcomes, revisions
+  FROM (
+    SELECT q.item, coalesce(o.revision, 0) AS revision,
+      CASE
+        -- A refused resolution is stored as evidence under its call id too, and does not count.
+        WHEN EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = q.operation_id AND j.call_id = q.call_id
+                       AND j.revision >= q.revision AND (j.entry = 0 OR j.kind = 'query') OFFSET 0) THEN 'repeat'
+        WHEN o.operation_id IS NULL THEN 'missing'
+        WHEN q.operation_id <> ALL (p_locked) THEN 'busy'
+        WHEN o.status <> 'unknown' OR o.reconcile_owner IS DISTINCT FROM q.owner OR o.revision <> q.revision
+             OR o.request_digest <> q.digest OR row_number() OVER (PARTITION BY q.operation_id ORDER BY q.item) > 1 THEN 'claim_lost'
+        WHEN q.status <> 'unknown' AND NOT verdict_is_proven(o, q, p_at) THEN 'not_allowed'
+        ELSE 'ok'
+      END AS outcome
+    FROM unnest(p_results) q LEFT JOIN tool_operations o ON o.operation_id = ANY (ARRAY[q.operation_id])) x;
+END $$;
+
+-- write_resolutions ends the reservations of checked results, and wakes the runs of final ones.
+CREATE OR REPLACE FUNCTION leasehold.write_resolutions(p_results leasehold.operation_result[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
+                                 basis, trusted, evidence, call_id, created_at)
+  SELECT r.operation_id, CASE r.status WHEN 'unknown' THEN r.revision ELSE r.revision + 1 END,
+         CASE r.status WHEN 'unknown' THEN nextval('operation_evidence_seq') ELSE 0 END,
+         CASE r.status WHEN 'unknown' THEN 'query' ELSE 'resolve' END,
+         'unknown', r.status, r.owner, r.revision, r.basis, r.basis IS NOT NULL, r.evidence, r.call_id, p_at
+  FROM unnest(p_results) r;
+  UPDATE tool_operations o
+  SET status = r.status,
+      revision = CASE r.status WHEN 'unknown' THEN o.revision ELSE o.revision + 1 END,
+      updated_at = CASE r.status WHEN 'unknown' THEN o.updated_at ELSE p_at END,
+      remote_id = coalesce(r.remote_id, o.remote_id),
+      result = CASE r.status WHEN 'unknown' THEN NULL ELSE coalesce(r.result, 'null') END,
+      resolved_by = CASE r.status WHEN 'unknown' THEN NULL ELSE r.resolved_by END,
+      reconcile_owner = NULL, reconcile_until = NULL,
+      -- Many rounds put an operation in the inbox. One does not count if its query came while the effect could still appear.
+      -- A poll that finds the job in progress restarts the count, or the occasional failed polls of a long job would add up.
+      -- So does a busy resource at first, so that only a lock of about an hour reaches the inbox.
+      rounds = CASE WHEN r.evidence @> '{"answered_poll":true}' THEN 0
+                    WHEN r.evidence @> '{"busy":true}' AND o.unknown_since > p_at - interval '20 minutes' THEN 0
+                    WHEN r.evidence @> '{"early_query":true}' THEN o.rounds - 1
+                    ELSE o.rounds END,
+      -- The reconciler cannot tell that this refusal of the send fence needs an operator.
+      attention = CASE r.status WHEN 'unknown' THEN coalesce((SELECT missed_guard(o, t.required) FROM rules_of(o.tool_name) t), r.attention) END,
+      next_attempt_at = CASE
+        WHEN r.status <> 'unknown' THEN NULL
+        -- Evidence that arrived since the previous round may not have been read yet, so it skips the backoff.
+        WHEN EXISTS (
+          SELECT FROM operation_journal e
+          WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.kind = 'evidence' AND e.trusted
+            AND e.to_status IN ('succeeded','failed_final')
+            AND NOT EXISTS (SELECT FROM operation_journal b WHERE b.operation_id = o.operation_id AND b.kind = 'query'
+                              AND b.entry > e.entry AND b.call_id <> r.call_id OFFSET 0) OFFSET 0) THEN p_at
+        -- With both attention and a delay, reconciliation continues during the manual review.
+        WHEN r.attention IS NULL OR r.next_ms > 0 THEN p_at + greatest(r.next_ms, 1) * interval '1 millisecond' END
+  FROM unnest(p_results) r WHERE o.operation_id = ANY (ARRAY[r.operation_id]);
+  PERFORM wake_waiters(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status <> 'unknown'));
+END $$;

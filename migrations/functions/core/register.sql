@@ -1,0 +1,139 @@
+-- Registration of operations by a plan. This is invariant 3: an operation id consists of tenant,
+-- run, step and effect version, and always stands for the same request.
+
+-- check_plans returns the refusals of writes that register operations, the most serious first.
+-- p_locked are the operations that the caller has locked.
+CREATE OR REPLACE FUNCTION leasehold.check_plans(
+  p_writes leasehold.run_write[], p_payloads jsonb[], p_operations leasehold.new_operation[], p_locked text[]
+) RETURNS leasehold.refusal[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT c::refusal FROM (
+      SELECT o.item, CASE
+        WHEN p_writes[o.item].kind <> 'plan'
+          OR o.operation_id IS DISTINCT FROM operation_id_of(p_writes[o.item].run.tenant_id, o.run_id, o.step_id, o.effect_version)
+          OR o.step_id !~ '^[A-Za-z0-9._:-]+$' OR octet_length(o.step_id) > 128 OR o.effect_version < 1
+          OR octet_length(o.operation_id) > 255 OR lacks_key(o.capabilities, o.request_body) THEN 'invalid'
+        WHEN p_writes[o.item].run.resumed_from IS NOT NULL
+          OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = o.run_id AND x.step_id = o.step_id OFFSET 0)
+          THEN check_known_step(o, p_writes[o.item].run.resumed_from, p_payloads[o.item], p_locked) END AS outcome
+      FROM unnest(p_operations) o
+      UNION ALL
+      -- One write has two requests or two versions for a step.
+      SELECT o.item, 'intent_mismatch' FROM unnest(p_operations) o GROUP BY o.item, o.step_id COLLATE "C"
+      HAVING min(o.effect_version) <> max(o.effect_version) OR min(o.tool_name) <> max(o.tool_name)
+          OR min(o.request_digest) <> max(o.request_digest)
+      OFFSET 0) c
+    WHERE c.outcome IS NOT NULL ORDER BY array_position('{invalid,intent_mismatch,open_operations,busy}', c.outcome));
+END $$;
+
+-- check_known_step compares a new operation with the other operations of its step, in this run and
+-- in the runs that it resumes. It returns the outcome of a refusal, or null.
+CREATE OR REPLACE FUNCTION leasehold.check_known_step(p leasehold.new_operation, p_resumed_from uuid, p_plan jsonb, p_locked text[])
+RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT CASE
+      WHEN bool_or(t.effect_version = p.effect_version
+                   AND (t.operation_id, t.tool_name, t.request_digest) <> (p.operation_id, p.tool_name, p.request_digest))
+        THEN 'intent_mismatch'
+      -- A step cannot go back to a version that it has skipped.
+      WHEN max(t.effect_version) > p.effect_version AND NOT bool_or(t.operation_id = p.operation_id) THEN 'intent_mismatch'
+      -- A resumed run owns the effects of the earlier runs. A new id would repeat one.
+      WHEN p_resumed_from IS NOT NULL AND EXISTS (
+        SELECT FROM run_ancestry(p_resumed_from) a
+        JOIN tool_operations e ON e.run_id = a.run_id AND e.step_id = p.step_id AND e.effect_version >= p.effect_version
+        WHERE e.status = 'succeeded') THEN 'intent_mismatch'
+      WHEN bool_or(t.effect_version < p.effect_version AND t.status IN ('dispatching','unknown')) THEN 'open_operations'
+      -- "once": the worker read the step as unsent, and it has been sent since.
+      WHEN p.effect_version > 1 AND bool_or(t.status IN ('dispatching','unknown','succeeded'))
+        AND p_plan -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', p.operation_id, 'once', true))
+        THEN 'open_operations'
+      WHEN bool_or(t.effect_version < p.effect_version AND t.status = 'prepared' AND t.operation_id <> ALL (p_locked)) THEN 'busy' END
+    FROM tool_operations t WHERE t.run_id = p.run_id AND t.step_id = p.step_id);
+END $$;
+
+-- replaced_versions lists the open operations that later versions replace, each with the newest such version.
+CREATE OR REPLACE FUNCTION leasehold.replaced_versions(p_operations leasehold.new_operation[]) RETURNS TABLE (operation_id text, version integer)
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN QUERY
+    SELECT t.operation_id, max(o.effect_version) FROM unnest(p_operations) o
+    CROSS JOIN LATERAL (SELECT x.operation_id, x.status FROM tool_operations x
+                        WHERE x.run_id = o.run_id AND x.step_id = o.step_id AND x.effect_version < o.effect_version OFFSET 0) t
+    WHERE o.effect_version > 1 AND t.status IN ('prepared','dispatching','unknown') GROUP BY 1;
+END $$;
+
+-- write_plans registers checked operations, and cancels the unsent versions that they replace. An
+-- operation that exists stays as it is. p_plans[item] is the payload of an operation's journal entry.
+-- Consecutive items are p_spacing apart, which must be zero if an operation has an intent.
+-- 'schema,' precedes the hold of an operation whose request fits no reported schema.
+CREATE OR REPLACE FUNCTION leasehold.write_plans(
+  p_operations leasehold.new_operation[], p_plans jsonb[], p_at timestamptz, p_spacing interval DEFAULT '0'
+) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_has     record;
+  v_waiting text[];
+BEGIN
+  -- Spaced items cannot get an intent here, and check_entries has found that they lack no rule. If a process has
+  -- reported one since then, they get it before their first claim.
+  IF p_spacing = '0' AND EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
+    PERFORM await_relaxation();
+    SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
+  END IF;
+  SELECT bool_or(o.effect_version > 1) AS versions, bool_or(o.capabilities ? 'intent_key') AS intent_keys,
+         bool_or(o.capabilities ? 'once_within_ms') AS once_within, array_agg(o.operation_id) FILTER (WHERE starts_with(o.hold, 'schema,')) AS misfits,
+         EXISTS (SELECT FROM agent_runs r WHERE r.run_id = ANY (array_agg(o.run_id)) AND r.resumed_from IS NOT NULL) AS resumed
+  INTO v_has FROM unnest(p_operations) o;
+  IF v_has.versions THEN
+    PERFORM supersede(array_agg(e.operation_id), array_agg(e.version), '{}', p_at) FROM replaced_versions(p_operations) e;
+  END IF;
+  INSERT INTO tool_operations (operation_id, run_id, step_id, effect_version, tool_name, request_digest, request_body,
+                               status, capabilities, registered_incarnation, registered_epoch, hold, resource_key,
+                               intent_key, created_at, updated_at, lane)
+  SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest, o.request_body,
+         'prepared', o.capabilities, (SELECT g.incarnation FROM database_gate g), o.epoch,
+         CASE WHEN o.hold = 'unwanted' THEN o.hold
+              WHEN (o.capabilities ->> 'approval')::boolean OR (v_has.resumed AND was_amended(o.run_id, o.step_id)) THEN 'approval'
+              ELSE nullif(replace(o.hold, 'schema,', ''), '') END,
+         resource_of(o.capabilities, o.request_body), value_at_pointer(o.capabilities ->> 'intent_key', o.request_body),
+         p_at + (o.item - 1) * p_spacing, p_at + (o.item - 1) * p_spacing, o.lane
+  FROM unnest(p_operations) o
+  ON CONFLICT (operation_id) DO NOTHING;
+  IF v_waiting IS NOT NULL THEN
+    PERFORM add_hold(w.id, 'rule') FROM unnest(v_waiting) AS w(id);
+  END IF;
+  IF v_has.misfits IS NOT NULL THEN
+    PERFORM hold_misfit(o) FROM unnest(v_has.misfits) AS m(id), find_operation(m.id) o WHERE o.status = 'prepared';
+  END IF;
+  IF v_has.intent_keys THEN
+    PERFORM hold_duplicate_intents(ARRAY(SELECT o.operation_id FROM unnest(p_operations) o), p_at);
+  END IF;
+  IF v_has.once_within THEN
+    PERFORM register_intents(array_agg(o.operation_id), array_agg(o.item), p_plans, p_at) FROM unnest(p_operations) o;
+    UPDATE agent_runs r SET journal_format = 3
+    WHERE r.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_operations) o WHERE o.capabilities ? 'once_within_ms')) AND r.journal_format < 3;
+  END IF;
+END $$;
+
+-- supersede cancels prepared operations and records the version that replaces each. The caller
+-- holds their locks.
+CREATE OR REPLACE FUNCTION leasehold.supersede(p_ids text[], p_versions integer[], p_why jsonb, p_at timestamptz) RETURNS void
+LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+  WITH gone AS (
+    UPDATE tool_operations o
+    SET status = 'cancelled', hold = NULL, approved_until = NULL, amended_version = q.version,
+        revision = o.revision + 1, updated_at = p_at
+    FROM unnest(p_ids, p_versions) AS q(id, version)
+    WHERE o.operation_id = q.id AND o.status = 'prepared'
+    RETURNING o.operation_id, o.revision, o.amended_version
+  )
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, evidence, created_at)
+  SELECT g.operation_id, g.revision, 'cancel', 'prepared', 'cancelled',
+         p_why || jsonb_build_object('amended_version', g.amended_version), p_at
+  FROM gone g
+$$;

@@ -1,0 +1,30 @@
+-- How far a reconciler can rely on earlier attempts, if another process made them with other settings.
+-- compare_senders (rules/sender.sql) stores the differences when the reconciler reserves the operation.
+
+-- query_differs reports whether the last reconciler may look for an operation elsewhere than where it was sent.
+CREATE OR REPLACE FUNCTION leasehold.query_differs(p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
+$$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND (s.differs OR s.query_differs)); END $$;
+
+-- last_promises returns the capabilities that p's last reconciler had, or else those stored with p. Callers apply the
+-- stricter of the two.
+CREATE OR REPLACE FUNCTION leasehold.last_promises(p leasehold.tool_operations) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
+$$ BEGIN RETURN coalesce((SELECT s.promises FROM operation_senders s WHERE s.operation_id = p.operation_id), p.capabilities); END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.sender_differs(p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
+$$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND s.differs); END $$;
+
+-- reliable_capabilities is what the last reconciler of p may rely on. One with another contract can only find the effect.
+-- A job that the service has accepted can show its effect at any later time, so its absence is no proof.
+CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT CASE WHEN sender_differs(p.operation_id)
+    THEN p.capabilities - '{read_only,retention_ms,absence_is_proof,rejects_mismatch,key_checked_first}'::text[]
+         || jsonb_build_object('class', CASE WHEN p.capabilities @> '{"query":true}' THEN 'operation_query' ELSE 'none' END)
+    ELSE p.capabilities - CASE WHEN query_differs(p.operation_id) OR NOT last_promises(p) ? 'absence_is_proof' THEN 'absence_is_proof' ELSE '' END
+                        - CASE WHEN seen_accepted(p.operation_id) THEN 'absence_is_proof' ELSE '' END
+                        - CASE WHEN NOT last_promises(p) ? 'attempts' THEN 'attempts' ELSE '' END
+                        - CASE WHEN NOT last_promises(p) ? 'key_checked_first' THEN 'key_checked_first' ELSE '' END END
+$$;

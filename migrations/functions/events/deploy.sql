@@ -1,0 +1,82 @@
+-- What a worker reads when a deploy has changed the code under a run. Each function returns no row unless the
+-- caller holds the run's lease.
+
+-- read_recorded_request returns the request of an operation of the run or of a run that it resumes, or the input of
+-- such a run's child. The worker names the fields in which a new request differs.
+CREATE OR REPLACE FUNCTION leasehold.read_recorded_request(p_run uuid, p_owner text, p_epoch bigint, p_id text) RETURNS SETOF jsonb
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    SELECT coalesce(
+      (SELECT o.request_body FROM tool_operations o WHERE o.operation_id = p_id AND o.run_id IN (SELECT a.run_id FROM run_ancestry(p_run) a)),
+      (SELECT r.input FROM all_runs r WHERE r.task_id = p_id AND is_child_of(p_id, p_run) ORDER BY r.created_at LIMIT 1))
+    WHERE p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_recorded_request TO leasehold_worker;
+
+-- read_live_writer_shape is read_writer_shape for the input of a continued run. It returns no row if the worker that
+-- wrote the input has stopped, or is p_reader: no other worker can be relied on to know the input's fields then.
+CREATE OR REPLACE FUNCTION leasehold.read_live_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_reader text) RETURNS SETOF jsonb
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+DECLARE
+  v_previous uuid := continuing_run(run_task(p_run));
+  v_writer   text := (SELECT j.worker FROM lease_journal j WHERE j.run_id = v_previous AND j.kind = 'acquire' ORDER BY j.epoch DESC LIMIT 1);
+BEGIN
+  IF v_writer <> p_reader AND EXISTS (SELECT FROM worker_reports w WHERE w.name = v_writer AND w.expires_at > now()) THEN
+    RETURN QUERY SELECT * FROM read_writer_shape(p_run, p_owner, p_epoch, '');
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_live_writer_shape TO leasehold_worker;
+
+-- failure_may_undo is has_undos_at_stake for a worker.
+CREATE OR REPLACE FUNCTION leasehold.failure_may_undo(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT has_undos_at_stake(p_run, '') WHERE p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.failure_may_undo TO leasehold_worker;
+
+-- is_last_attempt reports whether the run fails if its current attempt does.
+CREATE OR REPLACE FUNCTION leasehold.is_last_attempt(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY SELECT r.attempts >= r.max_attempts FROM agent_runs r
+               WHERE r.run_id = p_run AND p_run = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.is_last_attempt TO leasehold_worker;
+
+-- journaled_shape returns the fields of the newest shape with one of the names, in a run or those that it resumes.
+CREATE OR REPLACE FUNCTION leasehold.journaled_shape(p_run uuid, p_names text[]) RETURNS jsonb
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN coalesce(
+    (SELECT j.payload -> 'shapes' -> n.name FROM unnest(p_names) WITH ORDINALITY AS n(name, rank), all_run_journal j
+     WHERE j.run_id = p_run AND j.kind IN ('step','plan','note','event') AND j.payload -> 'shapes' ? n.name ORDER BY n.rank, j.revision DESC LIMIT 1),
+    journaled_shape((SELECT r.resumed_from FROM all_runs r WHERE r.run_id = p_run), p_names));
+END $$;
+
+-- read_writer_shape returns the fields of the Go type that the writer of a run's input had, or with p_child the
+-- writer of that child's result. It is null if that is not known. pkg/workflow/shape.go has the names.
+CREATE OR REPLACE FUNCTION leasehold.read_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_child text) RETURNS SETOF jsonb
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_run      record;
+  v_previous uuid;
+BEGIN
+  SELECT r.task_id, r.journal_format INTO v_run FROM agent_runs r WHERE r.run_id = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+  IF NOT FOUND THEN
+    RETURN;
+  ELSIF p_child <> '' THEN
+    RETURN NEXT (SELECT journaled_shape(t.active_run_id, '{result}') FROM agent_tasks t WHERE t.task_id = p_child AND is_child_of(p_child, p_run));
+    RETURN;
+  END IF;
+  v_previous := continuing_run(v_run.task_id);
+  RETURN NEXT CASE
+    WHEN v_previous IS NOT NULL THEN journaled_shape(v_previous, '{next,input}')
+    WHEN edition_of(v_run.journal_format) >= 2 THEN (
+      SELECT journaled_shape(s.parent, ARRAY[j.payload #>> '{child,input_shape}'])
+      FROM (SELECT split_part(c.task_id, '/', 2)::uuid FROM child_tasks c WHERE c.task_id = v_run.task_id OFFSET 0) s(parent), LATERAL (
+        SELECT x.kind, x.payload FROM all_run_journal x WHERE x.run_id = s.parent OFFSET 0) j
+      WHERE j.kind = 'event' AND j.payload #>> '{child,task_id}' = v_run.task_id LIMIT 1) END;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_writer_shape TO leasehold_worker;

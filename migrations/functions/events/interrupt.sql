@@ -1,0 +1,91 @@
+-- Interrupts of a conversation. An interrupt is a message with "interrupt": true. While one is unread, the
+-- send fence stops the calls of the conversation and its sub-agents. The agent withdraws those calls before
+-- it reads the message, so no gap lets one leave.
+
+-- is_interrupt reports whether a signal interrupts run p_run. Go decodes an input's keys in any case.
+CREATE OR REPLACE FUNCTION leasehold.is_interrupt(p_run uuid, p_name text, p_data jsonb) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF (p_name = 'message' AND p_data -> 'interrupt' = 'true') IS NOT TRUE THEN
+    RETURN false;
+  END IF;
+  RETURN (SELECT r.workflow = 'agent' AND r.input @? '$.keyvalue() ? (@.key like_regex "^conversation$" flag "i" && @.value == true)'
+          FROM agent_runs r WHERE r.run_id = p_run) IS TRUE;
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.has_interrupt(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM run_events e WHERE e.run_id = p_run AND e.name = 'message' AND NOT e.received AND is_interrupt(p_run, e.name, e.data));
+END $$;
+
+-- is_interrupted reports whether an interrupt withdraws an open operation. It does not withdraw one that may have
+-- had an effect, nor the listing of tools, which the agent needs before it can read the message.
+CREATE OR REPLACE FUNCTION leasehold.is_interrupted(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_run uuid := p.run_id;
+BEGIN
+  WHILE NOT has_interrupt(v_run) LOOP
+    v_run := (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = (SELECT r.task_id FROM agent_runs r WHERE r.run_id = v_run));
+  END LOOP;
+  RETURN v_run IS NOT NULL AND p.tool_name <> 'leasehold.describe'
+     AND (p.status = 'prepared' OR p.capabilities @> '{"read_only":true}' OR none_executed(p.operation_id)) IS TRUE;
+END $$;
+
+-- sent_calls lists the open operations of a task's family that have been claimed.
+CREATE OR REPLACE FUNCTION leasehold.sent_calls(p_task text) RETURNS text[]
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ARRAY(SELECT o.operation_id FROM family_runs(p_task) f
+               CROSS JOIN LATERAL (SELECT x.operation_id, x.status FROM tool_operations x WHERE x.run_id = f.run_id OFFSET 0) o
+               WHERE o.status IN ('dispatching','unknown'));
+END $$;
+
+-- cancel_is_deferred reports whether a child update would cancel an interrupted sub-agent whose calls have left.
+-- Their resends need a live run, and the parent's model needs their outcomes.
+CREATE OR REPLACE FUNCTION leasehold.cancel_is_deferred(p_kind text, p_task text) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  IF p_kind <> 'cancel' THEN
+    RETURN false;
+  END IF;
+  RETURN CASE WHEN has_interrupt((SELECT l.run_id FROM worker_leases l WHERE l.run_id = (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = p_task)))
+              THEN sent_calls(p_task) <> '{}' ELSE false END;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.cancel_is_deferred TO leasehold_operator, leasehold_auditor;
+
+-- hasten_interrupted ends the backoff of the interrupted calls in the family of p_run, so that a reconciler fails them at once.
+CREATE OR REPLACE FUNCTION leasehold.hasten_interrupted(p_run uuid, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_sent text[] := sent_calls(run_task(p_run));
+BEGIN
+  UPDATE tool_operations u SET next_attempt_at = p_at WHERE u.operation_id = ANY (ARRAY(
+    SELECT o.operation_id FROM tool_operations o WHERE o.operation_id = ANY (v_sent)
+      AND CASE WHEN o.status = 'unknown' AND o.reconcile_owner IS NULL AND o.next_attempt_at > p_at THEN is_interrupted(o) END
+    FOR NO KEY UPDATE SKIP LOCKED));
+END $$;
+
+-- holder_would_drop reports whether a signal is an interrupt that the worker which holds p_run may not understand.
+CREATE OR REPLACE FUNCTION leasehold.holder_would_drop(p_run uuid, p_name text, p_data jsonb) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  IF NOT is_interrupt(p_run, p_name, p_data) THEN
+    RETURN false;
+  END IF;
+  RETURN EXISTS (
+    SELECT FROM worker_leases l JOIN agent_runs r USING (run_id) JOIN lease_journal j USING (run_id, epoch)
+    WHERE l.run_id = p_run AND NOT lease_is_free(l, clock_timestamp()) AND NOT is_extended(r.journal_format)
+      AND (SELECT bool_and(is_extended(w.journal_format)) FROM worker_reports w WHERE w.name = j.worker AND w.expires_at > now()) IS NOT TRUE);
+END $$;
+
+-- raise_interrupt follows the arrival of an interrupt. It keeps the run from released workers, and ends
+-- its wait, which one of them may have begun. The caller has locked the run.
+CREATE OR REPLACE FUNCTION leasehold.raise_interrupt(p_run uuid) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  UPDATE agent_runs r SET journal_format = extended_format(r.journal_format) WHERE r.run_id = p_run AND (r.finished_at IS NULL) IS TRUE;
+  PERFORM hasten_interrupted(p_run, clock_timestamp());
+  PERFORM wake_runs(ARRAY[p_run], w.operations) FROM run_waits w WHERE w.run_id = p_run;
+END $$;

@@ -1,0 +1,92 @@
+-- Journal entries of kind 'event'. commit_runs or commit_entries has locked the run and checked its
+-- lease, and applies what the entry says in the transaction that journals it.
+
+-- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. An adoption or a
+-- cancellation is always alone in its call.
+CREATE OR REPLACE FUNCTION leasehold.apply_events(p_runs uuid[], p_payloads jsonb[], p_times timestamptz[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  CASE event_action(p_payloads[1])
+  WHEN 'adopt' THEN
+    PERFORM adopt_child(p_runs[1], p_payloads[1] #>> '{child,task_id}', p_payloads[1] -> 'child' ? 'resume', p_times[1]);
+  WHEN 'cancel' THEN
+    PERFORM cancel_steps(p_runs[1], p_payloads[1] -> 'cancel', p_times[1]);
+  ELSE
+    PERFORM receive_events(array_agg(e.run_id), array_agg((e.payload #>> '{received,event_id}')::bigint))
+    FROM unnest(p_runs, p_payloads) AS e(run_id, payload) WHERE event_action(e.payload) = 'receive' HAVING count(*) > 0;
+    PERFORM start_children(array_agg(e.run_id), array_agg(e.payload -> 'child'), array_agg(e.at))
+    FROM unnest(p_runs, p_payloads, p_times) AS e(run_id, payload, at) WHERE event_action(e.payload) = 'start' HAVING count(*) > 0;
+  END CASE;
+END $$;
+
+-- receive_events takes the event p_ids[i] out of the mailbox of the run p_runs[i].
+CREATE OR REPLACE FUNCTION leasehold.receive_events(p_runs uuid[], p_ids bigint[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_count integer;
+BEGIN
+  UPDATE run_events e SET received = true FROM unnest(p_runs, p_ids) AS r(run_id, event_id)
+  -- IS DISTINCT FROM keeps the plan on the primary key.
+  WHERE e.event_id = ANY (ARRAY[r.event_id]) AND (e.run_id, e.received) IS NOT DISTINCT FROM (r.run_id, false);
+  GET DIAGNOSTICS v_count = ROW_COUNT;
+  IF v_count < cardinality(p_ids) THEN
+    RAISE EXCEPTION 'the run has no such unreceived event' USING ERRCODE = 'LH003';
+  END IF;
+END $$;
+
+-- read_events_v3 returns the oldest unreceived event of each name, under the run's live lease. For a
+-- child, data is its result or its failure, and effects are those of its family unless it succeeded.
+-- The event 'compensated/<child>' is not stored: it exists while child_compensated holds. It has the child's status and effects_left.
+-- Nor is 'interrupt/', which exists while has_interrupt holds.
+CREATE OR REPLACE FUNCTION leasehold.read_events_v3(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
+RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb, from_submitter boolean)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_held uuid[] := held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]);
+BEGIN
+  RETURN QUERY
+    SELECT e.event_id, e.name,
+           coalesce(e.data, c.result, CASE WHEN c.status <> 'succeeded' THEN with_agent_report(p_run, e.name, c.failure, c.effects) END, 'null'),
+           coalesce(e.sender, ''), coalesce(c.status, ''), e.created_at, c.effects,
+           coalesce(e.from_submitter, (released_sender(e.sender)).from_submitter)
+    FROM unnest(p_names) AS n(name)
+    CROSS JOIN LATERAL (SELECT * FROM run_events x WHERE x.run_id = v_held[1] AND x.name = n.name AND NOT x.received
+                        ORDER BY x.event_id LIMIT 1) e
+    LEFT JOIN LATERAL (SELECT x.status, x.result, x.failure, CASE WHEN x.status <> 'succeeded' THEN family_effects(e.name) END AS effects
+                       FROM all_runs x WHERE x.run_id = e.child_run_id LIMIT 1) c ON true
+    UNION ALL
+    SELECT 0, 'interrupt/', 'null', '', '', clock_timestamp(), NULL, false WHERE CASE WHEN 'interrupt/' = ANY (p_names) THEN has_interrupt(v_held[1]) END
+    UNION ALL
+    SELECT 0, n.name, 'null', '', r.status, clock_timestamp(), effects_left(r.task_id, r.status = 'succeeded'), false
+    FROM (SELECT x.name FROM unnest(p_names) AS x(name) WHERE starts_with(x.name, 'compensated/') AND child_compensated(v_held[1], x.name) OFFSET 0) n
+    CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.task_id = substr(n.name, length('compensated/') + 1) OFFSET 0) t
+    CROSS JOIN LATERAL (SELECT * FROM stored_runs(ARRAY[t.active_run_id]) OFFSET 0) r;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_events_v3 TO leasehold_worker;
+CREATE OR REPLACE TRIGGER run_events_identity
+  BEFORE UPDATE OF event_id, task_id, name, data, sender, from_submitter, to_task, child_run_id, created_at ON leasehold.run_events
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an event''s content never changes');
+CREATE OR REPLACE TRIGGER run_events_once BEFORE UPDATE OF run_id, received ON leasehold.run_events
+  FOR EACH ROW WHEN (old.received) EXECUTE FUNCTION leasehold.refuse_illegal('an event is received once');
+
+-- family_effects returns up to 100 effects that exist or may appear in a family, as a JSON array,
+-- or null if there are none. A live task counts, because it may register more. So does one whose
+-- earlier runs had effects and are purged, and one that may have lost the record of some.
+CREATE OR REPLACE FUNCTION leasehold.family_effects(p_task text) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (
+    SELECT jsonb_agg(jsonb_strip_nulls(to_jsonb(e)) ORDER BY e.task_id, e.operation_id) FROM (
+      SELECT f.task_id COLLATE "C", o.operation_id, o.tool_name AS tool, o.status
+      FROM family_runs(p_task) f CROSS JOIN LATERAL (
+        SELECT x.operation_id, x.tool_name, x.status, x.capabilities FROM all_operations x WHERE x.run_id = f.run_id
+        UNION ALL SELECT NULL, NULL, NULL, NULL WHERE f.status IN ('pending','running')
+          OR (SELECT t.active_run_id = f.run_id AND (t.effects_purged OR lost_in_failover(f.run_id) OR has_lost_effects(f.run_id))
+              FROM agent_tasks t WHERE t.task_id = f.task_id) OFFSET 0) o
+      WHERE o.operation_id IS NULL OR may_have_effect(o.operation_id, o.status, o.capabilities)
+      ORDER BY 1, 2 LIMIT 100) e);
+END $$;

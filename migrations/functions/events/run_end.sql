@@ -1,0 +1,47 @@
+-- What the end of a run starts elsewhere.
+
+-- Every end of a run deletes its lease, so this trigger sees them all. It refuses the lease of a live
+-- run, and fills the outboxes of child.sql and order/concurrency.sql. An 'ended' update with an
+-- ended_run_id announces the end of that compensation run in the child's family.
+CREATE OR REPLACE FUNCTION leasehold.on_lease_end() RETURNS trigger
+LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  -- Most runs succeed, and have neither a parent nor a slot.
+  IF NOT EXISTS (
+    SELECT FROM gone g
+    WHERE (SELECT r.status = 'succeeded' AND NOT starts_with(r.task_id, 'child/') AND NOT starts_with(r.task_id, 'compensate/')
+           FROM agent_runs r WHERE r.run_id = g.run_id) IS NOT TRUE
+       OR EXISTS (SELECT FROM run_slots s WHERE s.run_id = g.run_id OFFSET 0)) THEN
+    RETURN NULL;
+  END IF;
+  IF EXISTS (SELECT FROM gone g
+             WHERE (SELECT r.status FROM agent_runs r WHERE r.run_id = g.run_id OFFSET 0) IN ('pending','running')) THEN
+    PERFORM refuse(TG_OP, TG_TABLE_NAME, 'the lease of a live run cannot be deleted');
+  END IF;
+  INSERT INTO child_updates (task_id, kind, ended_run_id)
+  SELECT u.* FROM gone g
+  CROSS JOIN LATERAL (SELECT x.task_id, x.status FROM agent_runs x WHERE x.run_id = g.run_id OFFSET 0) r
+  CROSS JOIN LATERAL (
+    SELECT c.task_id, 'ended', NULL::uuid FROM child_tasks c WHERE starts_with(r.task_id, 'child/') AND c.task_id = r.task_id
+    UNION ALL
+    -- A child whose end has not been relayed may have succeeded since compensate_runs read it (late_child.sql).
+    SELECT c.task_id, 'cancel', g.run_id FROM child_tasks c
+    WHERE r.status <> 'succeeded' AND c.parent_run_id = ANY (ARRAY(SELECT a.run_id FROM run_ancestry(g.run_id) a))
+      AND CASE WHEN task_is_live(c.task_id) THEN true
+               WHEN c.task_id IN (SELECT x.task_id FROM child_updates x WHERE x.kind = 'ended') THEN has_inherited_undos(c.task_id) END
+    UNION ALL
+    SELECT e.child, 'ended', g.run_id FROM parent_edges(run_task((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id))) e
+    WHERE starts_with(r.task_id, 'compensate/') AND r.status = 'succeeded'
+    OFFSET 0) u;
+  INSERT INTO stopped_compensations (run_id, stopped_at)
+  SELECT t.compensates, r.finished_at FROM gone g
+  CROSS JOIN LATERAL (SELECT x.task_id, x.status, x.finished_at FROM agent_runs x WHERE x.run_id = g.run_id OFFSET 0) r
+  CROSS JOIN LATERAL (SELECT x.compensates FROM agent_tasks x WHERE x.task_id = r.task_id OFFSET 0) t
+  WHERE r.status <> 'succeeded' AND t.compensates IS NOT NULL ON CONFLICT DO NOTHING;
+  INSERT INTO slot_updates (run_id, ended, concurrency_key, due_at)
+  SELECT g.run_id, true, s.concurrency_key, now()
+  FROM gone g CROSS JOIN LATERAL (SELECT x.concurrency_key FROM run_slots x WHERE x.run_id = g.run_id OFFSET 0) s;
+  RETURN NULL;
+END $$;
+CREATE OR REPLACE TRIGGER worker_leases_end AFTER DELETE ON leasehold.worker_leases REFERENCING OLD TABLE AS gone
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.on_lease_end();

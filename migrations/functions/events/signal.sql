@@ -1,0 +1,98 @@
+-- Signals. A sender locks the run's row, as a park does. The park therefore either sees the signal,
+-- or has committed the wait that the sender ends.
+
+CREATE OR REPLACE FUNCTION leasehold.signal_digest(p_data jsonb) RETURNS bytea
+LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_data::pg_catalog.text, 'UTF8')) $$;
+
+-- A submitter may not answer questions. A question's name is known only to the workflow's code, so the
+-- signal is stored with from_submitter, and the worker refuses such an answer.
+--
+-- sender_label is the sender as it is displayed. Released workers know a submitter only by this suffix.
+CREATE OR REPLACE FUNCTION leasehold.sender_label(p_actor text, p_submitter boolean) RETURNS text
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT p_actor || CASE WHEN p_submitter THEN ' (submitter)' ELSE '' END $$;
+
+-- released_sender interprets a sender that a released program passes, or that was stored without from_submitter.
+CREATE OR REPLACE FUNCTION leasehold.released_sender(p_label text, OUT actor text, OUT from_submitter boolean)
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT n.actor, (n.actor <> p_label) IS TRUE FROM regexp_replace(p_label, ' [(]submitter[)]$', '') AS n(actor) $$;
+
+-- keys_are_freed reports whether a fresh retry has come after an archived run. The retry clears the keys
+-- in run_events, but cannot change the archive.
+CREATE OR REPLACE FUNCTION leasehold.keys_are_freed(p_task text, p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ((SELECT r.created_at FROM archived_runs r WHERE r.run_id = p_run) < (SELECT t.keys_freed_at FROM agent_tasks t WHERE t.task_id = p_task)) IS TRUE;
+END $$;
+
+-- repeats_signal reports whether the signal that has used up a key for run p_run had the data p_data.
+-- It is null if the key is free. A signal that an earlier run never received does not use up its key.
+CREATE OR REPLACE FUNCTION leasehold.repeats_signal(p_task text, p_run uuid, p_name text, p_key text, p_data jsonb) RETURNS boolean
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT e.data = p_data
+          FROM (SELECT x.run_id, x.name, x.data, x.received FROM run_events x WHERE x.task_id = p_task AND x.key = p_key
+                UNION ALL
+                SELECT x.run_id, x.name, x.data, x.received FROM archived_run_events x
+                WHERE x.task_id = p_task AND x.key = p_key AND NOT keys_are_freed(p_task, x.run_id) OFFSET 0) e
+          WHERE e.name = p_name AND (e.run_id = p_run OR e.received)
+          UNION ALL
+          SELECT k.data_digest = signal_digest(p_data) FROM purged_signal_keys k WHERE k.task_id = p_task AND k.key = p_key AND k.name = p_name
+          LIMIT 1);
+END $$;
+
+-- send_signal_v2 adds a signal to the mailbox of run p_run, or of the active run of task p_task. With
+-- p_question, the run must be waiting for the answer to that step.
+-- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | older_worker | full.
+CREATE OR REPLACE FUNCTION leasehold.send_signal_v2(
+  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_id     uuid;
+  v_active uuid;
+  v_run    record;
+  v_same   boolean;
+BEGIN
+  IF (p_name ~ '^[A-Za-z0-9._:-]+$' AND octet_length(p_name) <= 128) IS NOT TRUE OR p_data IS NULL THEN
+    RAISE EXCEPTION 'a signal needs a valid name and data' USING ERRCODE = 'LH003';
+  END IF;
+  -- The task may continue as a new run while we wait for the lock.
+  LOOP
+    v_active := coalesce(p_run, (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_task));
+    EXIT WHEN v_active IS NOT DISTINCT FROM v_id;
+    v_id := v_active;
+    PERFORM FROM agent_runs r WHERE r.run_id = v_id FOR NO KEY UPDATE;
+  END LOOP;
+  PERFORM enter_gate(false);
+  SELECT r.task_id, r.finished_at INTO v_run FROM agent_runs r WHERE r.run_id = v_id;
+  -- Signals that applications have committed come first.
+  PERFORM drain_pending_signals(v_id, v_run.task_id);
+  v_same := repeats_signal(CASE WHEN p_run IS NULL THEN p_task ELSE v_run.task_id END, v_id, p_name, p_key, p_data);
+
+  run_id := v_id;
+  outcome := CASE
+    WHEN v_same THEN 'duplicate'
+    WHEN NOT v_same THEN 'key_conflict'
+    WHEN v_run.finished_at IS NOT NULL OR EXISTS (SELECT FROM archived_runs a WHERE a.run_id = v_id) THEN 'terminal'
+    WHEN v_run.task_id IS NULL THEN CASE WHEN p_run IS NULL AND v_id IS NOT NULL THEN 'terminal' ELSE 'missing' END  -- purged
+    WHEN p_question IS NOT NULL AND NOT EXISTS (
+      SELECT FROM run_waits w
+      WHERE w.run_id = v_id AND w.questions @> jsonb_build_array(jsonb_build_object('step_id', p_question, 'signal', p_name)))
+      THEN 'not_asked'
+    WHEN holder_would_drop(v_id, p_name, p_data) THEN 'older_worker'
+    WHEN (SELECT count(*) FROM run_events e WHERE e.run_id = v_id AND e.name = p_name AND NOT e.received) >= 10000 THEN 'full'
+    ELSE 'ok' END;
+  IF outcome = 'ok' THEN
+    INSERT INTO run_events (run_id, task_id, name, key, data, sender, from_submitter, to_task, created_at)
+    VALUES (v_id, v_run.task_id, p_name, p_key, p_data, sender_label(p_actor, p_submitter), p_submitter, p_run IS NULL, clock_timestamp());
+    PERFORM wake_runs(ARRAY[v_id], ARRAY[p_name]);
+    PERFORM raise_interrupt(v_id) WHERE is_interrupt(v_id, p_name, p_data);
+    PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
+  END IF;
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal_v2 TO leasehold_operator;

@@ -1,0 +1,289 @@
+-- Calls of the MCP endpoint. These functions only read, each in one snapshot.
+--
+-- A call is a task with a one-step plan, and its id is 'mcp-call/' HASH '/' NUMBER. HASH stands for the
+-- intent, and NUMBER counts its calls. Two callers that both see call N end without an effect therefore
+-- create the same task N + 1, also before any operation exists. The guard of repeats/once_within.sql remains the last
+-- defence. An operation of any other task counts as a call whose id is the operation's.
+
+-- turn_receipt returns null unless the turn has succeeded. It covers the time of that, so it cannot be
+-- computed from a call's id, nor before the success.
+CREATE OR REPLACE FUNCTION leasehold.turn_receipt(p leasehold.operation_intents) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN 'r' || p.turn || '-' || left(encode(sha256(convert_to(
+    p.operation_id || ' ' || (extract(epoch FROM turn_succeeded_at(p)) * 1000000)::bigint, 'UTF8')), 'hex'), 24);
+END $$;
+
+-- times_done counts the effects of p's intent that are inside their window, among its last 1,000 turns.
+CREATE OR REPLACE FUNCTION leasehold.times_done(p leasehold.operation_intents) RETURNS integer
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_turn  operation_intents;
+  v_until timestamptz;
+  v_count integer := 0;
+BEGIN
+  FOR v_turn IN
+    SELECT * FROM operation_intents h
+    WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent AND h.turn IS NOT NULL
+    ORDER BY h.turn DESC LIMIT 1000
+  LOOP
+    CONTINUE WHEN v_turn.succeeded_at IS NOT NULL AND turn_is_recorded(v_turn);
+    v_until := CASE WHEN v_turn.succeeded_at IS NOT NULL THEN v_turn.expires_at ELSE (
+      SELECT o.updated_at + capability_ms(o.capabilities, 'once_within_ms') FROM find_operation(v_turn.operation_id) o
+      WHERE o.status = 'succeeded' AND effect_state(o, v_turn.compensable) <> 'undone') END;
+    EXIT WHEN v_until <= now();
+    v_count := v_count + (v_until IS NOT NULL)::integer;
+  END LOOP;
+  RETURN v_count;
+END $$;
+
+-- call_status says what a caller is told. p_op is null until a worker has registered the operation.
+-- p_run_status, p_run and p_expired describe the call's newest run, and are null for another task's operation.
+CREATE OR REPLACE FUNCTION leasehold.call_status(
+  p_op leasehold.tool_operations, p_compensable boolean, p_run uuid, p_run_status text, p_expired boolean
+) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    WHEN p_op.settled_at IS NOT NULL THEN 'undone'
+    WHEN p_op.status = 'succeeded' THEN
+      CASE effect_state(p_op, p_compensable) WHEN 'undone' THEN 'undone' WHEN 'being_undone' THEN 'pending' ELSE 'succeeded' END
+    WHEN p_op.hold = 'failover' THEN 'unknown'
+    WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
+    WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
+    WHEN p_op.status = 'unknown' AND NOT none_executed(p_op.operation_id) THEN 'unknown'
+    -- Every attempt was refused. After the run's end, it can still be sent if a reconciler holds it, or its tool or an operator wants that.
+    WHEN p_op.status = 'unknown' AND (coalesce(p_run_status, 'running') IN ('pending','running') OR p_op.reconcile_until > now()
+                                      OR outlives_run(p_op)) THEN 'pending'
+    -- The run has yet to register its operation. If there is an earlier one, an operator has retried the task.
+    WHEN p_run_status IN ('pending','running') AND p_op.run_id IS DISTINCT FROM p_run THEN 'pending'
+    -- The run ended before it registered its operation, but the lost history may have sent the call.
+    WHEN p_op.operation_id IS NULL AND (lost_in_failover(p_run) OR has_lost_effects(p_run)) THEN 'unknown'
+    WHEN was_denied(p_op.operation_id) THEN 'denied'
+    WHEN p_op.status = 'failed_final' AND NOT none_executed(p_op.operation_id) THEN 'failed'
+    WHEN p_expired THEN 'expired'
+    WHEN p_run_status = 'cancelled' OR (p_run IS NULL AND p_op.status = 'cancelled') THEN 'cancelled'
+    ELSE 'failed' END;
+END $$;
+
+-- call_of returns the id of the call that an operation belongs to.
+CREATE OR REPLACE FUNCTION leasehold.call_of(p_operation text) RETURNS text
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (SELECT CASE WHEN starts_with(t.id, 'mcp-call/') THEN t.id ELSE p_operation END
+          FROM run_task(split_part(p_operation, '/', 2)::uuid) AS t(id));
+END $$;
+
+-- is_conflict reports whether a caller gets a conflict instead of the earlier call. p_request is the result of
+-- compare_requests. 'unknown' is no conflict after a purge, or a retry of the same request would be refused.
+CREATE OR REPLACE FUNCTION leasehold.is_conflict(p_request text, p_purged boolean) RETURNS boolean
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN p_request = 'different' OR (p_request = 'unknown' AND NOT p_purged);
+END $$;
+
+-- with_comparison adds to a call of read_call how a request compares with it.
+CREATE OR REPLACE FUNCTION leasehold.with_comparison(p_call jsonb, p_digest text, p_body jsonb) RETURNS jsonb
+LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT p_call || jsonb_build_object('request', c.request, 'conflict', is_conflict(c.request, p_call -> 'digests' = '[]'))
+  FROM (SELECT CASE WHEN p_call -> 'digests' ? p_digest THEN 'same' WHEN NOT p_call ? 'operation_id' THEN 'different'
+                    ELSE compare_with(p_call ->> 'operation_id', p_digest, p_body) END OFFSET 0) c(request)
+$$;
+
+-- call_state returns the state of a call as the members of dbquery.CallView, or null if there is none.
+CREATE OR REPLACE FUNCTION leasehold.call_state(p_call text) RETURNS jsonb
+LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_run    record;
+  v_op     tool_operations;
+  v_turn   operation_intents;
+  v_id     text := p_call;
+  v_status text;
+  v_request text;  -- how the call's own operation compares with the holder, if the ledger has stopped it as a repeat
+BEGIN
+  SELECT r.run_id, r.tenant_id, r.status, r.input #>> '{steps,0,tool}' AS tool, r.input #>> '{steps,0,follows}' AS follows,
+         r.input ->> 'digest' AS digest, r.failure ->> 'reason' = 'deadline_exceeded' AS expired
+  INTO v_run FROM agent_tasks t, LATERAL (
+    SELECT x.run_id, x.tenant_id, x.status, x.input, x.failure FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
+  WHERE t.task_id = p_call AND starts_with(p_call, 'mcp-call/') AND t.workflow = 'plan';
+  IF FOUND THEN
+    -- A retried task has several operations. One without an effect must not hide one that has or may have it.
+    v_id := (SELECT o.operation_id FROM task_runs(p_call) r, LATERAL (
+               SELECT x.operation_id, x.status, x.created_at FROM all_operations x WHERE x.run_id = r.run_id OFFSET 0) o
+             ORDER BY o.status IN ('failed_final','cancelled'), o.created_at DESC LIMIT 1);
+    IF v_id IS NULL AND v_run.status IN ('failed','cancelled') THEN
+      v_id := (SELECT max(lost_turn_id(e.operation_id, e.intent)) FROM lost_effects e
+               WHERE e.lineage = lineage_of(v_run.run_id) AND e.root_task = p_call);
+    END IF;
+  END IF;
+  -- Another task can register the intent between this call's creation and its own registration.
+  SELECT * INTO v_turn FROM operation_intents i WHERE i.operation_id = v_id;
+  IF v_turn.repeats IS NOT NULL THEN
+    v_request := (SELECT compare_with(v_turn.repeats, o.request_digest, o.request_body) FROM find_operation(v_id) o);
+  END IF;
+  v_id := coalesce(v_turn.repeats, v_id);
+  LOOP
+    SELECT * INTO v_op FROM find_operation(v_id);
+    EXIT WHEN v_op.amended_version IS NULL;
+    v_id := regexp_replace(v_id, '[0-9]+$', v_op.amended_version::text);
+  END LOOP;
+  SELECT * INTO v_turn FROM operation_intents i WHERE i.operation_id = v_id;
+  IF v_run.run_id IS NULL AND v_turn.succeeded_at IS NULL AND (v_turn.operation_id IS NULL OR v_op.operation_id IS NULL) THEN
+    RETURN NULL;
+  END IF;
+
+  v_status := CASE WHEN is_conflict(v_request, v_op.operation_id IS NULL) THEN 'conflict'
+                   WHEN v_op.operation_id IS NULL AND (v_request IS NOT NULL OR v_turn.succeeded_at IS NOT NULL) THEN 'succeeded'
+                   ELSE call_status(v_op, v_turn.compensable, v_run.run_id, v_run.status, v_run.expired) END;
+  RETURN jsonb_strip_nulls(jsonb_build_object(
+    'call', CASE WHEN v_status = 'conflict' THEN call_of(v_id) ELSE p_call END, 'status', v_status,
+    'run_id', v_run.run_id, 'operation_id', v_id, 'stopped', v_request IS NOT NULL,
+    'tenant', coalesce(v_run.tenant_id, v_turn.tenant_id), 'tool', coalesce(v_run.tool, v_turn.tool_name),
+    'unsent', v_run.status IN ('pending','running') AND v_status IN ('pending','awaiting_approval') AND (
+      coalesce(v_op.status, 'prepared') = 'prepared' OR (v_op.status = 'unknown' AND NOT outlives_run(v_op))),
+    'request', v_request, 'changed_by', CASE WHEN v_status = 'succeeded' THEN call_of(later_call(v_id, 'infinity')) END,
+    'receipt', CASE WHEN v_status = 'succeeded' THEN turn_receipt(v_turn) END,
+    'times_done', greatest((v_status = 'succeeded')::integer, (
+      SELECT times_done(i) FROM operation_intents i WHERE i.operation_id = coalesce(v_turn.operation_id, v_run.follows))),
+    'reason', CASE
+      WHEN v_status = 'pending' AND v_op.status = 'succeeded' THEN 'its effect is being undone'
+      -- The reason of another task's operation may quote a value that only its family's mask would hide.
+      WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
+        THEN nullif(coalesce(operator_reason(v_id), rejection_reason(v_id)), '') END,
+    'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
+    -- The rest is for find_call_v2.
+    'intent', v_turn.intent, 'is_repeat', v_run.follows IS NOT NULL, 'updated_at', v_op.updated_at,
+    'refused_at', CASE WHEN v_status = 'denied' THEN v_op.updated_at ELSE v_op.settled_at END));
+END $$;
+
+-- read_call returns the call that answers the caller of p_call. A call is created only after those before it have
+-- ended, but an operator can retry one of them. While that has or may get the effect that p_call asked for, the
+-- caller must not be told that there is none.
+CREATE OR REPLACE FUNCTION leasehold.read_call(p_call text) RETURNS jsonb
+LANGUAGE plpgsql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_own jsonb := call_state(p_call);
+BEGIN
+  IF (v_own ->> 'status' IN ('failed','denied','cancelled','expired') AND p_call ~ '^mcp-call/[^/]+/[0-9]{9}$') IS NOT TRUE THEN
+    RETURN v_own;
+  END IF;
+  RETURN coalesce((
+    WITH revived AS MATERIALIZED (
+      SELECT t.task_id FROM (SELECT x.task_id, x.active_run_id, x.created_at FROM agent_tasks x
+                             WHERE x.task_id >= left(p_call, -9) || '000000001' AND x.task_id < p_call ORDER BY x.task_id DESC LIMIT 1000) t,
+        LATERAL (SELECT x.created_at, x.finished_at FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
+      WHERE r.created_at > t.created_at AND coalesce(r.finished_at, 'infinity') > (SELECT x.created_at FROM agent_tasks x WHERE x.task_id = p_call)
+    )
+    SELECT c FROM revived r, call_state(r.task_id) c
+    WHERE c ->> 'status' IN ('pending','awaiting_approval','unknown','succeeded') AND NOT (c -> 'stopped')::boolean
+      AND c -> 'digests' ? (v_own #>> '{digests,0}')
+      -- Ignore a success from before p_call was created. p_call is then a deliberate repeat, and asks for a new effect.
+      AND (c ->> 'status' <> 'succeeded' OR (c ->> 'updated_at')::timestamptz > (SELECT x.created_at FROM agent_tasks x WHERE x.task_id = p_call))
+    ORDER BY r.task_id DESC LIMIT 1), v_own);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.read_call TO leasehold_operator;
+
+-- find_call_v2 decides what a request of a tool with once_within leads to. It returns the existing call that
+-- answers it, or else the id of the task to create and the operation that this follows, and whether it needs
+-- approval. All are null for a receipt that is not one of this intent's.
+CREATE OR REPLACE FUNCTION leasehold.find_call_v2(
+  p_tenant text, p_tool text, p_capabilities jsonb, p_body jsonb, p_digest text, p_receipt text,
+  OUT existing jsonb, OUT next_task text, OUT follows text, OUT approval boolean
+)
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_key      operation_intents;
+  v_followed operation_intents;
+  v_holder   record;
+  v_prefix   text;
+  v_task     text;
+  v_own      jsonb;  -- the newest call with this prefix
+  v_held     jsonb;  -- the call of the holder
+  v_last     jsonb;  -- the call of the newest turn
+  v_sets     boolean := sets_state(p_tool, p_capabilities);
+  -- Read the repeat setting from the rules in force, because the caller's may be less strict.
+  v_repeat   text := (SELECT r.rules ->> 'repeat' FROM rules_of(p_tool) r WHERE p_receipt <> '');
+BEGIN
+  p_capabilities := (bound_capabilities(p_capabilities, required_of(p_tool), p_body, true)).capabilities;
+  p_tool := coalesce(p_capabilities ->> 'formerly', p_tool);
+  v_key.tenant_id := p_tenant;
+  v_key.tool_name := p_tool;
+  v_key.intent := coalesce(value_at_pointer(p_capabilities ->> 'intent_key', p_body), p_digest);
+  IF p_receipt <> '' THEN
+    SELECT * INTO v_followed FROM operation_intents h
+    WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent
+      AND h.turn = substring(p_receipt FROM '^r([0-9]{1,9})-')::integer;
+    IF turn_receipt(v_followed) IS DISTINCT FROM p_receipt OR v_repeat = 'never' THEN
+      RETURN;
+    END IF;
+    existing := (SELECT with_comparison(read_call(call_of(s.operation_id)), p_digest, p_body) FROM (
+      SELECT h.operation_id FROM operation_intents h
+      WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent AND h.turn > v_followed.turn
+        AND turn_succeeded_at(h) IS NOT NULL
+      ORDER BY h.turn LIMIT 1) s);
+    IF existing IS NOT NULL THEN
+      RETURN;
+    END IF;
+  END IF;
+
+  v_prefix := 'mcp-call/' || left(encode(sha256(convert_to(p_tenant || ' ' || p_tool || ' ' || v_key.intent, 'UTF8')), 'hex'), 32) || '/';
+  SELECT t.task_id INTO v_task FROM agent_tasks t
+  WHERE t.task_id BETWEEN v_prefix || '000000001' AND v_prefix || '999999999' AND t.task_id ~ '/[0-9]{9}$' ORDER BY t.task_id DESC LIMIT 1;
+  v_own := read_call(v_task);
+  -- An amendment can give a call another intent. It then answers only a retry of its own request.
+  IF v_own ->> 'intent' <> v_key.intent AND NOT v_own -> 'digests' ? p_digest THEN
+    v_own := NULL;
+  END IF;
+  SELECT * INTO v_holder FROM intent_holder(v_key, p_capabilities, now());
+  v_held := read_call(call_of(v_holder.operation_id));
+  v_last := read_call(call_of((
+    SELECT h.operation_id FROM operation_intents h
+    WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent AND h.turn IS NOT NULL ORDER BY h.turn DESC LIMIT 1)));
+
+  existing := CASE
+    WHEN v_own ->> 'status' IN ('pending','awaiting_approval','unknown') THEN v_own
+    -- The ledger does not hold this intent for it, after an amendment or from a worker without once_within.
+    WHEN v_own ->> 'status' = 'succeeded' AND v_own ->> 'intent' IS DISTINCT FROM v_key.intent
+      AND (v_own ->> 'updated_at')::timestamptz + capability_ms(p_capabilities, 'once_within_ms') > now() THEN v_own
+    -- A withdrawn call holds its intent until a reconciler has closed it. The new call waits for that.
+    WHEN v_holder.state <> 'done' AND v_held ->> 'status' NOT IN ('cancelled','expired') THEN v_held
+    WHEN v_holder.state = 'done' AND NOT v_holder.repeat_allowed AND v_holder.operation_id IS DISTINCT FROM v_followed.operation_id
+      AND NOT (v_sets AND v_held ? 'changed_by') THEN v_held END;
+  existing := with_comparison(existing, p_digest, p_body);
+  IF existing IS NULL THEN
+    -- An operator's refusal stands for an hour. That of a repeat does not outrank an allowance for one.
+    existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
+                 WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
+                   AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);
+    -- After a refusal, a different request with the same intent needs approval, even if a withdrawn call came in between.
+    v_key.created_at := now() - interval '1 hour';
+    IF existing ->> 'request' <> 'same' OR (existing IS NULL AND v_holder.state IS NULL AND waited_for_denial(v_key)) THEN
+      existing := NULL;
+      approval := true;
+    END IF;
+  END IF;
+  IF existing IS NULL THEN
+    next_task := v_prefix || lpad((coalesce(right(v_task, 9)::integer, 0) + 1)::text, 9, '0');
+    follows := v_followed.operation_id;
+    -- A purged call that succeeded, but had no effect under this intent, was amended to another intent.
+    -- This request may be the one that the operator replaced, and nothing is left to compare it with.
+    approval := (approval OR v_repeat = 'approve') IS TRUE OR EXISTS (
+      SELECT FROM (SELECT x.active_run_id, x.purged_status FROM agent_tasks x
+                   WHERE x.task_id BETWEEN v_prefix || '000000001' AND v_task ORDER BY x.task_id DESC LIMIT 1000) t
+      WHERE t.purged_status = 'succeeded' AND (
+        SELECT bool_and(i.succeeded_at IS NULL OR i.intent <> v_key.intent) FILTER (WHERE i.expires_at > now()) FROM operation_intents i
+        WHERE i.operation_id > p_tenant || '/' || t.active_run_id || '/' AND i.operation_id < p_tenant || '/' || t.active_run_id || '0'));
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.find_call_v2 TO leasehold_operator;
+
+-- operator_reason returns the reason of the operator who has denied or decided an operation, or null.
+CREATE OR REPLACE FUNCTION leasehold.operator_reason(p_id text) RETURNS text
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT CASE WHEN j.kind IN ('cancel','decide') AND j.evidence ? 'actor' THEN j.evidence ->> 'reason' END
+  FROM tool_operations o JOIN operation_journal j ON j.operation_id = p_id AND j.revision = o.revision AND j.entry = 0
+  WHERE o.operation_id = p_id
+$$;

@@ -1,0 +1,162 @@
+-- fleet.tenant_rate: a token bucket for each tenant of a tool. Callers hold the tool's lock (tool_limit.sql).
+--
+-- A claim picks its calls as usual, and then keeps those whose tenant has a token. So the fast path, the turns and the
+-- probes need no check of their own.
+--
+-- If the other calls stayed in their lanes, every claim would visit every throttled tenant. So they move to throttled
+-- lanes, which claims do not search, and move back as their tenant gets tokens. They keep their place in the queue. Any
+-- other update of a call moves it back too (tool_operations_transition). Moving affects order and cost, never the rate.
+
+-- throttled_calls returns a tenant's throttled calls of a tool. It is inlined.
+CREATE OR REPLACE FUNCTION leasehold.throttled_calls(p_tool text, p_tenant text) RETURNS SETOF leasehold.tool_operations
+LANGUAGE sql STABLE AS $$
+  SELECT * FROM leasehold.tool_operations o
+  WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool
+    AND o.lane > leasehold.throttled_lane(p_tenant, '') AND o.lane < leasehold.throttled_lane(p_tenant, 'g')
+$$;
+
+-- tenant_bucket returns a tenant's bucket, refilled until now.
+CREATE OR REPLACE FUNCTION leasehold.tenant_bucket(p_tool text, p_tenant text, p_rate double precision, p_burst integer)
+RETURNS leasehold.tenant_usage
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off SET enable_sort = off AS $$
+DECLARE
+  v_at timestamptz := clock_timestamp();
+  v    tenant_usage;
+BEGIN
+  SELECT * INTO v FROM tenant_usage u WHERE u.tool_name = p_tool AND u.tenant_id = p_tenant;
+  RETURN ROW(p_tool, p_tenant, refilled_tokens(v.tokens, v_at - v.counted_at, p_rate, p_burst), v_at,
+             -- A bucket that was counted in the future shows that the clock was set back.
+             CASE WHEN v_at BETWEEN v.counted_at AND v.reserved_until THEN v.reserved_until END,
+             coalesce(v.due_at, v_at + interval '1 minute'))::tenant_usage;
+END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.save_tenant_bucket(p leasehold.tenant_usage) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  INSERT INTO tenant_usage VALUES (p.*) ON CONFLICT (tool_name, tenant_id)
+  DO UPDATE SET tokens = p.tokens, counted_at = p.counted_at, reserved_until = p.reserved_until, due_at = p.due_at;
+END $$;
+
+-- tenant_room returns how many of a tenant's calls a claim may start.
+CREATE OR REPLACE FUNCTION leasehold.tenant_room(p leasehold.tenant_usage) RETURNS integer
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT greatest(floor(p.tokens)::integer - (p.reserved_until IS NOT NULL)::integer, 0) $$;
+
+-- tenant_due_at returns when the tenant gets its next token. If it has one already, its calls wait for something
+-- else, such as a resource, and are checked at least once a second.
+CREATE OR REPLACE FUNCTION leasehold.tenant_due_at(p leasehold.tenant_usage, p_rate double precision) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT p.counted_at + interval '1 second' * CASE WHEN p.tokens < 1 THEN (1 - p.tokens) / p_rate ELSE least(1 / p_rate, 1) END $$;
+
+-- spend_tenant_tokens returns the calls of a batch whose tenants have tokens, and spends those. It throttles the waiting
+-- calls of a tenant that has none left, but only 200 in all, so that a large backlog does not hold up the claim.
+CREATE OR REPLACE FUNCTION leasehold.spend_tenant_tokens(p_tool text, p_batch leasehold.claim_batch, p_rate double precision, p_burst integer)
+RETURNS leasehold.claim_batch
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
+DECLARE
+  v_kept   text[] := '{}';
+  v_budget integer := 200;
+  v_moved  integer;
+  v_taken  integer;
+  v_bucket tenant_usage;
+  v        record;
+BEGIN
+  FOR v IN
+    SELECT split_part(b.id, '/', 1) AS tenant, o.lane, array_agg(b.id ORDER BY b.n) AS ids
+    FROM unnest(p_batch.ids) WITH ORDINALITY AS b(id, n),
+      LATERAL (SELECT x.lane FROM tool_operations x WHERE x.operation_id = b.id OFFSET 0) o
+    GROUP BY 1, 2 ORDER BY min(b.n)  -- a tenant's urgent calls get its tokens first
+  LOOP
+    v_bucket := tenant_bucket(p_tool, v.tenant, p_rate, p_burst);
+    v_taken := least(cardinality(v.ids), tenant_room(v_bucket));
+    v_kept := v_kept || v.ids[1:v_taken];
+    v_bucket.tokens := v_bucket.tokens - v_taken;
+    IF tenant_room(v_bucket) = 0 THEN
+      UPDATE tool_operations o SET lane = throttled_lane(v.tenant, o.lane) WHERE o.operation_id = ANY (ARRAY(
+        SELECT x.operation_id FROM tool_operations x
+        WHERE x.status = 'prepared' AND x.hold IS NULL AND x.tool_name = p_tool AND x.lane = v.lane
+          AND (x.approved_until IS NULL OR x.approved_until > now()) AND x.operation_id <> ALL (v_kept)
+          AND split_part(x.operation_id, '/', 1) = v.tenant  -- calls from before there were lanes share one
+        ORDER BY x.updated_at LIMIT v_budget FOR NO KEY UPDATE SKIP LOCKED));
+      GET DIAGNOSTICS v_moved = ROW_COUNT;
+      v_budget := v_budget - v_moved;
+      v_bucket.due_at := tenant_due_at(v_bucket, p_rate);
+    END IF;
+    PERFORM save_tenant_bucket(v_bucket);
+  END LOOP;
+  -- A probe that got no token keeps its turn. This claim has locked its row already (suspect_turn).
+  IF cardinality(v_kept) < cardinality(p_batch.ids) THEN
+    UPDATE tenant_pauses s
+    SET probe_id = NULL, turn_at = '-infinity', newest_turns = CASE s.newest_turns WHEN 0 THEN 3 ELSE s.newest_turns - 1 END
+    WHERE s.tool_name = p_tool AND s.tenant_id = ANY (ARRAY(SELECT split_part(unnest(p_batch.ids), '/', 1)) || ''::text)
+      AND s.turn_at = now() AND s.probe_id = ANY (p_batch.ids) AND s.probe_id <> ALL (v_kept);
+  END IF;
+  SELECT coalesce(array_agg(b.id), '{}'), array_agg(b.lane), array_agg(b.head) INTO p_batch.ids, p_batch.lanes, p_batch.heads
+  FROM unnest(p_batch.ids, p_batch.lanes, p_batch.heads) AS b(id, lane, head) WHERE b.id = ANY (v_kept);
+  RETURN p_batch;
+END $$;
+
+-- unthrottle_calls moves the next p_limit throttled calls of a tenant back to their lanes, and returns how many it has moved.
+CREATE OR REPLACE FUNCTION leasehold.unthrottle_calls(p_tool text, p_tenant text, p_limit integer) RETURNS integer
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
+DECLARE
+  v_ids text[] := ARRAY(
+    SELECT o.operation_id FROM throttled_calls(p_tool, p_tenant) o
+    -- A call that waits for its resource could not use the token, and would hold up the calls behind it.
+    WHERE o.resource_key IS NULL OR (
+      NOT EXISTS (SELECT FROM tool_operations b
+                  WHERE b.tool_name = p_tool AND b.resource_key = o.resource_key AND b.status IN ('dispatching','unknown') OFFSET 0)
+      AND (next_on_resource(p_tool, o.resource_key)).id = o.operation_id) OR o.approved_until <= now()
+    ORDER BY o.lane, o.updated_at LIMIT p_limit);
+BEGIN
+  -- While the oldest calls may be bad requests, the newest one probes the tool (suspect.sql).
+  IF p_limit > 0 AND EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id IN ('', p_tenant) AND s.tool_name = p_tool AND s.newest_turns IS NOT NULL) THEN
+    v_ids := v_ids || ARRAY(SELECT o.operation_id FROM throttled_calls(p_tool, p_tenant) o ORDER BY o.lane DESC, o.updated_at DESC LIMIT p_limit);
+  END IF;
+  UPDATE tool_operations o SET lane = usual_lane(o.lane) WHERE o.operation_id = ANY (ARRAY(
+    SELECT x.operation_id FROM tool_operations x WHERE x.operation_id = ANY (v_ids) AND is_throttled(x.lane) FOR NO KEY UPDATE SKIP LOCKED));
+  RETURN cardinality(v_ids);
+END $$;
+
+-- unthrottle_due_tenants moves back as many calls as the due tenants have tokens, up to 200. It takes the tool's lock only
+-- if a tenant is due, and does not wait for it. A p_rate of 0 means that the setting was removed, so all tenants are due.
+CREATE OR REPLACE FUNCTION leasehold.unthrottle_due_tenants(p_tool text, p_rate double precision, p_burst integer) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
+DECLARE
+  v_at     timestamptz := clock_timestamp();
+  -- A later due_at was computed from a lower rate, or before the clock was set back.
+  v_latest timestamptz := v_at + CASE WHEN p_rate > 0 THEN interval '61 seconds' + interval '1 second' / p_rate ELSE '0' END;
+  v_budget integer := 200;
+  v_tenant text;
+  v_bucket tenant_usage;
+BEGIN
+  FOREACH v_tenant IN ARRAY ARRAY(
+    (SELECT u.tenant_id FROM tenant_usage u WHERE u.tool_name = p_tool AND u.due_at <= v_at ORDER BY u.due_at LIMIT 100) UNION ALL
+    (SELECT u.tenant_id FROM tenant_usage u WHERE u.tool_name = p_tool AND u.due_at > v_latest ORDER BY u.due_at LIMIT 100))
+  LOOP
+    EXIT WHEN v_budget <= 0 OR NOT pg_try_advisory_xact_lock(fleet_lock_key(p_tool));
+    v_bucket := tenant_bucket(p_tool, v_tenant, p_rate, p_burst);
+    IF EXISTS (SELECT FROM throttled_calls(p_tool, v_tenant)) THEN
+      v_budget := v_budget - unthrottle_calls(p_tool, v_tenant, least(v_budget, CASE WHEN p_rate > 0 THEN tenant_room(v_bucket) END));
+      v_bucket.due_at := CASE WHEN p_rate > 0 THEN tenant_due_at(v_bucket, p_rate) ELSE v_at END;
+    ELSIF p_rate = 0 OR tenant_room(v_bucket) = p_burst THEN
+      DELETE FROM tenant_usage u WHERE u.tool_name = p_tool AND u.tenant_id = v_tenant;
+      CONTINUE;
+    ELSE
+      v_bucket.due_at := v_at + interval '1 minute';
+    END IF;
+    PERFORM save_tenant_bucket(v_bucket);
+  END LOOP;
+END $$;
+
+-- next_tenant_due_ms returns the time until a tenant of the tool is due, or null. A high rate is claimed in batches,
+-- but before a bucket overflows.
+CREATE OR REPLACE FUNCTION leasehold.next_tenant_due_ms(p_tool text, p_rate double precision, p_burst integer) RETURNS bigint
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
+BEGIN
+  RETURN (SELECT greatest(milliseconds(u.due_at - clock_timestamp()), least(10, p_burst * 500 / p_rate)) + 1
+          FROM tenant_usage u WHERE u.tool_name = p_tool ORDER BY u.due_at LIMIT 1);
+END $$;
+
+CREATE OR REPLACE TRIGGER tenant_usage_untruncated BEFORE TRUNCATE ON leasehold.tenant_usage
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');

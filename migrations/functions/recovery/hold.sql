@@ -1,0 +1,268 @@
+-- After a failover or restore that may have lost commits, a call may have been sent although the ledger has no record of
+-- it. Every such operation gets the hold 'failover' (core/hold.sql). The hold lasts until the call is found
+-- (audit.sql, lookup.sql), or an operator answers for it (question.sql) or releases it (release.sql).
+
+-- reported_by_tool returns, for each tool, the distinct values of p_member in the rule reports and in p_earlier.
+CREATE OR REPLACE FUNCTION leasehold.reported_by_tool(p_member text, p_earlier jsonb) RETURNS jsonb
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT jsonb_object_agg(s.tool, s.list) FROM (
+    SELECT c.tool, jsonb_agg(DISTINCT c.value) FROM (
+      SELECT r.subject, r.rules -> p_member FROM rule_reports r WHERE r.rules ? p_member
+      UNION ALL SELECT e.key, jsonb_array_elements(e.value) FROM jsonb_each(p_earlier) e) c(tool, value) GROUP BY 1) s(tool, list)
+$$;
+
+-- next_loss is the row of lost_history after an acknowledgement at p_at.
+CREATE OR REPLACE FUNCTION leasehold.next_loss(p_incarnation bigint, p_at timestamptz) RETURNS leasehold.lost_history
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false,
+    reported_by_tool('sender', l.senders), NULL::timestamptz, reported_by_tool('paths', l.paths),
+    p_at, (SELECT x.last_survivor FROM lost_history x), false, NULL::timestamptz, '{}'::text[], '{}'::text[]
+  -- Merge with an earlier loss if that is not released, or if a task that its release left out is still live.
+  FROM contract_beat b LEFT JOIN lost_history l ON NOT l.released OR EXISTS (SELECT FROM failover_tasks f WHERE task_is_live(f.task_id))
+$$;
+
+-- unfinished_operations lists the prepared operations, and the unknown ones that are due or need review.
+CREATE OR REPLACE FUNCTION leasehold.unfinished_operations() RETURNS text[]
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  -- Each branch matches a partial index.
+  SELECT ARRAY(
+    SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NOT NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL
+    UNION SELECT o.operation_id FROM tool_operations o WHERE o.status = 'unknown' AND o.attention IS NOT NULL)
+$$;
+
+-- hold_lost_history records a possible loss, and returns how many operations now wait. The gate is closed.
+CREATE OR REPLACE FUNCTION leasehold.hold_lost_history(p_incarnation bigint, p_at timestamptz) RETURNS bigint
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_loss lost_history := next_loss(p_incarnation, p_at);
+  v_open text[] := unfinished_operations();
+BEGIN
+  -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
+  UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
+  UPDATE operation_holds h SET shown = false, finding = NULL, answer = NULL WHERE h.reason = 'failover';
+  UPDATE operation_holds h SET due_at = p_at, failures = 0 WHERE h.reason = 'lookup';
+  UPDATE failover_tasks f SET left_out = '{}' WHERE f.left_out <> '{}';
+  DELETE FROM lost_history;
+  INSERT INTO lost_history SELECT (v_loss).*;
+  INSERT INTO failover_tasks AS f (task_id, incarnation, created_at)
+  SELECT r.task_id, p_incarnation, p_at FROM agent_runs r WHERE r.status IN ('pending','running')
+  UNION SELECT r.task_id, p_incarnation, p_at FROM tool_operations o JOIN agent_runs r USING (run_id) WHERE o.operation_id = ANY (v_open)
+  ON CONFLICT (task_id) DO UPDATE SET incarnation = p_incarnation, created_at = p_at;
+  PERFORM hold_possible_sends(v_open, p_at);
+  PERFORM require_lookups(v_open);
+  RETURN (SELECT count(*) FROM held_by_lost_history());
+END $$;
+
+-- failover_hold_start returns when the hold 'failover' of an operation starts, or null if it needs none.
+-- p_released says whether a release covers it.
+CREATE OR REPLACE FUNCTION leasehold.failover_hold_start(p leasehold.tool_operations, p_released boolean) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_loss lost_history := (SELECT l FROM lost_history l);
+BEGIN
+  RETURN CASE
+    WHEN p.capabilities @> '{"read_only":true}' OR (p.settled_at IS NOT NULL AND v_loss.released) THEN NULL
+    -- The cases with an effect that an audit has found come before p_released, because they apply after a release too.
+    WHEN (own_lost_effect(p)).operation_id IS NOT NULL THEN key_protects_until(p, v_loss)
+    WHEN turn_is_overtaken(p.operation_id) OR key_is_used(p) THEN '-infinity'
+    WHEN has_lost_effects(p.run_id) THEN CASE WHEN lost_only_other_steps(p) THEN key_protects_until(p, v_loss) ELSE '-infinity' END
+    WHEN p_released THEN NULL
+    -- A once_within call is held even in a new task, because a task that was lost entirely may have made the same
+    -- call.
+    WHEN lost_in_failover(p.run_id) OR (p.capabilities ? 'once_within_ms' AND NOT v_loss.released
+      AND NOT v_loss.cleared_tools && ARRAY[p.tool_name, tool_pattern(p.tool_name)]) THEN key_protects_until(p, v_loss)
+  END;
+END $$;
+
+-- lost_only_other_steps reports whether p has a fixed request, and all unaccounted effects of its family belong to other
+-- steps of p's run. The run will register those steps again. Any other effect, such as one of a retry, an undo or another
+-- version of p, could make p a repeat.
+CREATE OR REPLACE FUNCTION leasehold.lost_only_other_steps(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN has_fixed_request(p)
+     AND NOT EXISTS (SELECT FROM unaccounted_effects(p.run_id) e WHERE e.run_id <> p.run_id OR split_part(e.operation_id, '/', 3) = p.step_id);
+END $$;
+
+-- key_protects_until returns until when the tool would recognise p as the request of the lost history.
+-- That needs the same request under the same id: a Go workflow or a model may now choose another.
+CREATE OR REPLACE FUNCTION leasehold.key_protects_until(p leasehold.tool_operations, p_loss leasehold.lost_history) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_run record;
+BEGIN
+  SELECT r.workflow, r.created_at INTO v_run FROM agent_runs r WHERE r.run_id = p.run_id;
+  IF (CASE WHEN p.registered_incarnation < p_loss.incarnation THEN NOT p.capabilities ? 'once_within_ms' OR had_turn(p.operation_id)
+           ELSE v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p)
+                AND NOT p.capabilities ? 'once_within_ms' END) THEN
+    p.first_send_at := least(p.first_send_at, greatest(p_loss.since, v_run.created_at));
+    RETURN coalesce(resend_until(p), '-infinity');
+  END IF;
+  RETURN '-infinity';
+END $$;
+
+-- has_fixed_request reports whether the id of an operation determines its request in every history.
+-- That holds for compensations and for the steps of a surviving plan, unless one was amended.
+CREATE OR REPLACE FUNCTION leasehold.has_fixed_request(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM agent_tasks t, lost_history l
+                 WHERE t.task_id = run_task(p.run_id) AND (t.compensates IS NOT NULL OR (t.workflow = 'plan' AND t.created_at < l.acknowledged_at)))
+     AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p.run_id AND o.step_id = p.step_id AND o.amended_version = p.effect_version);
+END $$;
+
+-- lost_in_failover reports whether a run's task may have lost history.
+CREATE OR REPLACE FUNCTION leasehold.lost_in_failover(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM agent_runs r JOIN failover_tasks f USING (task_id) WHERE r.run_id = p_run);
+END $$;
+
+-- hold_possible_sends gives locked operations the hold that failover_hold_start asks for.
+CREATE OR REPLACE FUNCTION leasehold.hold_possible_sends(p_ids text[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_op    tool_operations;
+  v_start timestamptz;
+BEGIN
+  FOR v_op IN SELECT * FROM tool_operations o WHERE o.operation_id = ANY (p_ids) LOOP
+    CONTINUE WHEN v_op.status NOT IN ('prepared','unknown') OR 'failover' = ANY (holds_of(v_op.operation_id));
+    v_start := failover_hold_start(v_op, is_released(v_op.run_id, v_op.tool_name));
+    IF v_start > p_at THEN
+      PERFORM add_hold(v_op.operation_id, 'failover', v_start);
+    ELSIF v_start IS NOT NULL THEN
+      PERFORM add_hold(v_op.operation_id, 'failover');
+      IF awaits_resend(v_op) OR (v_op.settled_at IS NULL AND resend_authorized(v_op.operation_id, v_op.revision) IS NOT NULL) THEN
+        UPDATE tool_operations o SET next_attempt_at = NULL, attention = 'a failover may have lost the record of a resend'
+        WHERE o.operation_id = v_op.operation_id;
+      END IF;
+      INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+      VALUES (v_op.operation_id, v_op.revision, nextval('operation_evidence_seq'), 'hold', v_op.status,
+              jsonb_build_object('failover', (SELECT l.incarnation FROM lost_history l)), p_at);
+    END IF;
+  END LOOP;
+END $$;
+
+-- awaits_resend reports whether the last known attempt of an unknown operation was not executed.
+CREATE OR REPLACE FUNCTION leasehold.awaits_resend(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT p.status = 'unknown' AND p.settled_at IS NULL AND last_basis(p.operation_id) IN ('not_sent','not_executed') $$;
+
+-- This trigger sees every registration. Outside a recovery it makes four lookups for each statement, and
+-- one for each operation while any amendment is stored.
+CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGUAGE plpgsql AS $$
+DECLARE
+  v_released      boolean;
+  v_last_survivor pg_catalog.uuid;
+BEGIN
+  SELECT l.released, l.last_survivor INTO v_released, v_last_survivor FROM leasehold.lost_history l;
+  IF NOT v_released
+     OR EXISTS (SELECT FROM leasehold.failover_tasks)
+     OR (EXISTS (SELECT FROM leasehold.lost_effects) AND EXISTS (
+       SELECT FROM added a WHERE EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.lineage = leasehold.lineage_of(a.run_id) OFFSET 0))) THEN
+    PERFORM leasehold.record_own_effect(a.operation_id) FROM added a;
+    PERFORM leasehold.hold_possible_sends(ARRAY(SELECT a.operation_id FROM added a), clock_timestamp());
+  END IF;
+  IF v_last_survivor IS NOT NULL THEN
+    PERFORM leasehold.require_lookups(ARRAY[a.operation_id]) FROM added a WHERE a.run_id <= v_last_survivor;
+  END IF;
+  IF EXISTS (SELECT FROM leasehold.amended_steps) THEN
+    PERFORM leasehold.hold_outdated_request(a.operation_id) FROM added a WHERE EXISTS (
+      SELECT FROM leasehold.amended_steps s WHERE s.run_id BETWEEN leasehold.lineage_of(a.run_id) AND leasehold.lineage_of(a.run_id, 'f') OFFSET 0);
+  END IF;
+  RETURN NULL;
+END $$;
+CREATE OR REPLACE TRIGGER tool_operations_failover AFTER INSERT ON leasehold.tool_operations REFERENCING NEW TABLE AS added
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.hold_new_operations();
+
+-- held_by_lost_history lists the open operations whose hold 'failover' has started.
+CREATE OR REPLACE FUNCTION leasehold.held_by_lost_history()
+RETURNS TABLE (operation_id text, tool_name text, status text, created_at timestamptz)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT o.operation_id, o.tool_name, o.status, o.created_at FROM operation_holds h
+  CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = h.operation_id OFFSET 0) o
+  WHERE h.reason = 'failover' AND h.starts_at <= now() AND o.status IN ('prepared','unknown')
+  UNION SELECT o.operation_id, o.tool_name, o.status, o.created_at FROM tool_operations o WHERE o.status = 'prepared' AND o.hold = 'failover'
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.held_by_lost_history TO leasehold_operator, leasehold_auditor;
+
+-- presume_sent journals the claim that the lost history may have had, which makes a locked, prepared
+-- operation unknown. Like a real claim, it needs the operation's turn and its resource, and otherwise
+-- returns false.
+CREATE OR REPLACE FUNCTION leasehold.presume_sent(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_until timestamptz := p_at + interval '1 microsecond';
+BEGIN
+  IF (p.capabilities ? 'once_within_ms' AND NOT had_turn(p.operation_id))
+     OR (p.resource_key IS NOT NULL AND NOT try_resource(p.tool_name, p.resource_key)) THEN
+    RETURN false;
+  END IF;
+  UPDATE tool_operations o
+  SET status = 'dispatching', hold = NULL, dispatch_owner = 'lost history', dispatch_until = v_until, last_send_until = v_until,
+      first_send_at = p_at, attempts = 1, revision = o.revision + 1, updated_at = p_at
+  WHERE o.operation_id = p.operation_id;
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision, basis, trusted, created_at)
+  VALUES (p.operation_id, p.revision + 1, 'claim', 'prepared', 'dispatching', 'lost history', p.revision + 1, 'unknown', true, p_at);
+  PERFORM FROM abandon_claims(ARRAY[p.operation_id], v_until, jsonb_build_object('failover', database_incarnation()), p_at);
+  RETURN true;
+END $$;
+
+-- fail_presumed_send fails a locked operation whose only attempt is the one from presume_sent. p_by has the actor and reason.
+CREATE OR REPLACE FUNCTION leasehold.fail_presumed_send(p_id text, p_result jsonb, p_by jsonb, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM lift_holds(p_id, '{failover,lookup}', p_at);
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, to_status, owner, claim_revision,
+                                 basis, trusted, evidence, created_at)
+  SELECT p_id, o.revision, nextval('operation_evidence_seq'), 'query', 'unknown', 'unknown', c.owner, c.revision, 'not_sent', true, p_by, p_at
+  FROM operation_journal c, find_operation(p_id) o WHERE c.operation_id = p_id AND c.kind = 'claim';
+  PERFORM write_decision(p_id, 'failed_final', NULL, p_result, p_by ->> 'actor', p_by ->> 'reason', p_at);
+END $$;
+
+-- withdraw_possible_sends runs before the prepared operations of runs, or of some steps, are cancelled.
+-- A cancellation tells the workflow that there is no effect, so those that may have been sent become
+-- unknown instead. They are never sent again.
+CREATE OR REPLACE FUNCTION leasehold.withdraw_possible_sends(p_runs uuid[], p_steps text[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
+DECLARE
+  v_op tool_operations;
+BEGIN
+  FOR v_op IN
+    SELECT * FROM tool_operations o
+    WHERE o.run_id = ANY (p_runs) AND (p_steps IS NULL OR o.step_id = ANY (p_steps))
+      AND CASE WHEN o.status = 'prepared' THEN has_hold(o.operation_id, 'failover') END
+    FOR NO KEY UPDATE
+  LOOP
+    IF v_op.hold = 'repeat' THEN
+      v_op := decide_repeat_now(v_op);
+    END IF;
+    CONTINUE WHEN v_op.status <> 'prepared' OR (v_op.capabilities ? 'once_within_ms' AND NOT had_turn(v_op.operation_id));
+    PERFORM add_hold(v_op.operation_id, 'failover'), add_hold(v_op.operation_id, 'withdrawn');
+    IF NOT presume_sent(v_op, p_at) THEN
+      -- Another call has its resource. This one is never sent again, so it does not need the resource.
+      UPDATE tool_operations o SET resource_key = NULL WHERE o.operation_id = v_op.operation_id RETURNING * INTO v_op;
+      PERFORM presume_sent(v_op, p_at);
+    END IF;
+    UPDATE tool_operations o SET next_attempt_at = NULL, attention = 'its run gave it up, but a failover may have lost the record of a send'
+    WHERE o.operation_id = v_op.operation_id;
+  END LOOP;
+END $$;
+
+-- replayed_status is the status that workflow code sees. When a run ends during a recovery, its held call becomes
+-- unknown, and fails once it is known not to have happened. Without the loss it would have been cancelled, and a task
+-- retry makes cancelled calls again. So it is shown as cancelled, and a retry behaves as one in the lost history did.
+CREATE OR REPLACE FUNCTION leasehold.replayed_status(p_id text) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_op tool_operations := (SELECT o FROM tool_operations o WHERE o.operation_id = p_id);
+BEGIN
+  IF v_op.status = 'failed_final' AND has_hold(p_id, 'withdrawn') AND (
+      SELECT r.status NOT IN ('pending','running') AND r.updated_at <= v_op.first_send_at FROM agent_runs r WHERE r.run_id = v_op.run_id) THEN
+    RETURN 'cancelled';
+  END IF;
+  RETURN v_op.status;
+END $$;

@@ -1,0 +1,199 @@
+-- After a loss, a write of a surviving family is looked up before it is sent, however late it comes and whoever has
+-- released it. Until then it has the hold 'lookup'. Reconcilers make the lookups.
+--
+-- One lookup is enough, because the lost history makes no further call. A reconciler can report only on a call that has
+-- this hold, so it cannot invent an effect as apply_effect could.
+
+-- has_lookup reports whether reconcilers look p up.
+CREATE OR REPLACE FUNCTION leasehold.has_lookup(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN p.capabilities @> '{"query":true}' AND NOT p.capabilities @> '{"read_only":true}'
+     AND EXISTS (SELECT FROM lost_history l WHERE p.run_id <= l.last_survivor);
+END $$;
+
+-- require_lookups adds the hold to locked operations. An unknown one that is not held is queried as usual.
+CREATE OR REPLACE FUNCTION leasehold.require_lookups(p_ids text[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  PERFORM add_hold(o.operation_id, 'lookup') FROM tool_operations o
+  WHERE o.operation_id = ANY (p_ids) AND has_lookup(o)
+    AND CASE o.status WHEN 'prepared' THEN true WHEN 'unknown' THEN 'failover' = ANY (holds_of(o.operation_id)) END;
+END $$;
+
+-- due_lookups lists the lookups of p_tool, or of all tools if that is null, that may start. A held call waits for the first
+-- audit: a list may show that its run was undone, and the call must not be recorded then.
+CREATE OR REPLACE FUNCTION leasehold.due_lookups(p_tool text, p_limit integer) RETURNS TABLE (operation_id text, tool_name text)
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT h.operation_id, o.tool_name FROM operation_holds h
+  CROSS JOIN LATERAL (SELECT x.tool_name FROM tool_operations x WHERE x.operation_id = h.operation_id OFFSET 0) o
+  WHERE h.reason = 'lookup' AND h.due_at <= now() AND (o.tool_name = p_tool) IS NOT FALSE AND (
+    (SELECT l.audited_at IS NOT NULL OR l.released FROM lost_history l) OR h.failures > 0
+    OR ((SELECT g.state = 'open' FROM database_gate g) AND 'failover' <> ALL (holds_of(h.operation_id))))
+  ORDER BY h.due_at LIMIT p_limit
+$$;
+
+-- recovery_has_work is part of the reconciler's poll.
+CREATE OR REPLACE FUNCTION leasehold.recovery_has_work() RETURNS boolean
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  IF NOT EXISTS (SELECT FROM lost_history) THEN
+    RETURN false;
+  END IF;
+  RETURN gate_state() <> 'closed' AND (EXISTS (SELECT FROM due_lookups(NULL, 1))
+    OR (inputs_are_confirmed() AND (EXISTS (SELECT FROM failover_tasks) OR NOT (SELECT l.released FROM lost_history l))));
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.recovery_has_work TO leasehold_reconciler;
+
+CREATE OR REPLACE FUNCTION leasehold.lookup_tools() RETURNS SETOF text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
+$$ SELECT DISTINCT d.tool_name FROM due_lookups(NULL, NULL) d $$;
+GRANT EXECUTE ON FUNCTION leasehold.lookup_tools TO leasehold_reconciler;
+
+-- take_lookups reserves up to p_slots[i] lookups of each tool, by making them due again after p_ttl_ms. That time also
+-- identifies the reservation.
+CREATE OR REPLACE FUNCTION leasehold.take_lookups(p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb)
+RETURNS TABLE (operation_id text, tool_name text, until timestamptz)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_ids text[] := ARRAY(
+    SELECT d.operation_id FROM unnest(p_tools, p_slots) AS t(name, slots), due_lookups(t.name, t.slots) d
+    WHERE NOT EXISTS (SELECT FROM rules_of(t.name) r WHERE lacks_data_rule(for_tool(p_senders, t.name), r.rules)) LIMIT 100);
+BEGIN
+  v_ids := lock_operations(v_ids, 0);
+  PERFORM enter_gate(false);
+  RETURN QUERY
+    UPDATE operation_holds h SET due_at = clock_timestamp() + checked_ttl(p_ttl_ms, 'claim ttl')
+    WHERE h.operation_id = ANY (v_ids) AND h.reason = 'lookup' AND h.due_at <= now()
+    RETURNING h.operation_id, (SELECT o.tool_name FROM tool_operations o WHERE o.operation_id = h.operation_id), h.due_at;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.take_lookups TO leasehold_reconciler;
+
+-- read_lookup is read_held_call, and lookup_readers is result_readers, for a call that awaits its lookup.
+CREATE OR REPLACE FUNCTION leasehold.read_lookup(p_id text, p_senders jsonb) RETURNS TABLE (
+  task_id text, status text, run_id uuid, step_id text, request_digest text, request_body jsonb, capabilities jsonb, remote_id text,
+  registered_incarnation bigint, registered_epoch bigint, earliest_send timestamptz, settle_left_ms bigint,
+  fixed boolean, settled boolean, other_sender boolean, lacks_data_rule boolean
+)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT c.* FROM tool_operations o, read_held_call(p_id, for_tool(p_senders, o.tool_name)) c
+  WHERE o.operation_id = p_id AND o.status IN ('prepared','unknown') AND has_hold(p_id, 'lookup')
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.read_lookup TO leasehold_reconciler;
+
+CREATE OR REPLACE FUNCTION leasehold.lookup_readers(p_id text)
+RETURNS TABLE (step_id text, own boolean, live boolean, edition integer, plan jsonb, undo jsonb, fields jsonb)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT * FROM result_readers(p_id) WHERE has_hold(p_id, 'lookup') $$;
+GRANT EXECUTE ON FUNCTION leasehold.lookup_readers TO leasehold_reconciler;
+
+-- record_lookup stores the outcome of a lookup, unless its reservation p_until has been replaced. p_kind is a tools.Kind.
+-- p_conclusive says that the lookup began after lost_sends_end. p_result is null if the workflow could not use it.
+CREATE OR REPLACE FUNCTION leasehold.record_lookup(
+  p_id text, p_until timestamptz, p_kind text, p_conclusive boolean, p_remote_id text, p_result jsonb, p_evidence jsonb, p_senders jsonb
+) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET enable_seqscan = off SET lock_timeout = '5s' AS $$
+DECLARE
+  v_max_failures CONSTANT integer := 5;
+  v_op       tool_operations;
+  v_sender   jsonb;
+  v_failures integer;
+  v_finding  text;
+BEGIN
+  PERFORM FROM lost_history WHERE p_kind <> 'absent' FOR UPDATE;  -- excludes a release of the family
+  v_op := lock_bound_operation(p_id);
+  v_sender := for_tool(p_senders, v_op.tool_name);
+  SELECT h.failures + 1 INTO v_failures FROM operation_holds h WHERE h.operation_id = p_id AND h.reason = 'lookup' AND h.due_at = p_until;
+  IF NOT FOUND THEN
+    RETURN;
+  ELSIF v_op.status NOT IN ('prepared','unknown') OR v_op.settled_at IS NOT NULL THEN
+    NULL;
+  -- A call can be recorded only while its resource is free. Otherwise its lookup is repeated a few times, as a failed one is.
+  ELSIF p_kind = 'succeeded' AND (v_op.status = 'unknown' OR v_op.resource_key IS NULL OR v_failures >= v_max_failures
+                                  OR try_resource(v_op.tool_name, v_op.resource_key)) THEN
+    PERFORM return_to_recovery(v_op);
+    v_finding := record_find(v_op, p_remote_id, p_result, v_sender);
+  ELSIF p_kind IN ('rejected','key_conflict') THEN
+    PERFORM return_to_recovery(v_op);
+    v_finding := replace(p_kind, '_', ' ');
+  ELSIF p_kind <> 'absent' THEN
+    PERFORM return_to_recovery(v_op) WHERE p_kind IN ('succeeded','in_progress');
+    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+    SELECT p_id, v_op.revision, nextval('operation_evidence_seq'), 'query', v_op.status, p_evidence, clock_timestamp() WHERE v_failures = v_max_failures;
+    -- The lookup is repeated even after it has become a question, so the end of an outage answers that.
+    UPDATE operation_holds h SET failures = v_failures, due_at = clock_timestamp() + 2 ^ least(v_failures - 1, 5) * interval '1 second'
+    WHERE h.operation_id = p_id AND h.reason = 'lookup';
+    PERFORM hold_for_finding(p_id, CASE p_kind WHEN 'in_progress' THEN 'in progress' ELSE 'lookup failed' END)
+    WHERE p_kind = 'in_progress' OR v_failures >= v_max_failures;
+    RETURN;
+  ELSIF NOT p_conclusive THEN
+    UPDATE operation_holds h SET due_at = lost_sends_end(v_op, v_sender) WHERE h.operation_id = p_id AND h.reason = 'lookup';
+    RETURN;
+  ELSIF v_sender IS NOT NULL AND looks_elsewhere(v_op.tool_name, v_sender) THEN
+    v_finding := 'other settings';
+  ELSE
+    -- Absence releases no call, because a lost retry had another id. It only ends a hold that an earlier lookup has caused.
+    UPDATE operation_holds h SET finding = NULL WHERE h.operation_id = p_id AND h.reason = 'failover' AND h.finding IS NOT NULL;
+    PERFORM lift_needless_holds(ARRAY[p_id]) WHERE FOUND;
+  END IF;
+  PERFORM hold_for_finding(p_id, v_finding) WHERE v_finding IS NOT NULL;
+  PERFORM end_lookup(p_id);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.record_lookup TO leasehold_reconciler;
+
+-- end_lookup lifts the hold 'lookup' of a locked operation. A resend that it has stopped is due again.
+CREATE OR REPLACE FUNCTION leasehold.end_lookup(p_id text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM lift_holds(p_id, '{lookup}', clock_timestamp());
+  UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(clock_timestamp(), o.reconcile_until)
+  WHERE o.operation_id = p_id AND awaits_resend(o) AND holds_of(p_id) = '{}';
+END $$;
+
+-- hold_for_finding makes a locked operation a question for an operator (question.sql).
+CREATE OR REPLACE FUNCTION leasehold.hold_for_finding(p_id text, p_finding text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM add_hold(p_id, 'failover');
+  UPDATE operation_holds h SET finding = p_finding WHERE h.operation_id = p_id AND h.reason = 'failover';
+END $$;
+
+-- found_effect returns the unrecorded effect with p's id, unless that is known to be of another request.
+CREATE OR REPLACE FUNCTION leasehold.found_effect(p leasehold.tool_operations) RETURNS leasehold.lost_effects
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT e FROM lost_effects e
+          WHERE (e.operation_id, e.tool_name) = (p.operation_id, p.tool_name)
+            AND CASE WHEN e.recorded_as IS NULL THEN e.intent IS NULL OR is_same_call(p, e) END
+          ORDER BY e.result IS NULL LIMIT 1);
+END $$;
+
+-- record_find handles an effect under the id of the locked operation p, as an audit would. It returns a finding, or null.
+CREATE OR REPLACE FUNCTION leasehold.record_find(p leasehold.tool_operations, p_remote_id text, p_result jsonb, p_sender jsonb) RETURNS text
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_known  lost_effects := found_effect(p);
+  v_answer jsonb := (SELECT h.answer FROM operation_holds h WHERE h.operation_id = p.operation_id AND h.reason = 'failover');
+  -- A list and a query may name an effect differently. A second row for it would never be accounted for.
+  v_entry  jsonb := jsonb_build_object('operation_id', p.operation_id, 'tool_name', p.tool_name, 'capabilities', p.capabilities,
+    'remote_id', coalesce(v_known.remote_id, p_remote_id), 'at', clock_timestamp(), 'protects', p_sender -> 'protects');
+BEGIN
+  IF v_known.operation_id IS NULL AND EXISTS (SELECT FROM lost_effects e WHERE (e.operation_id, e.tool_name) = (p.operation_id, p.tool_name)) THEN
+    RETURN 'key conflict';
+  ELSIF v_answer ->> 'answer' = 'happened' THEN
+    -- An operator has compared the requests, and this lookup only fetches the result.
+    IF p_result IS NULL OR (p.status = 'prepared' AND NOT presume_sent(p, clock_timestamp())) THEN
+      RETURN 'no result';
+    END IF;
+    PERFORM write_decision(p.operation_id, 'succeeded', nullif(v_known.remote_id, ''), p_result, v_answer ->> 'actor', v_answer ->> 'reason', clock_timestamp());
+  ELSIF (judge_effect(v_entry, NULL)).same_call THEN
+    PERFORM store_effect(v_entry || jsonb_build_object('request', p.request_body, 'digest', p.request_digest),
+                         coalesce(p_result, v_known.result), 'reconciler', 'found by its lookup');
+  ELSIF v_known.operation_id IS NULL THEN
+    -- The result may be that of another request, whose protected values the data policy has not removed.
+    PERFORM store_effect(v_entry, NULL, 'reconciler', 'its id was found by a lookup');
+  END IF;
+  RETURN NULL;
+END $$;

@@ -1,0 +1,248 @@
+-- What only an operator can say about a lost history. Questions are derived from the ledger, and not stored. Each has a
+-- subject, which is the inputs, a call, a task or a tool, and a finding. internal/control/recovery_text.go explains the findings.
+--
+-- The answers about a call are:
+--   happened  it succeeds
+--   refused   it fails, so that its workflow goes on as it did after a rejection
+--   send      it is sent with its idempotency key, and its family stays in recovery
+--   stopped   the lost history has not reached it, so its family is released (family.sql)
+
+-- key_covers_call reports whether the lost history would have sent p under the same key, if at all.
+CREATE OR REPLACE FUNCTION leasehold.key_covers_call(p leasehold.tool_operations, l leasehold.lost_history) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_derived CONSTANT text := ':[0-9a-f]{10}:[0-9]+$';  -- see id_names_request
+BEGIN
+  -- A lost task may have had the same once_within intent under its own key.
+  RETURN (NOT p.capabilities ? 'once_within_ms' OR l.released OR p.tool_name = ANY (l.cleared_tools)) AND (has_certain_id(p) OR (
+    p.effect_version = 1 AND p.step_id !~ v_derived AND NOT undoes_uncertain_id(p)
+    AND NOT EXISTS (SELECT FROM parent_edges(run_task(p.run_id)) e WHERE e.child ~ v_derived)
+    -- Signals may have come in another order. Each id then belongs to another signal's request.
+    AND NOT EXISTS (
+      SELECT FROM unnest(family_tasks(root_task(p.run_id))) AS t(id)
+      WHERE (SELECT count(*) FROM run_events e WHERE e.task_id = t.id AND e.child_run_id IS NULL AND e.created_at >= l.since) > 1)
+    AND NOT EXISTS (
+      SELECT FROM family_runs(root_task(p.run_id)) f, LATERAL (SELECT x.payload, x.created_at FROM run_journal x WHERE x.run_id = f.run_id OFFSET 0) j
+      WHERE j.created_at >= l.since AND j.payload ->> 'role' = 'reply')));
+END $$;
+
+-- lost_key_expiry returns until when p's tool would remember a key that it got at the start of the lost period.
+CREATE OR REPLACE FUNCTION leasehold.lost_key_expiry(p leasehold.tool_operations) RETURNS timestamptz
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  p.first_send_at := least(p.first_send_at, (SELECT l.since FROM lost_history l));
+  RETURN resend_until(p);
+END $$;
+
+-- call_question returns the question about a call, if it has one. Without answers, it is too early to ask.
+-- has_result says that the answer 'happened' needs no result from the operator.
+CREATE OR REPLACE FUNCTION leasehold.call_question(p leasehold.tool_operations)
+RETURNS TABLE (finding text, answers text[], remote_id text, has_result boolean)
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  l       lost_history := (SELECT x FROM lost_history x);
+  h       operation_holds := (SELECT x FROM operation_holds x WHERE x.operation_id = p.operation_id AND x.reason = 'failover');
+  v_found lost_effects := found_effect(p);
+  v_held  boolean := (h.starts_at <= now() OR p.hold = 'failover') IS TRUE;
+  -- A call that passes on its key needs no answer. But a service may not remember a refusal under the key, so the call is
+  -- shown while the gate stops it.
+  v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
+  v_lag   text;
+BEGIN
+  IF (p.status IN ('prepared','unknown') AND (v_held OR v_keyed)) IS NOT TRUE OR p.settled_at IS NOT NULL
+     OR p.hold = 'repeat' OR h.answer ->> 'answer' = 'stopped' OR (NOT inputs_are_confirmed() AND awaits_first_approval(p)) THEN
+    RETURN;
+  END IF;
+  v_lag := (call_lag(p, '')).reason;
+  finding := CASE
+    WHEN h.finding IS NULL AND has_hold(p.operation_id, 'lookup') THEN 'pending'
+    WHEN v_lag = 'undone' THEN 'undone'
+    WHEN v_found.operation_id IS NOT NULL THEN CASE WHEN is_same_call(p, v_found) THEN 'found' ELSE 'id found' END
+    WHEN lost_sends_end(p, NULL) > now() THEN 'pending'
+    WHEN v_keyed THEN 'has a key'
+    WHEN v_lag = 'timed_out' THEN 'may have succeeded'
+    WHEN h.finding <> 'no result' THEN h.finding
+    WHEN seen_accepted(p.operation_id) THEN 'accepted'
+    WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'other effect'
+    WHEN p.capabilities ? 'once_within_ms' AND NOT lost_in_failover(p.run_id) THEN 'may be a repeat'
+    WHEN has_lookup(p) OR p.tool_name = ANY (l.listed_tools) THEN CASE WHEN has_certain_id(p) THEN 'not found' ELSE 'id not found' END
+    ELSE 'no lookup' END;
+  answers := CASE
+    WHEN finding = 'pending' THEN '{}'
+    WHEN is_same_call(p, v_found) OR seen_succeeded(p.operation_id) THEN '{happened}'
+    WHEN finding = 'may be a repeat' THEN '{happened,stopped}'
+    WHEN finding IN ('has a key','undone','rejected') OR (p.status = 'prepared' AND key_is_used(p)) THEN '{happened,refused}'
+    -- A call that is held again after the answer 'send' has met a dispatcher with other settings.
+    WHEN finding IN ('no lookup','not found','id not found','lookup failed') AND p.status = 'prepared' AND h.answer IS NULL
+     AND lost_key_expiry(p) > now() AND NOT has_lost_effects(p.run_id) AND key_covers_call(p, l) THEN '{happened,refused,send,stopped}'
+    ELSE '{happened,refused,stopped}' END;
+  remote_id := coalesce(nullif(v_found.remote_id, ''), CASE finding WHEN 'accepted' THEN p.remote_id END);
+  has_result := v_found.result IS NOT NULL OR (v_found.operation_id IS NOT NULL AND has_lookup(p) AND h.answer ->> 'answer' IS DISTINCT FROM 'happened');
+  RETURN NEXT;
+END $$;
+
+-- has_stopped_writing reports whether tasks have been free to catch up for a minute, and have had no open write in it.
+-- One that polls would otherwise count as catching up for ever.
+CREATE OR REPLACE FUNCTION leasehold.has_stopped_writing(p_tasks text[]) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_since timestamptz := now() - interval '1 minute';
+BEGIN
+  RETURN inputs_are_confirmed() AND (SELECT coalesce(l.confirmed_at, l.acknowledged_at) < v_since FROM lost_history l) AND NOT EXISTS (
+    SELECT FROM agent_runs r, LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = r.run_id OFFSET 0) o
+    WHERE r.task_id = ANY (p_tasks) AND NOT o.capabilities @> '{"read_only":true}' AND o.settled_at IS NULL
+      AND (o.status NOT IN ('succeeded','failed_final','cancelled') OR o.updated_at >= v_since));
+END $$;
+
+-- task_question returns the question about a family that has no held call to ask about.
+CREATE OR REPLACE FUNCTION leasehold.task_question(p_root text) RETURNS TABLE (finding text, answers text[])
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_tasks  text[] := family_tasks(p_root);
+  v_states text[] := family_states(v_tasks);
+BEGIN
+  IF v_states && '{asked,unapproved}' THEN
+    RETURN;
+  END IF;
+  finding := CASE
+    WHEN v_states && '{moving,behind}' AND has_stopped_writing(v_tasks) THEN 'still running'
+    WHEN v_states && '{moving,stopped}' THEN 'pending'
+    WHEN 'behind' = ANY (v_states) AND inputs_are_confirmed() THEN 'behind'
+    ELSE coalesce(family_finding(p_root), CASE WHEN v_states = '{}' THEN 'pending' ELSE 'waiting' END) END;
+  answers := CASE WHEN finding IN ('pending','behind') OR NOT inputs_are_confirmed() THEN '{}'
+                  WHEN finding IN ('waiting','still running') THEN '{stopped}' ELSE '{checked}' END;
+  RETURN NEXT;
+END $$;
+
+-- question_version identifies what an operator was shown. A further loss makes every earlier answer invalid.
+CREATE OR REPLACE FUNCTION leasehold.question_version(p_finding text, p leasehold.tool_operations DEFAULT NULL) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN left(encode(sha256(convert_to(concat_ws(' ', p_finding, p.status, p.attempts, p.request_digest,
+    (SELECT extract(epoch FROM l.last_acknowledged_at) FROM lost_history l)), 'UTF8')), 'hex'), 16);
+END $$;
+
+-- recovery_questions lists the subjects, with up to p_limit calls and p_limit tasks. Newer calls come last.
+CREATE OR REPLACE FUNCTION leasehold.recovery_questions(p_limit integer) RETURNS TABLE (
+  kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean
+)
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+#variable_conflict use_column
+BEGIN
+  IF NOT EXISTS (SELECT FROM lost_history l WHERE l.audited_at IS NOT NULL OR l.released) OR gate_state() = 'closed' THEN
+    RETURN;
+  END IF;
+  RETURN QUERY
+    SELECT 'tool', t.name, question_version(t.name), '', '', t.name, 'forgotten intents', '{checked}'::text[], '', false
+    FROM uncleared_tools() AS t(name) WHERE inputs_are_confirmed() AND NOT EXISTS (SELECT FROM failover_tasks) ORDER BY 2;
+  RETURN QUERY
+    SELECT 'call', o.operation_id, question_version(q.finding, o), t.task_id, CASE WHEN q.finding = 'may be a repeat' THEN '' ELSE t.workflow END,
+           o.tool_name, q.finding, q.answers, coalesce(q.remote_id, ''), q.has_result
+    FROM (SELECT x.created_at, x.operation_id FROM held_by_lost_history() x
+          UNION SELECT k.created_at, k.operation_id FROM operation_holds x, find_operation(x.operation_id) k
+                WHERE x.reason = 'failover' AND x.starts_at > now() AND NOT inputs_are_confirmed() ORDER BY 1, 2) h,
+         find_operation(h.operation_id) o, call_question(o) q,
+         LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = root_task(o.run_id) OFFSET 0) t
+    LIMIT p_limit;
+  -- Before the confirmation, only a found effect tells a waiting family from an idle one. It may be the undo of a cancellation.
+  RETURN QUERY
+    SELECT 'task', t.task_id, question_version(q.finding), t.task_id, t.workflow, '', q.finding, q.answers, '', false
+    FROM (SELECT family_root(f.task_id) FROM failover_tasks f WHERE inputs_are_confirmed()
+          UNION SELECT e.root_task FROM lost_effects e JOIN failover_tasks f ON f.task_id = e.root_task WHERE e.recorded_as IS NULL ORDER BY 1) r(root),
+         LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = r.root OFFSET 0) t, task_question(r.root) q
+    WHERE inputs_are_confirmed() OR q.finding = 'unrecorded effect' LIMIT p_limit;
+  RETURN QUERY SELECT 'inputs', '', question_version(''), '', '', '', 'lost inputs', '{repeated}'::text[], '', false WHERE NOT inputs_are_confirmed();
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.recovery_questions TO leasehold_operator, leasehold_auditor;
+
+-- answer_question applies an answer to one subject. p_result is what the workflow gets from a call, or null.
+-- Returns ok | conflict (the question has changed, or lacks this answer) | proposed | same_person | behind | not_allowed.
+CREATE OR REPLACE FUNCTION leasehold.answer_question(
+  p_kind text, p_subject text, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text
+) RETURNS text
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '10s' AS $$
+DECLARE
+  v_outcome text := 'ok';
+BEGIN
+  PERFORM require_reason(p_reason);
+  PERFORM FROM lost_history l WHERE l.audited_at IS NOT NULL OR l.released FOR UPDATE;
+  IF NOT FOUND THEN
+    RETURN 'conflict';
+  END IF;
+  PERFORM enter_gate(false);
+  IF p_kind = 'call' THEN
+    v_outcome := answer_call(lock_bound_operation(p_subject), p_version, p_answer, p_result, p_actor, p_reason);
+  ELSIF p_kind = 'task' AND EXISTS (SELECT FROM task_question(p_subject) q WHERE question_version(q.finding) = p_version AND p_answer = ANY (q.answers)) THEN
+    PERFORM release_family(family_tasks(p_subject));
+    PERFORM wake_deferred_successes(ARRAY[p_subject]);
+  ELSIF (p_kind, p_version, p_answer) = ('tool', question_version(p_subject), 'checked') THEN
+    UPDATE lost_history l SET cleared_tools = l.cleared_tools || p_subject;
+  ELSIF (p_kind, p_version, p_answer) = ('inputs', question_version(''), 'repeated') AND NOT inputs_are_confirmed() THEN
+    PERFORM confirm_inputs(p_actor, p_reason);
+  ELSE
+    v_outcome := 'conflict';
+  END IF;
+  IF v_outcome = 'ok' THEN
+    PERFORM write_audit(p_actor, 'recovery', CASE p_kind WHEN 'task' THEN p_subject END, NULL, CASE p_kind WHEN 'call' THEN p_subject END, p_reason,
+                        jsonb_strip_nulls(jsonb_build_object('decision', p_answer, 'tool', CASE p_kind WHEN 'tool' THEN p_subject END)));
+    PERFORM finish_recovery();
+  END IF;
+  RETURN v_outcome;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.answer_question TO leasehold_operator;
+
+-- answer_call is answer_question for the locked operation p.
+CREATE OR REPLACE FUNCTION leasehold.answer_call(
+  p leasehold.tool_operations, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text
+) RETURNS text
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_at      timestamptz := clock_timestamp();
+  v_by      jsonb := jsonb_build_object('answer', p_answer, 'actor', p_actor, 'reason', p_reason);
+  v_outcome text;
+  q         record;
+BEGIN
+  SELECT * INTO q FROM call_question(p) x WHERE question_version(x.finding, p) = p_version AND p_answer = ANY (x.answers);
+  IF NOT FOUND THEN
+    RETURN 'conflict';
+  END IF;
+  IF p_answer = 'happened' THEN
+    p_result := coalesce(p_result, (found_effect(p)).result);
+    IF p_result IS NOT NULL OR NOT q.has_result THEN
+      RETURN (decide_operation(p.operation_id, p.revision, 'succeeded', q.remote_id, p_result, p_actor, p_reason)).outcome;
+    END IF;
+  ELSIF p_answer = 'refused' AND p.status = 'unknown' AND NOT has_hold(p.operation_id, 'withdrawn') THEN
+    RETURN (decide_operation(p.operation_id, p.revision, 'failed_final', NULL, p_result, p_actor, p_reason)).outcome;
+  END IF;
+
+  v_outcome := second_person(p, 'resolve', jsonb_build_object('answer', p_answer, 'result', p_result), p_actor, p_reason, v_at);
+  IF v_outcome <> 'takes_effect' THEN
+    RETURN v_outcome;
+  END IF;
+  IF p_answer = 'refused' OR (p_answer <> 'happened' AND has_hold(p.operation_id, 'withdrawn')) THEN
+    IF p.status = 'prepared' AND NOT presume_sent(p, v_at) THEN
+      RETURN 'behind';
+    END IF;
+    PERFORM fail_presumed_send(p.operation_id, p_result, v_by, v_at);
+    RETURN 'ok';
+  END IF;
+
+  PERFORM add_hold(p.operation_id, 'failover');
+  PERFORM end_lookup(p.operation_id);
+  UPDATE operation_holds h SET answer = v_by, finding = NULL, starts_at = CASE p_answer WHEN 'send' THEN lost_key_expiry(p) ELSE h.starts_at END
+  WHERE h.operation_id = p.operation_id AND h.reason = 'failover';
+  IF p_answer = 'happened' THEN
+    PERFORM add_hold(p.operation_id, 'lookup');  -- record_find fetches the result
+  ELSIF p_answer = 'send' THEN
+    PERFORM show_hold(p.operation_id, v_at);
+  ELSIF NOT lost_in_failover(p.run_id) OR (p.status = 'unknown' AND NOT awaits_resend(p))
+     OR (NOT inputs_are_confirmed() AND gate_state() = 'open') THEN
+    -- Release only the call. Its family has left, has an open attempt from before the loss, or may still get a lost input.
+    PERFORM release_operation(p, v_by, v_at);
+    PERFORM query_doubts(ARRAY[p.operation_id], '', 1, p_actor, p_reason) WHERE p.status = 'unknown';
+  ELSIF inputs_are_confirmed() THEN
+    PERFORM advance_family(root_task(p.run_id));
+  END IF;
+  RETURN 'ok';
+END $$;

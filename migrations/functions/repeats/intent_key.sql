@@ -1,0 +1,29 @@
+-- The intent that a request names. A model that plans the same charge again under a new step id
+-- gets another operation id, so neither a key nor a query at the tool would find the repeat.
+-- once_within.sql has the guard of tools with once_within.
+
+-- hold_duplicate_intents enforces intent_key without once_within. It holds a new operation for
+-- approval if any run of its task has an open one with the same intent. Of two in one call, the
+-- first is not held. An operation that is only registered again is skipped, because it may have
+-- been approved.
+CREATE OR REPLACE FUNCTION leasehold.hold_duplicate_intents(p_ids text[], p_at timestamptz) RETURNS void
+LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+  WITH doubled AS (
+    SELECT n.operation_id, array_agg(x.operation_id ORDER BY x.created_at, x.operation_id) AS same
+    FROM unnest(p_ids) WITH ORDINALITY AS i(id, n)
+    JOIN tool_operations n ON n.operation_id = i.id AND n.created_at = p_at AND n.revision = 0
+      AND NOT n.capabilities ? 'once_within_ms'
+    JOIN agent_runs nr ON nr.run_id = n.run_id
+    JOIN tool_operations x ON x.tool_name = n.tool_name AND x.intent_key = n.intent_key
+      AND x.status IN ('prepared','dispatching','unknown') AND x.operation_id <> n.operation_id
+    JOIN agent_runs xr ON xr.run_id = x.run_id AND xr.task_id = nr.task_id
+    WHERE coalesce(array_position(p_ids, x.operation_id) < i.n, true)
+    GROUP BY n.operation_id
+  )
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  SELECT h.operation_id, 0, nextval('operation_evidence_seq'), 'hold', 'prepared',
+         jsonb_build_object('reason', 'the same intent is open already', 'operations', to_jsonb(h.same)), p_at
+  FROM doubled h, add_hold(h.operation_id, 'intent')
+$$;

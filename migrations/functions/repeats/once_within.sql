@@ -1,0 +1,316 @@
+-- The guard against repeated intents, for tools with once_within.
+--
+-- An operation can be claimed only after it has taken a turn of its intent. The first operation of
+-- an intent takes turn 1 when it is registered. Every other one gets the hold 'repeat', until
+-- decide_repeats gives it the next turn or stops it.
+--
+-- The rows of an intent are written only under lock_intent, and read in a later statement. Nothing
+-- waits for that lock: an operation that misses it is left to decide_repeats. The unique index on
+-- turns and the trigger tool_operations_transition are the backstops.
+
+CREATE OR REPLACE FUNCTION leasehold.lock_intent(p_tenant text, p_tool text, p_intent text) RETURNS boolean
+LANGUAGE sql VOLATILE AS
+$$ SELECT pg_catalog.pg_try_advisory_xact_lock(pg_catalog.hashtextextended(p_tenant || '/' || p_tool || ' ' || p_intent, 1)) $$;
+
+-- register_intents adds the operations with once_within that this transaction has inserted at p_at.
+-- p_plans[p_items[i]] is the journal entry that registered p_ids[i].
+CREATE OR REPLACE FUNCTION leasehold.register_intents(p_ids text[], p_items integer[], p_plans jsonb[], p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+DECLARE
+  -- Advisory locks fill a shared table of fixed size.
+  v_max_locks CONSTANT integer := 200;
+  v_new       new_intent[];
+  v_waiting   text[];
+  v_sealed    text[];
+BEGIN
+  v_new := ARRAY(
+    SELECT ROW(n.id, n.tenant, n.tool_name, n.intent,
+               CASE WHEN n.rank > 1 OR n.i > v_max_locks THEN NULL WHEN lock_intent(n.tenant, n.tool_name, n.intent) THEN 1 END,
+               n.call ->> 'follows', coalesce(n.call ? 'compensate', false), coalesce(n.call ? 'undoes', false), NULL)::new_intent
+    FROM (
+      SELECT q.id, q.i, o.*, row_number() OVER (PARTITION BY o.tenant, o.tool_name, o.intent ORDER BY q.i) AS rank,
+             jsonb_path_query_first(p_plans[q.item], '$.calls[*] ? (@.operation_id == $id)', jsonb_build_object('id', q.id)) AS call
+      FROM unnest(p_ids, p_items) WITH ORDINALITY AS q(id, item, i)
+      CROSS JOIN LATERAL (
+        SELECT split_part(x.operation_id, '/', 1) AS tenant, coalesce(x.capabilities ->> 'formerly', x.tool_name) AS tool_name,
+               coalesce(x.intent_key, x.request_digest) AS intent
+        FROM tool_operations x WHERE x.operation_id = q.id AND x.created_at = p_at AND x.capabilities ? 'once_within_ms' OFFSET 0) o
+      WHERE q.i = array_position(p_ids, q.id)) n);
+
+  WITH added AS (
+    INSERT INTO operation_intents (operation_id, tenant_id, tool_name, intent, turn, follows, repeat_allowed, compensable, created_at, undoes)
+    SELECT n.operation_id, n.tenant_id, n.tool_name, n.intent,
+           CASE WHEN h.turn IS NULL THEN n.turn WHEN h.replaced THEN h.turn + 1 END,
+           CASE WHEN h.replaced THEN h.follows WHEN h.turn IS NOT NULL OR n.turn IS NULL THEN n.follows END,
+           false, n.compensable, p_at, n.undoes
+    FROM unnest(v_new) n LEFT JOIN LATERAL (
+      -- A new effect version takes the place of the unsent holder that it replaces. It needs no lock,
+      -- because other transactions still see that holder as open.
+      SELECT x.turn, x.follows, (
+        SELECT regexp_replace(o.operation_id, '[0-9]+$', o.amended_version::text) = n.operation_id
+        FROM tool_operations o WHERE o.operation_id = x.operation_id AND o.updated_at = p_at) AS replaced
+      FROM operation_intents x
+      WHERE x.tenant_id = n.tenant_id AND x.tool_name = n.tool_name AND x.intent = n.intent AND x.turn IS NOT NULL
+      ORDER BY x.turn DESC LIMIT 1) h ON true
+    RETURNING operation_id, tenant_id, tool_name, turn
+  ), registered AS (
+    SELECT a.*, o.* FROM added a CROSS JOIN LATERAL (
+      SELECT x.resource_key, x.request_body @? '$.**."$sealed"' AND is_sealed_otherwise(x.tool_name, x.request_body) AS incomparable
+      FROM tool_operations x WHERE x.operation_id = a.operation_id OFFSET 0) o
+  ), placed AS (
+    INSERT INTO intent_resources (operation_id, resource, created_at)
+    SELECT r.operation_id, sha256(convert_to(r.tenant_id || ' ' || r.tool_name || ' ' || r.resource_key, 'UTF8')), p_at
+    FROM registered r WHERE r.resource_key IS NOT NULL
+  )
+  SELECT array_agg(r.operation_id) FILTER (WHERE r.turn IS NULL), array_agg(r.operation_id) FILTER (WHERE r.incomparable)
+  INTO v_waiting, v_sealed FROM registered r;
+  IF v_sealed IS NOT NULL THEN
+    PERFORM add_hold(s.id, 'rule') FROM unnest(v_sealed) AS s(id);
+  END IF;
+  IF v_waiting IS NOT NULL THEN
+    PERFORM add_hold(w.id, 'repeat') FROM unnest(v_waiting) AS w(id);
+  END IF;
+  PERFORM record_own_effect(e.operation_id) FROM lost_effects e WHERE e.operation_id = ANY (ARRAY(SELECT n.operation_id FROM unnest(v_new) n));
+END $$;
+
+-- intent_holder returns the operation that keeps others from p's intent, or no row if it is free. Its
+-- state is 'open', 'undoing' or 'done'. p_capabilities has the window.
+--
+-- A deliberate repeat without an effect gives the intent back to the operation that it follows. Any
+-- other turn began when the intent was free, so the search ends there.
+CREATE OR REPLACE FUNCTION leasehold.intent_holder(p leasehold.operation_intents, p_capabilities jsonb, p_at timestamptz)
+RETURNS TABLE (operation_id text, state text, repeat_allowed boolean)
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_turn operation_intents;
+  v_op   tool_operations;
+BEGIN
+  SELECT * INTO v_turn FROM operation_intents h
+  WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent AND h.turn IS NOT NULL
+  ORDER BY h.turn DESC LIMIT 1;
+  WHILE v_turn.operation_id IS NOT NULL LOOP
+    SELECT * INTO v_op FROM find_operation(v_turn.operation_id);
+    state := CASE
+      WHEN v_turn.expires_at IS NOT NULL THEN  -- its operation is purged
+        CASE WHEN v_turn.succeeded_at + capability_ms(p_capabilities, 'once_within_ms') > p_at AND NOT turn_is_recorded(v_turn) THEN 'done' END
+      WHEN v_op.status IN ('failed_final','cancelled') OR v_op.settled_at IS NOT NULL THEN NULL
+      WHEN v_op.status IS DISTINCT FROM 'succeeded' THEN 'open'
+      WHEN v_op.updated_at + capability_ms(p_capabilities, 'once_within_ms') <= p_at THEN NULL
+      ELSE CASE effect_state(v_op, v_turn.compensable) WHEN 'undone' THEN NULL WHEN 'being_undone' THEN 'undoing' ELSE 'done' END END;
+    IF state = 'done' AND v_turn.follows IS NOT NULL THEN
+      v_turn := coalesce(lost_successor(v_turn), v_turn);
+    END IF;
+    IF state IS NOT NULL THEN
+      RETURN QUERY SELECT v_turn.operation_id, state, v_turn.repeat_allowed;
+      RETURN;
+    END IF;
+    v_turn := (SELECT h FROM operation_intents h WHERE h.operation_id = v_turn.follows);
+  END LOOP;
+END $$;
+
+-- decide_repeat gives a waiting operation its turn ('admitted'), ends it unsent ('stopped'), or
+-- leaves it (null). The caller holds the locks of the operation and of its intent.
+CREATE OR REPLACE FUNCTION leasehold.decide_repeat(p leasehold.operation_intents, p_op leasehold.tool_operations) RETURNS text
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_at     timestamptz := clock_timestamp();
+  v_rules  record := apply_repeat_rules(p_op);
+  v_holder record;
+  v_later  text;
+  v_listed jsonb;
+BEGIN
+  p_op.capabilities := v_rules.capabilities;
+  IF NOT p_op.capabilities ? 'once_within_ms' THEN
+    DELETE FROM operation_intents i WHERE i.operation_id = p.operation_id;
+    PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
+    PERFORM record_own_effect(p.operation_id);
+    RETURN 'admitted';
+  END IF;
+  SELECT * INTO v_holder FROM intent_holder(p, p_op.capabilities, v_at);
+  -- A compensation does not wait for a compensation, which may be its own.
+  IF v_holder.state = 'open' OR (v_holder.state = 'undoing' AND NOT p.undoes
+      AND (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = run_task(p_op.run_id)) IS NULL) THEN
+    RETURN NULL;
+  END IF;
+
+  v_later := later_call(v_holder.operation_id, p.created_at);
+  -- If the holder may be this operation's own lost effect, the operation gets a turn, and waits with the hold 'failover'.
+  IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
+     OR (v_later IS NOT NULL AND v_rules.sets_state) THEN
+    IF waited_for_denial(p) THEN
+      PERFORM hold_for_approval(p.operation_id, 'a call with the same intent was denied while this one waited', v_at);
+    END IF;
+    UPDATE operation_intents i
+    SET follows = v_holder.operation_id, turn = 1 + coalesce((
+      SELECT max(h.turn) FROM operation_intents h WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent), 0)
+    WHERE i.operation_id = p.operation_id;
+    PERFORM hold_possible_sends(ARRAY[p.operation_id], v_at);
+    PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
+    PERFORM record_own_effect(p.operation_id);
+    RETURN 'admitted';
+  -- The repeat also waits while a process has a window under which it would be sent.
+  ELSIF awaits_recovery(p) OR (v_rules.shortest_window IS NOT NULL AND NOT EXISTS (SELECT FROM intent_holder(p, v_rules.shortest_window, v_at))) THEN
+    RETURN NULL;
+  END IF;
+
+  v_listed := (SELECT h.lost_result FROM operation_intents h WHERE h.operation_id = v_holder.operation_id);
+  IF v_listed IS NOT NULL AND hides_listed_results() THEN
+    UPDATE tool_operations o SET capabilities = c.hiding
+    FROM with_rules(p_op.capabilities, '{"hidden": {"result": [""]}}', false) AS c(hiding)
+    WHERE o.operation_id = p.operation_id AND o.capabilities <> c.hiding;
+  END IF;
+  UPDATE operation_intents i SET repeats = v_holder.operation_id WHERE i.operation_id = p.operation_id;
+  UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = v_at
+  WHERE o.operation_id = p.operation_id;
+  -- The result is copied, so that a replay needs no other run.
+  INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, result, evidence, created_at)
+  VALUES (p.operation_id, p_op.revision + 1, 'cancel', 'prepared', 'cancelled',
+          coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h), v_listed, '{"$purged": true}'),
+          jsonb_strip_nulls(jsonb_build_object('repeats', v_holder.operation_id, 'changed_by', v_later,
+            'request', compare_with(v_holder.operation_id, p_op.request_digest, p_op.request_body))), v_at);
+  RETURN 'stopped';
+END $$;
+
+-- decide_repeat_now is decide_repeat for a locked operation that cannot wait for decide_repeats. It returns the new row.
+CREATE OR REPLACE FUNCTION leasehold.decide_repeat_now(p_op leasehold.tool_operations) RETURNS leasehold.tool_operations
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_row operation_intents := (SELECT i FROM operation_intents i WHERE i.operation_id = p_op.operation_id);
+BEGIN
+  IF NOT lock_intent(v_row.tenant_id, v_row.tool_name, v_row.intent) THEN
+    RAISE serialization_failure USING MESSAGE = 'another transaction is deciding this intent';
+  END IF;
+  PERFORM decide_repeat(v_row, p_op);
+  RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_op.operation_id);
+END $$;
+
+-- repeat_awaits returns what a repeat waits for (waiting.sql), or null if only decide_repeat can tell.
+CREATE OR REPLACE FUNCTION leasehold.repeat_awaits(p leasehold.operation_intents) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    WHEN (SELECT o.status = 'prepared' AND relaxed_capabilities(o) = o.capabilities FROM tool_operations o WHERE o.operation_id = p.operation_id)
+      AND (SELECT o.status IN ('prepared','dispatching','unknown') AND o.settled_at IS NULL FROM tool_operations o WHERE o.operation_id = (
+             SELECT h.operation_id FROM operation_intents h
+             WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent AND h.turn IS NOT NULL
+             ORDER BY h.turn DESC LIMIT 1)) THEN 'holder'
+    WHEN EXISTS (SELECT FROM lost_history l WHERE NOT l.released) OR EXISTS (SELECT FROM failover_tasks) OR EXISTS (SELECT FROM lost_effects e WHERE e.recorded_as IS NULL)
+      THEN CASE WHEN awaits_recovery(p) THEN 'other' END END;
+END $$;
+
+-- decide_repeats decides a batch of waiting operations, and waits for none. Callers repeat it until it returns no row.
+-- outcome: admitted | stopped | gone (it was cancelled while it waited) | waits (it is no longer due).
+CREATE OR REPLACE FUNCTION leasehold.decide_repeats() RETURNS TABLE (operation_id text, tool_name text, outcome text)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
+SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
+#variable_conflict use_column
+DECLARE
+  v_due     operation_intents[] := due_repeats();
+  v_awaits  text;
+  v_row     operation_intents;
+  v_op      tool_operations;
+  v_stopped text[] := '{}';
+BEGIN
+  IF v_due = '{}' THEN
+    RETURN;
+  END IF;
+  PERFORM pg_current_xact_id();
+  PERFORM enter_gate(false);
+
+  FOREACH v_row IN ARRAY v_due LOOP
+    CONTINUE WHEN NOT lock_intent(v_row.tenant_id, v_row.tool_name, v_row.intent);
+    SELECT * INTO v_op FROM tool_operations o WHERE o.operation_id = v_row.operation_id FOR NO KEY UPDATE SKIP LOCKED;
+    IF v_op.hold = 'repeat' THEN
+      v_awaits := repeat_awaits(v_row);
+      outcome := CASE WHEN v_awaits IS NULL THEN decide_repeat(v_row, v_op) END;
+      IF outcome IS NULL THEN
+        v_awaits := coalesce(v_awaits, 'other');
+        UPDATE operation_intents i SET awaits = v_awaits WHERE i.operation_id = v_row.operation_id AND i.awaits <> v_awaits;
+        outcome := CASE WHEN FOUND THEN 'waits' END;
+      END IF;
+    ELSE
+      DELETE FROM operation_intents i WHERE i.operation_id = v_row.operation_id AND i.turn IS NULL AND i.repeats IS NULL
+        AND EXISTS (SELECT FROM find_operation(i.operation_id) o WHERE o.status = 'cancelled');
+      outcome := CASE WHEN FOUND THEN 'gone' END;
+    END IF;
+    CONTINUE WHEN outcome IS NULL;
+    IF outcome = 'stopped' THEN
+      v_stopped := v_stopped || v_row.operation_id;
+    END IF;
+    RETURN QUERY SELECT v_row.operation_id, coalesce(v_op.tool_name, v_row.tool_name), outcome;
+  END LOOP;
+  PERFORM wake_waiters(v_stopped);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.decide_repeats TO leasehold_worker;
+
+-- allow_repeat lets one more operation of an intent through. p_id is the holder, or a repeat that
+-- it stopped. outcome: ok | missing | not_allowed (why says so) | proposed | same_person.
+CREATE OR REPLACE FUNCTION leasehold.allow_repeat(p_id text, p_actor text, p_reason text)
+RETURNS TABLE (outcome text, status text, revision bigint, why text)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+#variable_conflict use_column
+DECLARE
+  v_id  text := coalesce((SELECT i.repeats FROM operation_intents i WHERE i.operation_id = p_id), p_id);
+  v_row operation_intents;
+  v_op  tool_operations;
+  v_holder text;
+BEGIN
+  PERFORM require_reason(p_reason);
+  -- decide_repeats never writes a row that has its turn, so the row's lock is enough.
+  SELECT * INTO v_row FROM operation_intents i WHERE i.operation_id = v_id AND i.turn IS NOT NULL FOR NO KEY UPDATE;
+  PERFORM pg_current_xact_id();
+  PERFORM enter_gate(false);
+  -- If the holder is purged, the decision is recorded with the repeat.
+  SELECT * INTO v_op FROM find_operation(CASE WHEN v_row.expires_at IS NULL THEN v_id ELSE p_id END);
+  v_holder := (SELECT h.operation_id FROM intent_holder(v_row, v_op.capabilities, clock_timestamp()) h);
+  why := CASE
+    WHEN NOT v_op.capabilities ? 'once_within_ms' THEN 'its tool has no once_within'
+    WHEN v_op.status <> 'succeeded' AND v_op.operation_id = v_id THEN 'it is ' || v_op.status || ', not succeeded'
+    WHEN v_holder IS NULL THEN 'its intent is free'
+    WHEN v_holder <> v_id THEN 'operation ' || v_holder || ' holds its intent now'
+    WHEN v_row.repeat_allowed THEN 'a repeat is already allowed' END;
+  outcome := CASE WHEN v_op.operation_id IS NULL THEN 'missing' WHEN why IS NOT NULL THEN 'not_allowed'
+                  ELSE second_person(v_op, 'allow_repeat', '{}', p_actor, p_reason, clock_timestamp()) END;
+  IF outcome = 'takes_effect' THEN
+    outcome := 'ok';
+    UPDATE operation_intents i SET repeat_allowed = true WHERE i.operation_id = v_id;
+    PERFORM write_audit(p_actor, 'allow_repeat', run_task(v_op.run_id), v_op.run_id, v_op.operation_id, p_reason, '{}');
+  END IF;
+  RETURN QUERY SELECT outcome, v_op.status, v_op.revision, why;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.allow_repeat TO leasehold_operator;
+
+-- repeated_operation returns the holder that has stopped an operation, or that it is waiting for.
+CREATE OR REPLACE FUNCTION leasehold.repeated_operation(p_id text) RETURNS text
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN (SELECT coalesce(i.repeats, (SELECT h.operation_id FROM tool_operations o, intent_holder(i, o.capabilities, now()) h
+                                      WHERE o.operation_id = p_id AND o.hold = 'repeat'))
+          FROM operation_intents i WHERE i.operation_id = p_id);
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, leasehold_auditor;
+CREATE OR REPLACE TRIGGER operation_intents_identity
+  BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes, lost_result ON leasehold.operation_intents
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
+-- Only an unsent operation that waits as a repeat again may give its turn back (restore_intent).
+CREATE OR REPLACE FUNCTION leasehold.operation_intents_decided() RETURNS trigger
+LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  IF NOT is_purging() AND (TG_OP = 'UPDATE' AND NEW.turn IS NULL
+      AND (SELECT o.hold FROM tool_operations o WHERE o.operation_id = OLD.operation_id) = 'repeat') IS NOT TRUE THEN
+    PERFORM refuse(TG_OP, TG_TABLE_NAME, 'a turn or a stop is final');
+  END IF;
+  RETURN coalesce(NEW, OLD);
+END $$;
+CREATE OR REPLACE TRIGGER operation_intents_decided BEFORE DELETE OR UPDATE OF turn, repeats, follows ON leasehold.operation_intents
+  FOR EACH ROW WHEN (old.turn IS NOT NULL OR old.repeats IS NOT NULL)
+  EXECUTE FUNCTION leasehold.operation_intents_decided();
+CREATE OR REPLACE TRIGGER operation_intents_purged BEFORE UPDATE OF succeeded_at, expires_at, request_digest ON leasehold.operation_intents
+  FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_unpurged('only a purge writes these columns');
+CREATE OR REPLACE TRIGGER operation_intents_untruncated BEFORE TRUNCATE ON leasehold.operation_intents
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');

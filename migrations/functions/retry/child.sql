@@ -1,0 +1,41 @@
+-- What a retry does with the children of the run that it resumes.
+
+-- adopt_child moves a child to p_parent from a run that p_parent resumes. Only the live run of the
+-- parent's task can move it, and the caller has locked that run.
+CREATE OR REPLACE FUNCTION leasehold.adopt_child(p_parent uuid, p_task text, p_resume boolean, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  IF NOT is_child_of(p_task, p_parent) THEN
+    RAISE EXCEPTION 'task % is not a child of a run that this one resumes', p_task USING ERRCODE = 'LH003';
+  END IF;
+  PERFORM move_child(p_task, p_parent, p_resume, p_at);
+END $$;
+
+-- move_child makes p_parent the parent of p_task. With p_resume, a child that ended without success
+-- is resumed too, under the conditions of retry_task. It keeps its unreceived signals, because no
+-- operator is there to ask for them.
+CREATE OR REPLACE FUNCTION leasehold.move_child(p_task text, p_parent uuid, p_resume boolean, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_run uuid;
+  v_old agent_runs;
+  v_new uuid;
+BEGIN
+  SELECT t.active_run_id INTO v_run FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
+  -- A child that is still live after this lock ends after our commit, and reports to its new parent.
+  PERFORM FROM worker_leases l WHERE l.run_id = v_run FOR NO KEY UPDATE;
+  UPDATE child_tasks c SET parent_run_id = p_parent WHERE c.task_id = p_task;
+  SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_run;
+  IF p_resume AND v_old.status IN ('failed','cancelled') AND undo_refusal(v_run, false) IS NULL AND open_operations_of(p_task) = '{}'
+     AND NOT EXISTS (SELECT FROM retry_choices c
+                     WHERE c.run_id = (SELECT r.resumed_from FROM agent_runs r WHERE r.run_id = p_parent) AND c.note -> 'kept_children' ? p_task) THEN
+    v_new := derived_run_id(p_parent, p_task);
+    PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_parent], ARRAY[p_task], ARRAY[v_old.input], ARRAY[v_run], ARRAY[v_old.queue], ARRAY[p_at]);
+    PERFORM keep_signals(v_run, v_new);
+    PERFORM adopt_inherited(v_run, v_new, p_at);
+    PERFORM insert_audit('run ' || p_parent, 'retry', p_task, v_new, NULL, 'its parent was retried',
+                         jsonb_build_object('previous_run_id', v_run, 'fresh', false, 'repeat_effects', false, 'keep_signals', true), true);
+  ELSIF NOT task_is_live(p_task) THEN
+    INSERT INTO child_updates (task_id, kind) VALUES (p_task, 'ended');
+  END IF;
+END $$;

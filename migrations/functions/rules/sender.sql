@@ -1,0 +1,46 @@
+-- The sender's contract: what a resend and a proof of absence rely on, such as the class, the key and the addresses.
+-- The first claim journals digests of it. p_sender has the members of rules.Sender, and is null for a
+-- process that reports nothing. Such a process, and what it has sent, is not checked.
+
+-- compare_senders notes, for operations that a reconciler has locked, how far it can rely on their attempts.
+-- If none was executed, the reconciler's contract replaces the first.
+CREATE OR REPLACE FUNCTION leasehold.compare_senders(p_ids text[], p_senders jsonb) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_op     tool_operations;
+  v_sender jsonb;
+  v        operation_senders;
+BEGIN
+  FOR v_op IN SELECT * FROM tool_operations o WHERE o.operation_id = ANY (p_ids) LOOP
+    v_sender := for_tool(p_senders, v_op.tool_name);
+    SELECT * INTO v FROM operation_senders s WHERE s.operation_id = v_op.operation_id;
+    IF NOT FOUND THEN
+      SELECT j.operation_id, j.evidence ->> 'sender', j.evidence -> 'paths' INTO v.operation_id, v.contract, v.paths
+      FROM operation_journal j WHERE j.operation_id = v_op.operation_id AND j.kind = 'claim';
+      CONTINUE WHEN v.contract IS NULL;
+    END IF;
+    -- Leave the operation to a live reconciler that has the call's original paths, which avoids a manual review. The random
+    -- delay keeps the caller from always taking the operation first.
+    IF v.paths <> v_sender -> 'paths'
+       AND EXISTS (SELECT FROM tool_reports(v_op.tool_name) r WHERE r.live AND r.role = 'reconciler' AND r.rules -> 'paths' = v.paths) THEN
+      UPDATE tool_operations o SET next_attempt_at = clock_timestamp() + (0.1 + random()) * interval '1 second' WHERE o.operation_id = v_op.operation_id;
+      CONTINUE;
+    END IF;
+    -- Up to protocol 4, a sender has only the contract, which covers call and query without their paths.
+    v.differs := v.contract IS NOT NULL
+      AND (coalesce(v.paths -> 'call' <> v_sender #> '{paths,call}', v.contract <> v_sender ->> 'contract')
+           OR has_other_class(v_sender, v_op.capabilities) OR lost_sender_differs(v_op, v_sender)) IS TRUE
+      -- Different settings do not matter if both senders declare the tool read-only.
+      AND NOT (v_op.capabilities ? 'read_only' AND v.contract = 'read_only' AND v_sender ->> 'contract' = 'read_only');
+    IF none_executed(v_op.operation_id) THEN
+      v.contract := v_sender ->> 'contract';
+      v.paths := v_sender -> 'paths';
+      v.differs := false;
+    END IF;
+    v.query_differs := (v.paths -> 'query' <> v_sender #> '{paths,query}') IS TRUE;
+    v.promises := v_sender -> 'capabilities';
+    INSERT INTO operation_senders AS s SELECT (v).*
+    ON CONFLICT (operation_id) DO UPDATE
+    SET contract = v.contract, paths = v.paths, differs = v.differs, query_differs = v.query_differs, promises = v.promises WHERE s IS DISTINCT FROM v;
+  END LOOP;
+END $$;

@@ -1,0 +1,25 @@
+-- Creating a task and signalling it in one transaction.
+
+-- signal_with_start_v2 creates a task unless it exists, and sends it a signal. A task that it creates
+-- is live and has an empty mailbox, so it never refuses the signal.
+-- outcome: task_conflict, or that of send_signal_v2.
+CREATE OR REPLACE FUNCTION leasehold.signal_with_start_v2(
+  p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
+  p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_labels jsonb,
+  p_concurrency_key text, p_concurrency_limit integer, p_name text, p_data jsonb, p_key text, p_actor text, p_reason text,
+  p_submitter boolean
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '5s' AS $$
+BEGIN
+  SELECT c.outcome INTO outcome
+  FROM create_tasks_v2(ARRAY[p_task], ARRAY[p_tenant], ARRAY[p_workflow], ARRAY[p_queue], ARRAY[p_input], ARRAY[p_digest],
+    ARRAY[p_priority], ARRAY[p_max_attempts], ARRAY[p_deadline], ARRAY[p_available_at], ARRAY[p_traceparent], p_actor,
+    ARRAY[p_labels], 0, ARRAY[p_concurrency_key], ARRAY[p_concurrency_limit]) c;
+  IF outcome = 'conflict' THEN
+    RETURN QUERY SELECT 'task_conflict', NULL::uuid;
+  ELSE
+    RETURN QUERY SELECT * FROM send_signal_v2(NULL, p_task, p_name, p_data, p_key, NULL, p_actor, p_reason, p_submitter);
+  END IF;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.signal_with_start_v2 TO leasehold_operator;
