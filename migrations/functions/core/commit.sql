@@ -35,7 +35,7 @@ DECLARE
 BEGIN
   PERFORM check_batch(p_run, p_ttl_ms);
 
-  -- During a recovery, a success can become a park (cluster/lost_confirm.sql). Either ends the worker's lease.
+  -- During a recovery, a success can become a park (recovery/confirm.sql). Either ends the worker's lease.
   IF 'complete' = ANY (p_kind) THEN
     FOR v_deferred IN
       SELECT i, d.ms FROM generate_subscripts(p_run, 1) i, success_delay_ms(p_run[i]) AS d(ms)

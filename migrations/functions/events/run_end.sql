@@ -24,7 +24,7 @@ BEGIN
   CROSS JOIN LATERAL (
     SELECT c.task_id, 'ended', NULL::uuid FROM child_tasks c WHERE starts_with(r.task_id, 'child/') AND c.task_id = r.task_id
     UNION ALL
-    -- A child whose end has not been relayed may have succeeded since compensate_runs read it (late_child.sql).
+    -- A child whose end has not been relayed may have succeeded since compensate_runs read it (undo/late_child.sql).
     SELECT c.task_id, 'cancel', g.run_id FROM child_tasks c
     WHERE r.status <> 'succeeded' AND c.parent_run_id = ANY (ARRAY(SELECT a.run_id FROM run_ancestry(g.run_id) a))
       AND CASE WHEN task_is_live(c.task_id) THEN true

@@ -188,7 +188,7 @@ BEGIN
      OR (OLD.settled_at IS DISTINCT FROM NEW.settled_at AND (OLD.settled_at IS NOT NULL OR OLD.status <> 'unknown')) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the record of sends, unknown outcomes, amendments and compensation cannot be reverted');
   END IF;
-  -- A call only moves between its usual and its throttled lane (operation/tenant_rate.sql). Any update moves it back.
+  -- A call only moves between its usual and its throttled lane (order/tenant_rate.sql). Any update moves it back.
   -- Otherwise a call that was held meanwhile would stay in a lane that no claim reads.
   IF NEW.lane <> OLD.lane OR leasehold.is_throttled(OLD.lane) THEN
     IF leasehold.usual_lane(NEW.lane) <> leasehold.usual_lane(OLD.lane) THEN

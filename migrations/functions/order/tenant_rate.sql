@@ -109,7 +109,7 @@ DECLARE
       AND (next_on_resource(p_tool, o.resource_key)).id = o.operation_id) OR o.approved_until <= now()
     ORDER BY o.lane, o.updated_at LIMIT p_limit);
 BEGIN
-  -- While the oldest calls may be bad requests, the newest one probes the tool (suspect.sql).
+  -- While the oldest calls may be bad requests, the newest one probes the tool (outage.sql).
   IF p_limit > 0 AND EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id IN ('', p_tenant) AND s.tool_name = p_tool AND s.newest_turns IS NOT NULL) THEN
     v_ids := v_ids || ARRAY(SELECT o.operation_id FROM throttled_calls(p_tool, p_tenant) o ORDER BY o.lane DESC, o.updated_at DESC LIMIT p_limit);
   END IF;

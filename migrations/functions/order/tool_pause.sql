@@ -127,7 +127,7 @@ BEGIN
   IF (paused_until(v_tool, v_tenant) <= v_granted) IS NOT TRUE THEN
     RETURN;
   END IF;
-  -- The oldest calls of a queue with suspects may still be bad requests, so it goes on with its newest (suspect.sql).
+  -- The oldest calls of a queue with suspects may still be bad requests, so it goes on with its newest (outage.sql).
   UPDATE tenant_pauses s SET responds = true, probe_id = NULL
   WHERE s.tenant_id IN ('', v_tenant) AND s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted
     AND s.newest_turns IS NOT NULL AND NOT s.responds;
