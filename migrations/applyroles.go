@@ -13,8 +13,6 @@ import (
 
 // roleFactsSQL lists roles, memberships, settings and grants, one per row. ApplyRoles compares the
 // list before and after its changes.
-//
-// -- name: RoleFacts
 const roleFactsSQL = `
 WITH ours AS (
   SELECT r.oid, r.rolname, r.rolcanlogin FROM pg_roles r
@@ -53,8 +51,6 @@ SELECT 'new functions of leasehold_owner for PUBLIC' WHERE NOT EXISTS (
 //
 // The migrator only administers a login, and must not get its privileges. Amazon RDS refuses the
 // password of any role that reaches rds_iam through a login, which would lock the migrator out.
-//
-// -- name: MissingPrivileges
 const missingPrivilegesSQL = `
 SELECT coalesce(string_agg(x.what, ', ' ORDER BY x.what), ''), coalesce(string_agg(x.fix || ';', ' ' ORDER BY x.what), '') FROM (
   SELECT r.*, current_setting('server_version_num')::integer >= 160000 AS admins, d.datdba, d.datname

@@ -16,10 +16,8 @@ func Logins() []string {
 	return []string{"worker", "dispatcher", "reconciler", "operator", "callback", "auditor", "submitter"}
 }
 
-// -- name: LoginNeeded
 const loginNeededSQL = `SELECT NOT EXISTS (SELECT FROM pg_roles WHERE rolname = $1) AND to_regrole($2) IS NOT NULL`
 
-// -- name: QuoteLogin
 const quoteLoginSQL = `SELECT format('%I LOGIN PASSWORD %L IN ROLE %I', $1::text, $2::text, $3::text)`
 
 // CreateLogins creates the login prefix+name for each group in [Logins], unless it exists. All of

@@ -49,7 +49,6 @@ func scramVerifier(password string) (string, error) {
 	return fmt.Sprintf("SCRAM-SHA-256$%d:%s$%s:%s", scramRounds, b64(salt), b64(stored[:]), b64(sign("Server Key"))), nil
 }
 
-// -- name: QuotePassword
 const quotePasswordSQL = `SELECT format('ALTER ROLE %I PASSWORD %L', $1::text, $2::text)`
 
 // passwordToSend returns the login's verifier, or its password if it asks for that.

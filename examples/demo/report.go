@@ -26,7 +26,6 @@ type runRow struct {
 	Operations       string // counts by status, such as "2 succeeded, 1 unknown"
 }
 
-// -- name: Runs
 const runsSQL = `
 SELECT run_id::text, task_id, status,
        (SELECT count(previous_owner) FROM leasehold.lease_journal l WHERE l.run_id = r.run_id),

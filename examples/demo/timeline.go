@@ -55,7 +55,6 @@ func (t *timeline) say(source string, s style, format string, args ...any) {
 	t.println(s, fmt.Sprintf("%6.1fs  %-10s %s", time.Since(t.began).Seconds(), source, fmt.Sprintf(format, args...)))
 }
 
-// -- name: Events
 const eventsSQL = `
 SELECT (extract(epoch FROM created_at) * 1e6)::bigint, 'worker',
        CASE WHEN previous_owner IS NULL THEN 'takes the run' ELSE 'TAKES OVER the run' END || ' with epoch ' || epoch

@@ -25,7 +25,6 @@ func (a *Archived) Add(b Archived) {
 	a.Tasks, a.Runs, a.Entries, a.Failed = a.Tasks+b.Tasks, a.Runs+b.Runs, a.Entries+b.Entries, a.Failed+b.Failed
 }
 
-// -- name: ArchiveRuns
 const archiveRunsSQL = `SELECT tasks, runs, entries, 0 FROM leasehold.archive_runs($1, $2, $3, $4, $5, $6)`
 
 // ArchiveTasks runs one step of a pass over all runs. It examines the runs that follow after, and
@@ -72,7 +71,6 @@ type ArchiveState struct {
 	LastFailure string `json:"last_failure,omitempty"`
 }
 
-// -- name: ArchiveState
 const archiveStateSQL = `SELECT a.archived_tasks,
     (SELECT min(archived_at) FROM leasehold.archived_tasks), (SELECT max(archived_at) FROM leasehold.archived_tasks),
     (SELECT coalesce(sum(pg_total_relation_size(c.oid)), 0)::bigint FROM pg_class c
@@ -89,7 +87,6 @@ func (s *Store) ArchiveState(ctx context.Context) (ArchiveState, error) {
 	return queryRow(ctx, s, retried("measure the archive", archiveStateSQL), pgx.RowToStructByPos[ArchiveState])
 }
 
-// -- name: SampleStorage
 const sampleStorageSQL = `SELECT leasehold.sample_storage()::text`
 
 // SampleStorage records the size of the schema, from which [ArchiveState.BytesPerDay] is computed.
@@ -105,8 +102,6 @@ type ArchiveFault struct {
 }
 
 // A digest starts with the row count, which distinguishes missing rows from altered ones.
-//
-// -- name: CheckArchive
 const checkArchiveSQL = `SELECT t.task_id, CASE
       WHEN d.digest <> t.digest THEN 'its rows have the digest ' || d.digest || ' and had ' || t.digest
       WHEN EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.task_id = t.task_id) THEN 'one of its runs is not archived'
@@ -137,7 +132,6 @@ func (s *Store) CheckArchive(
 	return len(rows), last, faults, nil
 }
 
-// -- name: CheckArchivedRuns
 const checkArchivedRunsSQL = `SELECT c.run_id, c.task_id,
     CASE WHEN d.digest <> c.digest THEN format('the rows of run %s have the digest %s and had %s', c.run_id, d.digest, c.digest) END
   FROM (SELECT * FROM leasehold.archived_chain_runs x WHERE x.run_id > $1 ORDER BY x.run_id LIMIT $2) c
@@ -177,7 +171,6 @@ type ArchivePlace struct {
 	NotPurgedBecause string `json:"not_purged_because,omitempty"`
 }
 
-// -- name: ArchivePlace
 const archivePlaceSQL = `SELECT t.task_id, a.archived_at, coalesce(a.digest, ''),
     CASE WHEN a.task_id IS NULL THEN coalesce(leasehold.why_kept(t.task_id, $2, $3, $4, $5), '') ELSE '' END, ''
   FROM leasehold.agent_tasks t LEFT JOIN leasehold.archived_tasks a ON a.task_id = t.task_id
@@ -191,7 +184,6 @@ func (s *Store) ArchivePlace(ctx context.Context, id protocol.TaskID, r Retentio
 	return one(fmt.Sprintf("task %q", id), list, err)
 }
 
-// -- name: RunArchivePlace
 const runArchivePlaceSQL = `SELECT r.task_id, coalesce(c.archived_at, a.archived_at), coalesce(c.digest, a.digest, ''),
     coalesce(leasehold.why_run_kept($1, $2, $3, $4, $5), ''),
     coalesce(CASE WHEN 0 < ANY ($6::bigint[]) THEN leasehold.why_not_purged($1, $2, $3, $4, $6, $7) END, '')

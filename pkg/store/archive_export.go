@@ -23,7 +23,6 @@ type ArchivedTask struct {
 
 const noRun = `'00000000-0000-0000-0000-000000000000'::uuid`
 
-// -- name: ArchiveEntries
 const archiveEntriesSQL = `(SELECT a.task_id, a.archived_at, a.digest, ` + noRun + ` FROM leasehold.archived_tasks a
    WHERE a.archived_at >= $1 AND (a.archived_at, a.task_id) > ($1, $2) AND a.archived_at < now() - $4 * interval '1 millisecond'
    ORDER BY a.archived_at, a.task_id LIMIT $5)
@@ -63,8 +62,6 @@ type ExportedEntry struct {
 
 // A task that is older than its entry and not purged was restored to a time before it was archived.
 // A newer one has reused the id of a forgotten task.
-//
-// -- name: FindExported
 const findExportedSQL = `SELECT coalesce(f.archived_at, '0001-01-01Z'), coalesce(f.digest, ''),
     f.digest IS NULL AND NOT t.kept AND (e.at <= (SELECT s.purged_through FROM leasehold.retention_state s)) IS TRUE
   FROM unnest($1::text[], $2::uuid[], $3::timestamptz[]) WITH ORDINALITY AS e(task_id, run_id, at, n)
@@ -84,7 +81,6 @@ func (s *Store) FindExported(ctx context.Context, entries []ArchivedTask) ([]Exp
 		mapSlice(entries, func(e ArchivedTask) time.Time { return e.ArchivedAt })).byKey(), pgx.RowToStructByPos[ExportedEntry])
 }
 
-// -- name: RecordExport
 const recordExportSQL = `SELECT leasehold.record_export($1, $2, $3)::text`
 
 // RecordExport states that a verified export holds every entry that was archived up to through. It
@@ -93,7 +89,6 @@ func (s *Store) RecordExport(ctx context.Context, through time.Time, by Actor) e
 	return s.exec(ctx, retried("record the export", recordExportSQL, through, by.Name, by.Reason).limitedTo(retentionTaskLimit))
 }
 
-// -- name: FindArchivedTasks
 const findArchivedTasksSQL = `SELECT a.task_id, a.archived_at, a.digest, ` + noRun + `
   FROM unnest($1::text[]) AS k(id) CROSS JOIN LATERAL (
     SELECT x.* FROM leasehold.archived_tasks x WHERE x.task_id = k.id OFFSET 0) a`
@@ -110,10 +105,8 @@ type ArchivedRow struct {
 	Content json.RawMessage // its columns; encrypted fields stay encrypted
 }
 
-// -- name: ArchivedRows
 const archivedRowsSQL = `SELECT kind, sha256, content FROM leasehold.archive_rows($1)`
 
-// -- name: ChainRunRows
 const chainRunRowsSQL = `SELECT kind, sha256, content FROM leasehold.chain_run_rows($1)`
 
 // ArchiveEntryRows reads the rows that an entry's digest covers.

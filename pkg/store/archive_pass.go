@@ -69,7 +69,6 @@ type candidates struct {
 	Runs []uuid.UUID
 }
 
-// -- name: RetentionCandidates
 const retentionCandidatesSQL = `SELECT next, runs FROM leasehold.retention_candidates($1, $2, $3, $4, $5, $6, $7)`
 
 func (s *Store) retentionCandidates(ctx context.Context, purge bool, after uuid.UUID, limit int, c ruleColumns) (candidates, error) {
@@ -81,7 +80,6 @@ func (s *Store) retentionCandidates(ctx context.Context, purge bool, after uuid.
 		pgx.RowToStructByPos[candidates])
 }
 
-// -- name: ReportRetentionFailure
 const reportRetentionFailureSQL = `SELECT leasehold.report_retention_failure($1, $2, $3)::text`
 
 // isolating calls apply for all runs at once. If the database raises an error, it calls apply for each

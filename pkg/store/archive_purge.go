@@ -99,7 +99,6 @@ func (p *purgePass) step() error {
 	return p.Step(p.done)
 }
 
-// -- name: PurgeRuns
 const purgeRunsSQL = `SELECT tasks, runs, deferred FROM leasehold.purge_runs($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
 // scan makes one pass over all old runs.
@@ -135,7 +134,6 @@ func (p *purgePass) scan(ctx context.Context) (deferred int, err error) {
 	}
 }
 
-// -- name: PurgeAudit
 const purgeAuditSQL = `SELECT next, deleted FROM leasehold.purge_audit($1, $2, $3)`
 
 func (p *purgePass) trimAudit(ctx context.Context) error {
@@ -159,7 +157,6 @@ func (p *purgePass) trimAudit(ctx context.Context) error {
 	return nil
 }
 
-// -- name: ExpireRecords
 const expireRecordsSQL = `SELECT more, forgotten FROM leasehold.expire_records($1, $2)`
 
 func (p *purgePass) expireRecords(ctx context.Context) error {
@@ -189,7 +186,6 @@ type Erased struct {
 	CopiedTo []protocol.TaskID `json:"copied_to,omitempty"`
 }
 
-// -- name: EraseTask
 const eraseTaskSQL = `SELECT outcome, coalesce(detail, ''), tasks, runs, copied_to FROM leasehold.erase_task($1, $2, $3, $4)`
 
 // EraseTask purges a finished task with its descendants and compensations in one transaction,

@@ -87,7 +87,6 @@ type Beat struct {
 	Lagging bool `json:"lagging,omitempty"`
 }
 
-// -- name: ContractState
 const contractStateSQL = `SELECT state, reason, drained, difference, incarnation, durability, standby, stuck,
     known_system, known_timeline, known_start, system_identifier, timeline, postmaster_start,
     standing_by, read_only, lsn, replayed, beat, nonce, beat_lsn, beat_age_ms, top_epoch, at
@@ -121,7 +120,6 @@ func scanContract(row pgx.CollectableRow) (c Contract, err error) {
 	return c, err
 }
 
-// -- name: BeatContract
 const beatContractSQL = `SELECT incarnation, system_identifier, timeline, beat, nonce, lsn, at, top_epoch
   FROM leasehold.beat_contract($1, $2, $3, $4)`
 
@@ -163,7 +161,6 @@ const (
 	ReopenBehind     Reopening = "behind"       // the server lacks acknowledged commits
 )
 
-// -- name: ReopenAfterRestart
 const reopenSQL = `SELECT leasehold.reopen_after_restart($1, $2, $3, $4)`
 
 // ReopenAfterRestart resumes writes on a server that was merely restarted. water is the newest
@@ -177,7 +174,6 @@ func (s *Store) ReopenAfterRestart(ctx context.Context, water Beat) (Reopening, 
 	return queryRow(ctx, s, retried("reopen after a restart", reopenSQL, args...), pgx.RowTo[Reopening])
 }
 
-// -- name: SupersedeGate
 const supersedeSQL = `SELECT leasehold.supersede_gate($1)`
 
 // SupersedeGate closes the gate of a database whose incarnation is below seen. It reports whether

@@ -100,7 +100,6 @@ func (w DoctorWindow) scope() doctor.Scope {
 	return doctor.Scope{From: uuid.UUID(w.From), Before: uuid.UUID(w.Before), Open: w.OpenWork}
 }
 
-// -- name: DoctorWindow
 const doctorWindowSQL = `SELECT r.run_id FROM leasehold.agent_runs r WHERE r.run_id < $1 ORDER BY r.run_id DESC OFFSET $2 - 1 LIMIT 2`
 
 // NextDoctorWindow returns the window of up to n runs that precede a run, or of the newest ones if

@@ -49,10 +49,8 @@ type EffectVerdict struct {
 const effectVerdictColumns = `SELECT coalesce((v.effect).root_task, ''), coalesce((v.effect).recorded_as, ''),
     v.same_call, v.records, v.keeps, v.restores_intent`
 
-// -- name: JudgeEffect
 const judgeEffectSQL = effectVerdictColumns + ` FROM leasehold.judge_effect($1, $2) v`
 
-// -- name: ApplyEffect
 const applyEffectSQL = effectVerdictColumns + ` FROM leasehold.apply_effect($1, $2, $3, $4) v`
 
 // AuditEffect compares an effect with the ledger after a possible loss of history. If applyAs is nil,

@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: SetGate
 const setGateSQL = `SELECT leasehold.set_gate($1, $2, $3)`
 
 // SetGate sets the gate to open, no_dispatch or closed. It does not wait for running transactions,
@@ -19,7 +18,6 @@ func (s *Store) SetGate(ctx context.Context, state string, by Actor) error {
 	return s.exec(ctx, retried("set the gate", setGateSQL, state, by.Name, by.Reason))
 }
 
-// -- name: SetDurability
 const setDurabilitySQL = `SELECT leasehold.set_durability($1, $2, $3)`
 
 // SetDurability sets the required durability level. Raising it fails with ErrGateClosed while the
@@ -28,13 +26,10 @@ func (s *Store) SetDurability(ctx context.Context, d Durability, by Actor) error
 	return s.exec(ctx, retried("set the durability", setDurabilitySQL, string(d), by.Name, by.Reason))
 }
 
-// -- name: CloseGate
 const closeGateSQL = `SELECT leasehold.close_gate($1, $2)::text`
 
-// -- name: WritersBefore
 const writersBeforeSQL = `SELECT leasehold.writers_before($1::xid8)`
 
-// -- name: MarkDrained
 const markDrainedSQL = `SELECT leasehold.mark_drained($1::xid8)`
 
 // CloseGate closes the gate for a switchover. The returned function counts the transactions that
@@ -83,7 +78,6 @@ type Acknowledged struct {
 	Held        int64                `json:"held"`   // operations held for an operator
 }
 
-// -- name: AcknowledgeFailover
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
   FROM leasehold.acknowledge_failover_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
@@ -117,7 +111,6 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 	}
 }
 
-// -- name: ReleaseFailoverHolds
 const releaseHoldsSQL = `SELECT leasehold.release_failover_holds_v2($1, $2, $3, $4)`
 
 // ReleaseFailoverHolds ends the wait for lost history of a tool's present and future operations, or
@@ -157,8 +150,6 @@ type FailoverView struct {
 
 // Each count matches a partial index. Evidence records the status that it found, so that of an
 // orphan has none.
-//
-// -- name: FailoverView
 const failoverViewSQL = `SELECT
   (SELECT count(*) FROM leasehold.held_by_lost_history()),
   (SELECT count(*) FROM leasehold.failover_tasks),
@@ -184,14 +175,12 @@ type LedgerEntry struct {
 	CreatedAt   time.Time
 }
 
-// -- name: LedgerEntries
 const ledgerEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status,
     CASE WHEN o.status IN ('prepared','unknown') THEN 'failover' = ANY (leasehold.holds_of(o.operation_id)) ELSE false END, o.created_at
   FROM leasehold.tool_operations o WHERE o.operation_id = ANY ($1::text[])
   UNION ALL SELECT o.operation_id, o.tool_name, o.status, false, o.created_at
   FROM leasehold.archived_operations o WHERE o.operation_id = ANY ($1::text[])`
 
-// -- name: HeldEntries
 const heldEntriesSQL = `SELECT o.operation_id, o.tool_name, o.status, true, o.created_at
   FROM leasehold.held_by_lost_history() o WHERE o.tool_name = $1
   ORDER BY o.created_at, o.operation_id`
@@ -208,8 +197,6 @@ func (s *Store) HeldSinceFailover(ctx context.Context, tool string) ([]LedgerEnt
 }
 
 // Each branch matches a partial index, so final operations are not read.
-//
-// -- name: OpenTools
 const openToolsSQL = `
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL UNION
   SELECT o.tool_name FROM leasehold.tool_operations o WHERE o.status = 'prepared' AND o.hold IS NOT NULL UNION

@@ -8,7 +8,6 @@ import (
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 )
 
-// -- name: EndStuckBackends
 const endStuckBackendsSQL = `SELECT leasehold.end_stuck_backends($1)`
 
 // TerminateStuck terminates the sessions of Leasehold's roles that have waited for their client
@@ -17,7 +16,6 @@ func (s *Store) TerminateStuck(ctx context.Context, after time.Duration) (int, e
 	return queryRow(ctx, s, retried("end stuck backends", endStuckBackendsSQL, after.Milliseconds()), pgx.RowTo[int])
 }
 
-// -- name: LookForWork
 const lookForWorkSQL = `SELECT claims, leases, doubts, coalesce(silent_ms, -1), at, leasehold.next_schedule_due(), leasehold.recovery_has_work()
   FROM leasehold.look_for_work($1)`
 

@@ -24,7 +24,6 @@ type WorkerReport struct {
 	StartedAt time.Time `json:"started_at"`
 }
 
-// -- name: ReportWorker
 const reportWorkerSQL = `SELECT leasehold.report_worker_v2($1, $2, $3, $4, $5, $6, $7, ` + journalFormat + `)`
 
 // ReportWorker records that a worker is live for ttl, at most one hour. A repeated report only
@@ -34,7 +33,6 @@ func (s *Store) ReportWorker(ctx context.Context, r WorkerReport, ttl time.Durat
 		r.ID, r.Name, r.Workflows, r.Queues, r.Models, r.Slots, min(ttl, time.Hour).Milliseconds()))
 }
 
-// -- name: WithdrawWorker
 const withdrawWorkerSQL = `SELECT leasehold.withdraw_worker($1)`
 
 // WithdrawWorker ends a worker's report before it expires.
@@ -51,7 +49,6 @@ type LiveWorkers struct {
 	Incomplete bool `json:"incomplete"`
 }
 
-// -- name: LiveWorkers
 const liveWorkersSQL = `SELECT reports, incomplete FROM leasehold.live_workers()`
 
 // LiveWorkers reads the current reports of workers.

@@ -79,10 +79,8 @@ func localNow() time.Time { return time.Now() } //nolint:forbidigo // measures l
 // The probe's rows exceed its work_mem, so the server writes a temporary file of 70 kB in the
 // database's tablespace. That needs new disk space, and no privilege, lock, transaction ID or WAL.
 const (
-	// -- name: PlanStorageProbe
 	planStorageProbeSQL = `SELECT set_config('work_mem', '64kB', true), set_config('temp_tablespaces', '', true)`
-	// -- name: StorageProbe
-	storageProbeSQL = `SELECT count(*) FROM generate_series(1, 5000)`
+	storageProbeSQL     = `SELECT count(*) FROM generate_series(1, 5000)`
 )
 
 // CheckStorage returns an error if the server has failed to store data within the last 10 s, as on

@@ -56,7 +56,6 @@ func (g *incarnationGuard) invalidate() {
 // incarnationKey holds a connection's incarnation in its custom data.
 const incarnationKey = "leasehold.incarnation"
 
-// -- name: Incarnation
 const incarnationSQL = `SELECT leasehold.database_incarnation()`
 
 // admit refuses a new connection to an earlier incarnation of the database.

@@ -13,8 +13,6 @@ import (
 
 // A pooler reports a process id of its own at login. Behind one, the setting would reach only
 // some of the server's sessions, so it is left to the login's defaults.
-//
-// -- name: SetIsolation
 const setIsolationSQL = `SELECT set_config('default_transaction_isolation', 'read committed', false)
   WHERE pg_backend_pid() = $1::bigint`
 
@@ -26,7 +24,6 @@ func setIsolation(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// -- name: CheckSession
 const checkSessionSQL = `SELECT current_user::text, current_setting('transaction_isolation'), pg_has_role($1::text, 'USAGE')`
 
 // CheckSession reports a login or session setting under which all calls of a role, such as

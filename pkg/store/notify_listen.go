@@ -165,7 +165,6 @@ func (s *Store) sharesBackends(ctx context.Context, c *pgx.Conn) bool {
 	return shared
 }
 
-// -- name: Echo
 const echoSQL = `SELECT pg_notify($1, '')`
 
 // echo notifies c from another connection, and waits while c is idle. A pooler in transaction mode

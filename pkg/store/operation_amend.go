@@ -7,7 +7,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: AmendOperation
 const amendOperationSQL = `SELECT outcome, status, operation_id FROM leasehold.amend_operation($1, $2, $3, $4, $5, $6)`
 
 // AmendOperation replaces a prepared operation with one that has a new request and the next effect

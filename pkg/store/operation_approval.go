@@ -7,7 +7,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: JudgeApproval
 const judgeApprovalSQL = `SELECT outcome, status, revision FROM leasehold.judge_approval($1, $2, $3, $4, $5, $6)`
 
 // ApproveOperation allows an operation that needs approval to be sent within a.ValidFor. The error

@@ -39,7 +39,6 @@ func (r actionRow) notInInbox() string {
 	return fmt.Sprintf("the operation is %s and does not need an operator", r.Status)
 }
 
-// -- name: AssignOperation
 const assignOperationSQL = `SELECT outcome, status, revision, assigned_to
   FROM leasehold.assign_operation($1, $2, $3, $4, $5, $6)`
 
@@ -59,7 +58,6 @@ func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 	return r.err(verb, r.notInInbox())
 }
 
-// -- name: SnoozeOperation
 const snoozeOperationSQL = `SELECT outcome, status, revision, snoozed_until
   FROM leasehold.snooze_operation($1, $2, $3, $4, $5, $6)`
 

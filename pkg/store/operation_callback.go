@@ -63,7 +63,6 @@ type CallbackAnswer struct {
 	Revision protocol.Revision
 }
 
-// -- name: ReceiveCallback
 const receiveCallbackSQL = `SELECT outcome, coalesce(status, ''), coalesce(revision, 0)
   FROM leasehold.receive_callback($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 

@@ -10,13 +10,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ClaimOperations
 const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name,
     request_digest, attempts, first_send_at, remote_id, waited_ms, registered_incarnation, registered_epoch,
     request_body, capabilities, lane, lane_head, limited_by, retry_ms
   FROM leasehold.claim_operations_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13::text::jsonb, $14, $15)`
 
-// -- name: ReadClaimed
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
 
 // ClaimOperations claims at most r.Slots[tool] operations of each tool, and 100 in total. Lower
@@ -134,7 +132,6 @@ func scanClaimRow(row pgx.CollectableRow) (claimRow, error) {
 	return r, err
 }
 
-// -- name: PreparedTools
 const preparedToolsSQL = `SELECT leasehold.prepared_tools()`
 
 // PreparedTools returns the tools that have operations waiting for a claim.

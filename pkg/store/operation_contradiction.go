@@ -7,7 +7,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: AcknowledgeContradiction
 const acknowledgeContradictionSQL = `SELECT outcome, contradictions FROM leasehold.acknowledge_contradiction($1, $2, $3)`
 
 // AcknowledgeContradiction records in the audit log that an operator has reviewed the responses

@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: GrantResend
 const grantResendSQL = `SELECT outcome, revision, why FROM leasehold.grant_resend($1, $2, $3, $4, $5)`
 
 // GrantResend journals the permission to send an unknown operation once more within ttl, under the
@@ -27,7 +26,6 @@ func (s *Store) GrantResend(
 	return s.grant(ctx, "re-send", grantResendSQL, c, call, ttl)
 }
 
-// -- name: GrantCancel
 const grantCancelSQL = `SELECT outcome, revision, why FROM leasehold.grant_cancel($1, $2, $3, $4, $5)`
 
 // GrantCancel journals the permission to send a cancellation of an unknown operation within ttl.

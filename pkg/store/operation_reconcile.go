@@ -12,7 +12,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ExpireClaims
 const expireClaimsSQL = `SELECT operation_id, revision, run_id, tool_name FROM leasehold.expire_claims($1)`
 
 // ExpiredClaim is an operation that became unknown because its claim expired.
@@ -28,7 +27,6 @@ func (s *Store) ExpireClaims(ctx context.Context, limit int) ([]ExpiredClaim, er
 	return query(ctx, s, s.shrinking(retried("expire claims", expireClaimsSQL, limit)), pgx.RowToStructByPos[ExpiredClaim])
 }
 
-// -- name: DueTools
 const dueToolsSQL = `SELECT leasehold.due_tools()`
 
 // DueTools returns the tools that have an unknown operation due for reconciliation.
@@ -36,14 +34,12 @@ func (s *Store) DueTools(ctx context.Context) ([]string, error) {
 	return query(ctx, s, retried("list tools with due operations", dueToolsSQL), pgx.RowTo[string])
 }
 
-// -- name: TakeDoubts
 const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name, request_digest,
     attempts, first_send_at, remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,
     run_live, last_basis, none_executed, taken_at, since_send_ms, cancelling, authorized,
     registered_incarnation, registered_epoch
   FROM leasehold.take_doubts_v2($1, $2, $3, $4, $5::text::jsonb)`
 
-// -- name: ReadDoubts
 const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_status, late_remote_id, late_result,
     coalesce(late_called_back, false)
   FROM leasehold.read_doubts($1, $2)`
@@ -119,7 +115,6 @@ func (s *Store) readUnknownBodies(ctx context.Context, owner protocol.Owner, lis
 	return out, nil
 }
 
-// -- name: ResolveOperations
 const resolveOperationsSQL = `SELECT item, outcome, revision
   FROM leasehold.resolve_operations($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14)`
 
@@ -153,7 +148,6 @@ func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]Opera
 	return out, nil
 }
 
-// -- name: DecideOperation
 const decideOperationSQL = `SELECT outcome, status, revision
   FROM leasehold.decide_operation($1, $2, $3, $4, $5, $6, $7)`
 

@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: DecideRepeats
 const decideRepeatsSQL = `SELECT operation_id, tool_name, outcome FROM leasehold.decide_repeats()`
 
 // DecideRepeats goes through the operations that wait for another one with their intent. It releases
@@ -39,7 +38,6 @@ func (s *Store) DecideRepeats(ctx context.Context) (map[string]int, error) {
 	}
 }
 
-// -- name: AllowRepeat
 const allowRepeatSQL = `SELECT outcome, status, revision, why FROM leasehold.allow_repeat($1, $2, $3)`
 
 // AllowRepeat lets the next operation with the intent of a succeeded one be sent. id is that operation,

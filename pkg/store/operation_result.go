@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: CompleteOperations
 const completeOperationsSQL = `SELECT item, outcome, revision, woke
   FROM leasehold.complete_operations($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 
@@ -107,7 +106,6 @@ func operationOutcome(verb string, id protocol.OperationID, r outcomeRow) Operat
 	return o
 }
 
-// -- name: RecordEvidence
 const recordEvidenceSQL = `SELECT leasehold.record_evidence($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 // RecordEvidence stores results as evidence without changing any status. It also works while the

@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: AuthorizeResend
 const authorizeResendSQL = `SELECT outcome, status, revision, why FROM leasehold.authorize_resend($1, $2, $3, $4, $5)`
 
 // AuthorizeResend records an operator's permission to send an unknown operation once more, under
@@ -25,7 +24,6 @@ func (s *Store) AuthorizeResend(
 		string(id), int64(revision), acceptDuplicate, by.Name, by.Reason)
 }
 
-// -- name: SettleOperation
 const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation_v2($1, $2, $3, $4, $5, $6, $7)`
 
 // SettleOperation records that an effect has been undone in another way, or that its undo is given up. The
@@ -39,7 +37,6 @@ func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
 // MaxQueried is the most operations that one call of [Store.QueryDoubts] schedules.
 const MaxQueried = 1000
 
-// -- name: QueryDoubts
 const queryDoubtsSQL = `SELECT brought, in_hand, not_in_doubt, cannot_be_asked, "left"
   FROM leasehold.query_doubts($1, $2, $3, $4, $5)`
 
@@ -51,7 +48,6 @@ func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, too
 		pgx.RowToStructByPos[Queried])
 }
 
-// -- name: ReadDesk
 const readDeskSQL = `SELECT status, revision, capabilities, run_live, coalesce(last_basis, ''), none_executed, seen_succeeded,
     resend_after_ms, retention_left_ms, settled, in_hand_ms, paused_ms, authorized, needs_approval, contradictions,
     leasehold.has_hold($1, 'failover'), leasehold.holds_of($1)

@@ -24,7 +24,6 @@ type BlockedRun struct {
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`
 }
 
-// -- name: ListBlockedRuns
 const listBlockedRunsSQL = `SELECT b.run_id, r.task_id, r.workflow, b.mismatch, b.since,
     (SELECT (e.payload -> 'blocked_detail') - 'error' - 'traceback' FROM leasehold.last_entry(b.run_id) e)
   FROM leasehold.blocked_runs() b
@@ -36,7 +35,6 @@ func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
 	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL, dbconn.Tenants(ctx)), pgx.RowToStructByPos[BlockedRun])
 }
 
-// -- name: ContinueRun
 const continueRunSQL = `SELECT leasehold.continue_run_v2($1, $2, $3, $4, $5)`
 
 // ContinueRun lets a blocked run continue past the mismatch that the operator has seen. It needs

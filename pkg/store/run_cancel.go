@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: CancelRun
 const cancelRunSQL = `SELECT outcome, status, $1::uuid FROM leasehold.cancel_run($1, $2, $3, $4)`
 
 // CancelRun ends a run permanently and cancels its prepared operations. Dispatching and unknown
@@ -21,7 +20,6 @@ func (s *Store) CancelRun(ctx context.Context, run protocol.RunID, by Actor) err
 	return err
 }
 
-// -- name: CancelTask
 const cancelTaskSQL = `SELECT outcome, status, run_id FROM leasehold.cancel_task($1, $2, $3, $4)`
 
 // CancelTask is CancelRun for the task's active run, whose id it returns. The task cannot escape it

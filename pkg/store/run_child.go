@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// -- name: RelayChildUpdates
 const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[] FROM leasehold.relay_child_updates_v2($1)`
 
 // relayPasses limits how often RelayChildUpdates retries skipped updates.

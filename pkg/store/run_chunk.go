@@ -20,7 +20,6 @@ type Chunk struct {
 	Text  string
 }
 
-// -- name: WriteChunks
 const writeChunksSQL = `SELECT unnest(leasehold.write_chunks($1, $2, $3, $4, $5, $6, $7, $8))`
 
 // WriteChunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. It

@@ -6,7 +6,6 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// -- name: CommitEntries
 const commitEntriesSQL = `SELECT outcome, revision, lock_wait_us FROM leasehold.commit_entries(
   $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 

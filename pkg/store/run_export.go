@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ExportRun
 const exportRunSQL = `SELECT leasehold.export_run($1)`
 
 // ExportRun returns a run's input, journal and results as one line of JSON, for workflowtest.Replay.

@@ -25,7 +25,6 @@ const journalFormat = "6"
 const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, queue, status, revision, attempts,
   deadline, takeover, since_expiry_ms, exhausted, fresh, input, created_at, read_at`
 
-// -- name: AcquireRuns
 const acquireRunsSQL = `SELECT outcome, coalesce(mark::text, ''), keyed IS TRUE, coalesce(edition, 1), coalesce(priority, 0), ` + acquiredColumns + `
   FROM leasehold.acquire_runs_v4($1, $2, $3, $4, $5, $6, ` + journalFormat + `, $7, $8, $9::text::jsonb, $10)`
 
@@ -80,7 +79,6 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 	return out, err
 }
 
-// -- name: AcquireLease
 const acquireLeaseSQL = `SELECT outcome, lock_wait_us, ` + acquiredColumns + `
   FROM leasehold.acquire_lease_v2($1, $2, $3, $4, $5, ` + journalFormat + `)`
 
@@ -157,7 +155,6 @@ func lockTimeout(ttl time.Duration) int64 {
 	return max(ttl.Milliseconds()/10, 1)
 }
 
-// -- name: RenewLeases
 const renewLeasesSQL = `SELECT item, outcome, lock_wait_us FROM leasehold.renew_leases($1, $2, $3, $4, $5)`
 
 // RenewLeases extends the leases in one call, on a dedicated connection. Each lease has its own
@@ -231,7 +228,6 @@ func renewError(outcome string) error {
 	}
 }
 
-// -- name: RequeueExpired
 const requeueExpiredSQL = `SELECT run_id, owner, epoch, since_expiry_ms FROM leasehold.requeue_expired($1, $2)`
 
 // RequeueExpired requeues up to limit runs with expired leases and returns them. It returns fewer

@@ -17,7 +17,6 @@ type ClampedLease struct {
 	By time.Duration
 }
 
-// -- name: ClampLeases
 const clampLeasesSQL = `SELECT run_id, owner, epoch, clamped_ms FROM leasehold.clamp_leases($1)`
 
 // ClampLeases shortens up to limit leases that would outlast their TTL because the database clock

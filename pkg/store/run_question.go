@@ -10,11 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: GetQuestion
 const getQuestionSQL = `SELECT q.question FROM leasehold.run_waits w CROSS JOIN jsonb_array_elements(w.questions) AS q(question)
   WHERE w.run_id = $1 AND q.question ->> 'step_id' = $2`
 
-// -- name: RecordReveal
 const recordRevealSQL = `SELECT leasehold.record_reveal($1, $2, $3, $4)`
 
 // RevealQuestion returns the open question of a step, after the audit log has recorded who reads it.

@@ -35,7 +35,6 @@ type QueuePause struct {
 	Reason string    `json:"reason"`
 }
 
-// -- name: ListQueues
 const listQueuesSQL = `WITH waiting AS (
     SELECT x.queue, count(*) FILTER (WHERE x.ready) AS ready, count(*) FILTER (WHERE NOT x.ready) AS later,
       min(x.available_at) FILTER (WHERE x.ready) AS oldest
@@ -65,7 +64,6 @@ func (s *Store) ListQueues(ctx context.Context) ([]QueueView, error) {
 	})
 }
 
-// -- name: PauseQueue
 const pauseQueueSQL = `SELECT leasehold.pause_queue($1, $2, $3)`
 
 // PauseQueue stops workers from acquiring the queue's runs until it is resumed, and returns the
@@ -75,7 +73,6 @@ func (s *Store) PauseQueue(ctx context.Context, queue string, by Actor) (time.Ti
 	return queryRow(ctx, s, retried(fmt.Sprintf("pause queue %q", queue), pauseQueueSQL, queue, by.Name, by.Reason), pgx.RowTo[time.Time])
 }
 
-// -- name: ResumeQueue
 const resumeQueueSQL = `SELECT leasehold.resume_queue($1, $2, $3)`
 
 // ResumeQueue ends a queue's pause. The error wraps ErrNotAllowed if the queue is not paused, or

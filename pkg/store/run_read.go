@@ -14,19 +14,16 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ReadRuns
 const readRunsSQL = `SELECT run_id, task_id, tenant_id, workflow, status, revision, attempts, input, checkpoint, read_at,
     created_at, allowed
   FROM leasehold.read_runs_v2($1, $2, $3)`
 
-// -- name: ReadJournals
 const readJournalsSQL = `SELECT for_run, run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at
   FROM leasehold.read_journals($1, $2, $3)`
 
 const operationColumns = `operation_id, run_id, step_id, effect_version, tool_name, request_digest,
   status, remote_id, result, revision, resolved_by, coalesce(amended_version, 0)`
 
-// -- name: ReadRunsOperations
 const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + `, created_at, updated_at, reason, NULL::timestamptz, detail
   FROM leasehold.read_runs_operations_v3($1, $2, $3)`
 
@@ -205,7 +202,6 @@ func scanOperation(row pgx.CollectableRow) (Operation, error) {
 	return v.Operation, err
 }
 
-// -- name: ReadTraceParent
 const readTraceParentSQL = `SELECT traceparent FROM leasehold.read_traceparent($1, $2, $3) AS t(traceparent)`
 
 // ReadTraceParent returns the traceparent that the run's task was created with, or "" if there is
@@ -219,7 +215,6 @@ func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (stri
 	return rows[0], nil
 }
 
-// -- name: FinishedOperations
 const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, updated_at, reason, first_send_at, detail
   FROM leasehold.finished_operations_v3($1, $2, $3, $4)`
 
@@ -231,7 +226,6 @@ func (s *Store) ReadOperations(
 	return s.ReadOperationsWithin(ctx, leases, ids, nil)
 }
 
-// -- name: ReadCompensated
 const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, NULL::timestamptz, '', NULL::timestamptz, NULL::jsonb
   FROM leasehold.read_compensated($1, $2, $3)`
 
@@ -242,7 +236,6 @@ func (s *Store) ReadCompensated(ctx context.Context, lease protocol.Lease) ([]Op
 		scanOperation)
 }
 
-// -- name: ReadWriterShape
 const readWriterShapeSQL = `SELECT leasehold.read_writer_shape($1, $2, $3, $4)`
 
 // ReadWriterShape returns the JSON fields of the type that the writer of a run's input had, or the writer of

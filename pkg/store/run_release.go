@@ -40,7 +40,6 @@ func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
 	return nil
 }
 
-// -- name: ReleaseLeases
 const releaseLeasesSQL = `SELECT outcome FROM leasehold.release_leases($1, $2, $3) ORDER BY item`
 
 // flushReleases has the time limit of a worker's release, so that an unreachable database does not delay Store.Close for longer.

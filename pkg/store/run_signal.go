@@ -77,14 +77,11 @@ func (g *Signal) check() ([]byte, error) {
 	return data, nil
 }
 
-// -- name: SendSignal
 const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal_v2($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
-// -- name: SignalWithStart
 const signalWithStartSQL = `SELECT outcome, run_id
   FROM leasehold.signal_with_start_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
 
-// -- name: IsSignalPurged
 const isSignalPurgedSQL = `SELECT EXISTS (SELECT FROM leasehold.purged_signal_keys k WHERE k.task_id = $1 AND k.key = $2 AND k.name = $3)`
 
 // startError prefixes the field in a validation error of Signal.Start with "start.".
@@ -185,7 +182,6 @@ func (q OpenQuestion) Cursor() Cursor {
 	return Cursor{At: q.Since, ID: q.RunID.String() + string(q.Step)}
 }
 
-// -- name: ListQuestions
 const listQuestionsSQL = `SELECT q.question, w.run_id, r.task_id, r.workflow, w.created_at
   FROM leasehold.run_waits w CROSS JOIN jsonb_array_elements(w.questions) AS q(question)
   CROSS JOIN LATERAL (SELECT x.task_id, x.workflow FROM leasehold.agent_runs x WHERE x.run_id = w.run_id OFFSET 0) r
@@ -202,7 +198,6 @@ func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, e
 		})
 }
 
-// -- name: ReadEvents
 const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at, effects, from_submitter
   FROM leasehold.read_events_v3($1, $2, $3, $4)`
 

@@ -17,7 +17,6 @@ func (s *Store) notifySignal(run protocol.RunID) {
 	s.notifier.sendEvents(run.String())
 }
 
-// -- name: DeliverSignals
 const deliverSignalsSQL = `SELECT leasehold.deliver_signals()`
 
 // deliverSignals delivers one batch of the signals that applications have committed.
@@ -29,7 +28,6 @@ func (s *Store) deliverSignals(ctx context.Context) error {
 	return err
 }
 
-// -- name: DeliverSignalsTo
 const deliverSignalsToSQL = `SELECT leasehold.deliver_signals_to($1)`
 
 // deliverSignalsTo precedes a read of the named events. Without it, a wait could time out

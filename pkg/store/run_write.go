@@ -11,14 +11,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: CommitRuns
 const commitRunsSQL = `SELECT item, outcome, revision, lock_wait_us FROM leasehold.commit_runs(
   $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21, $22)`
 
-// -- name: CommitStep
 const commitStepSQL = `SELECT leasehold.commit_step($1, $2, $3, $4, $5, $6, $7, $8, $9)`
 
-// -- name: CommitSteps
 const commitStepsSQL = `SELECT leasehold.commit_steps(
   $1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17)`
 

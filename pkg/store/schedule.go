@@ -92,7 +92,6 @@ func requireField(ok bool, field, problem string) error {
 	return &protocol.FieldError{Field: field, Err: errors.New(problem)}
 }
 
-// -- name: CreateSchedule
 const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
 // CreateSchedule stores a schedule. It does not check or encrypt a plan. Repeating a definition
@@ -133,7 +132,6 @@ func (e scheduleExistsError) Error() string {
 
 func (scheduleExistsError) Unwrap() error { return protocol.ErrConflict }
 
-// -- name: PauseSchedule
 const pauseScheduleSQL = `SELECT leasehold.set_schedule_paused($1, true, $2, $3)`
 
 // PauseSchedule stops a schedule from creating tasks. A paused schedule is left unchanged.
@@ -142,7 +140,6 @@ func (s *Store) PauseSchedule(ctx context.Context, name string, by Actor) error 
 	return s.changeSchedule(ctx, "pause", pauseScheduleSQL, name, by)
 }
 
-// -- name: ResumeSchedule
 const resumeScheduleSQL = `SELECT leasehold.set_schedule_paused($1, false, $2, $3)`
 
 // ResumeSchedule continues a paused schedule at its next future tick. An active schedule is
@@ -151,7 +148,6 @@ func (s *Store) ResumeSchedule(ctx context.Context, name string, by Actor) error
 	return s.changeSchedule(ctx, "resume", resumeScheduleSQL, name, by)
 }
 
-// -- name: DeleteSchedule
 const deleteScheduleSQL = `SELECT leasehold.delete_schedule($1, $2, $3)`
 
 // DeleteSchedule removes a schedule and keeps its tasks. The error wraps ErrNotFound.

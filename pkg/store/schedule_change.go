@@ -38,7 +38,6 @@ func (u ScheduleUpdate) Validate() error {
 	)
 }
 
-// -- name: UpdateSchedule
 const updateScheduleSQL = `SELECT leasehold.update_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
 // UpdateSchedule changes a schedule and keeps its pause, counters and due ticks. Due ticks get the
@@ -80,7 +79,6 @@ type TriggeredTask struct {
 
 var triggerKey = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-// -- name: TriggerSchedule
 const triggerScheduleSQL = `SELECT outcome, task_id FROM leasehold.trigger_schedule($1, $2, $3, $4)`
 
 // TriggerSchedule creates the task schedule/NAME/trigger/KEY from a schedule's template, also while

@@ -46,7 +46,6 @@ const (
 	ScheduleStale    ScheduleOutcome = "stale"    // the schedule is locked, has changed or is not due
 )
 
-// -- name: DueSchedules
 const dueSchedulesSQL = `SELECT schedule_id, name, cron, time_zone, catch_up, handled_until, at FROM leasehold.due_schedules()`
 
 // DueSchedules returns up to 100 schedules, the longest due first. It locks nothing.
@@ -54,7 +53,6 @@ func (s *Store) DueSchedules(ctx context.Context) ([]DueSchedule, error) {
 	return query(ctx, s, retried("read due schedules", dueSchedulesSQL), pgx.RowToStructByPos[DueSchedule])
 }
 
-// -- name: AdvanceSchedule
 const advanceScheduleSQL = `SELECT leasehold.advance_schedule($1, $2, $3, $4, $5, $6)`
 
 // AdvanceSchedule applies a in one transaction, if the schedule is unchanged since d was read.

@@ -110,7 +110,6 @@ func scanSchedule(row pgx.CollectableRow) (v ScheduleView, err error) {
 	return v, err
 }
 
-// -- name: ListSchedules
 const listSchedulesSQL = `SELECT ` + scheduleColumns + `, NULL::jsonb FROM leasehold.schedules s
   WHERE (s.created_at, s.name) < ($1, $2) ORDER BY s.created_at DESC, s.name DESC LIMIT $3`
 
@@ -120,7 +119,6 @@ func (s *Store) ListSchedules(ctx context.Context, p Page) ([]ScheduleView, erro
 	return query(ctx, s, retried("list schedules", listSchedulesSQL, end.At, end.ID, limit), scanSchedule)
 }
 
-// -- name: GetSchedule
 const getScheduleSQL = `SELECT ` + scheduleColumns + `, s.input FROM leasehold.schedules s WHERE s.name = $1`
 
 // GetSchedule returns a schedule with its input. The error wraps ErrNotFound.

@@ -119,7 +119,6 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	return s, nil
 }
 
-// -- name: PrepareRenewals
 const prepareRenewalsSQL = `SELECT FROM leasehold.renew_leases('{}', '{}', '{}', 1000, 0) AS batch,
   leasehold.renew_leases('{}', '{}', '{}', 1000, 1) AS alone`
 
@@ -167,7 +166,6 @@ func (s *Store) SetSenders(describe func(ctx context.Context, tools []string) *s
 	s.senders = &describe
 }
 
-// -- name: Ping
 const pingSQL = `SELECT leasehold.gate_state()`
 
 // Ping returns nil if the database responds and its gate allows writes. If the gate is closed, the

@@ -77,7 +77,6 @@ type createdRow struct {
 	run     uuid.UUID
 }
 
-// -- name: CreateTasks
 const createTasksSQL = `SELECT outcome, run_id
   FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ORDER BY item`
 

@@ -16,7 +16,6 @@ type Canary struct {
 	Since time.Time `json:"since"`
 }
 
-// -- name: SetCanary
 const setCanarySQL = `SELECT leasehold.set_canary($1, $2, $3, $4, $5)`
 
 // SetCanary routes c.Share of the new tasks of c.Queue to c.To, chosen by a hash of the task id. It
@@ -26,7 +25,6 @@ func (s *Store) SetCanary(ctx context.Context, c Canary, by Actor) (changed bool
 		pgx.RowTo[bool])
 }
 
-// -- name: ListCanaries
 const listCanariesSQL = `SELECT queue, to_queue, share, updated_at FROM leasehold.queue_canaries ORDER BY queue`
 
 // ListCanaries lists the canaries in force.

@@ -26,10 +26,8 @@ type NotificationRoute struct {
 	Stuck map[protocol.RunID]Cause
 }
 
-// -- name: DueEvents
 const dueEventsSQL = `SELECT leasehold.due_events($1, $2, $3, $4, $5, nullif($6::jsonb, 'null'))`
 
-// -- name: AnnounceEvents
 const announceEventsSQL = `SELECT created, refused FROM leasehold.announce_events($1, $2, $3, $4)`
 
 // SendNotifications creates a task that calls the route's tool for each new event, or one for a burst

@@ -55,7 +55,6 @@ const (
 	FailureError    FailureCode = "error"              // the workflow has returned another error
 )
 
-// -- name: TaskResult
 const taskResultSQL = `SELECT run_id, status, result, failure FROM leasehold.task_result($1)`
 
 // TaskResult is [PollTaskResult] on the store's pool.

@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: RetryTask
 const retryTaskSQL = `SELECT outcome, run_id, effects FROM leasehold.retry_task_v3($1, $2, $3, $4, $5, $6, $7)`
 
 // RetryTask gives a task a new run and returns its id. The error is an *EffectsExistError, or wraps
@@ -86,7 +85,6 @@ type RetryStep struct {
 	Outdated bool `json:"outdated,omitempty"`
 }
 
-// -- name: PlanRetry
 const planRetrySQL = `SELECT outcome, run_id, effects, plan FROM leasehold.plan_retry($1, $2, $3, $4)`
 
 // PlanRetry is a dry run of [Store.RetryTask]. A refusal is part of the plan. The error wraps ErrNotFound or ErrInvalid.

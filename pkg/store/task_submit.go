@@ -21,7 +21,6 @@ type Querier interface {
 	QueryRow(ctx context.Context, sql string, args ...any) pgx.Row
 }
 
-// -- name: SubmitTask
 const submitTaskSQL = `SELECT run_id, existed FROM leasehold.submit_task($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13)`
 
 // SubmitTask creates a task with one statement on the caller's connection, and does not retry.
@@ -47,12 +46,9 @@ func submitArgs(t NewTask, input []byte) []any {
 	}
 }
 
-// -- name: SignalTask
 const signalTaskSQL = `SELECT run_id, duplicate FROM leasehold.signal_task($1, $2, $3, $4)`
 
 // One statement is atomic on a pool too. The reference to t makes submit_task run first.
-//
-// -- name: SubmitAndSignalTask
 const submitAndSignalTaskSQL = `SELECT s.run_id, s.duplicate
   FROM leasehold.submit_task($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13) t,
        leasehold.signal_task(CASE WHEN t.run_id IS NOT NULL THEN $1 END, $14, $15, $16) s`
@@ -127,7 +123,6 @@ func submitError(db Querier, err error) error {
 	return dbcall.ProtocolError(err)
 }
 
-// -- name: OpenSubmissions
 const openSubmissionsSQL = `SELECT name FROM leasehold.open_submissions() WHERE age >= $1::bigint * interval '1 ms' ORDER BY age DESC`
 
 // OpenSubmissions names the application transactions that have submitted or signalled a task and

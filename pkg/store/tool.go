@@ -17,7 +17,6 @@ type ToolHold struct {
 	Actor Actor         // must have a reason
 }
 
-// -- name: HoldTool
 const holdToolSQL = `SELECT leasehold.hold_tool($1, $2, $3, $4)`
 
 // HoldTool stops claims and resends of a tool until the returned time. Calls in flight continue.
@@ -27,7 +26,6 @@ func (s *Store) HoldTool(ctx context.Context, h ToolHold) (time.Time, error) {
 		pgx.RowTo[time.Time])
 }
 
-// -- name: ReleaseTool
 const releaseToolSQL = `SELECT leasehold.release_tool($1, $2, $3)`
 
 // ReleaseTool ends a tool's pause, whether an operator or a dispatcher set it. The error wraps
@@ -45,7 +43,6 @@ func (s *Store) ReleaseTool(ctx context.Context, tool string, by Actor) error {
 	return nil
 }
 
-// -- name: PauseTool
 const pauseToolSQL = `SELECT leasehold.pause_tool($1, $2, $3)`
 
 // PauseTool stops claims of a tool for every dispatcher for d (at most 1 h).
@@ -54,7 +51,6 @@ func (s *Store) PauseTool(ctx context.Context, tool string, d time.Duration, rea
 	return s.exec(ctx, retried("pause tool "+tool, pauseToolSQL, tool, ms, reason))
 }
 
-// -- name: PauseTenant
 const pauseTenantSQL = `SELECT leasehold.pause_tenant($1, $2, $3, $4)`
 
 // PauseTenant is [Store.PauseTool] for the calls of one tenant. After d, they are claimed one at a time until

@@ -6,7 +6,6 @@ import (
 	"github.com/jackc/pgx/v5"
 )
 
-// -- name: RecordReadOnlyTools
 const recordReadOnlyToolsSQL = `SELECT leasehold.record_read_only_tools($1, $2)`
 
 // RecordReadOnlyTools replaces the list of the tools that a server annotates as read-only. pattern is
@@ -15,7 +14,6 @@ func (s *Store) RecordReadOnlyTools(ctx context.Context, pattern string, tools [
 	return s.exec(ctx, retried("record read-only tools", recordReadOnlyToolsSQL, pattern, tools))
 }
 
-// -- name: ReadOnlyTools
 const readOnlyToolsSQL = `SELECT leasehold.read_only_tools()`
 
 // ReadOnlyTools returns the tools that [Store.RecordReadOnlyTools] has recorded for all servers.

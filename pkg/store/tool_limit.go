@@ -41,7 +41,6 @@ const (
 // Claims leave room for one second, so ask again within that time.
 var ErrFleetLimit = errors.New("fleet-wide limit reached")
 
-// -- name: GrantLimitedResend
 const grantLimitedResendSQL = `SELECT outcome, revision, why
   FROM leasehold.grant_limited_resend_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
@@ -53,7 +52,6 @@ func (s *Store) GrantLimitedResend(
 	return s.grant(ctx, "re-send", grantLimitedResendSQL, c, call, ttl, l.Slots, l.PerSecond, l.burst(), l.TenantPerSecond, l.tenantBurst())
 }
 
-// -- name: ReportBottlenecks
 const reportBottlenecksSQL = `SELECT leasehold.report_bottlenecks($1, $2, $3)`
 
 // ReportBottlenecks records which limit holds each tool back. The report expires

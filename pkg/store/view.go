@@ -206,7 +206,6 @@ func one[T any](what string, list []T, err error) (T, error) {
 	return list[0], nil
 }
 
-// -- name: RunJournal
 const runJournalSQL = `SELECT run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at
   FROM leasehold.all_run_journal WHERE run_id = $1 AND revision > $2
   ORDER BY revision LIMIT $3`
@@ -218,7 +217,6 @@ func (s *Store) RunJournal(
 	return query(ctx, s, retried("read run journal", runJournalSQL, uuid.UUID(id), int64(after), limit), scanEntry)
 }
 
-// -- name: LeaseTerms
 const leaseTermsSQL = `SELECT epoch, kind, owner, worker, coalesce(previous_owner, ''), created_at
   FROM leasehold.all_lease_journal WHERE run_id = $1
   ORDER BY epoch`

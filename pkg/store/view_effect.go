@@ -31,7 +31,6 @@ type EffectView struct {
 	CreatedAt       time.Time            `json:"created_at"`
 }
 
-// -- name: TaskEffects
 const taskEffectsSQL = `SELECT e FROM leasehold.task_effects($1) e`
 
 // TaskEffects reads the effects of a task's family. A compensation has those of the task that it undoes.

@@ -126,7 +126,6 @@ func (e *OperationEvent) scan(row pgx.CollectableRow, before ...any) error {
 	return err
 }
 
-// -- name: OperationEvents
 const operationEventsSQL = `SELECT ` + eventColumns + `
   FROM leasehold.all_operation_journal e WHERE e.operation_id = $1
   ORDER BY revision, entry`
@@ -146,7 +145,6 @@ type RunEvent struct {
 	OperationEvent
 }
 
-// -- name: RunEvents
 const runEventsSQL = `SELECT o.operation_id, ` + eventColumns + `
   FROM (SELECT x.operation_id FROM leasehold.all_operations x WHERE x.run_id = $1) o
   CROSS JOIN LATERAL (
@@ -162,7 +160,6 @@ func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]
 		})
 }
 
-// -- name: TasksWithHiddenFields
 const tasksWithHiddenFieldsSQL = `SELECT leasehold.tasks_with_hidden_fields($1)`
 
 // TasksWithHiddenFields returns the tasks among ids that have an operation with hidden fields,
@@ -179,7 +176,6 @@ type ToolPause struct {
 	Reason string
 }
 
-// -- name: ToolPauses
 const toolPausesSQL = `SELECT tool_name, paused_until, reason FROM leasehold.tool_state
   WHERE paused_until > clock_timestamp() ORDER BY tool_name`
 

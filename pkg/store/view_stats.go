@@ -54,7 +54,6 @@ type ReadyRuns struct {
 	Runs            int64
 }
 
-// -- name: LedgerStats
 const ledgerStatsSQL = `SELECT status, tool_name, operations, oldest_ms, attention, '' FROM leasehold.ledger_stats()
   UNION ALL SELECT 'locked', '', leasehold.expired_but_locked(), 0, 0, ''
   UNION ALL (SELECT 'horizon', holder, transactions, 0, 0, kind FROM leasehold.horizon_holders() ORDER BY transactions DESC, kind, holder LIMIT 1)

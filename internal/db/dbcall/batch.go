@@ -109,5 +109,4 @@ func (b *Batches) begin(ctx context.Context, c *Call) (size batchSize, end func(
 	}
 }
 
-// -- name: ReduceBatch
 const reduceBatchSQL = `SELECT set_config('leasehold.batch_halvings', $1::integer::text, true), set_config('leasehold.batch_split', $2, true)`

@@ -158,7 +158,6 @@ func Query[T any](ctx context.Context, pool *pgxpool.Pool, c Call, scan pgx.RowT
 	return nil, fmt.Errorf("%s: %w: %w", c.Verb, protocol.ErrOutcomeUnknown, last)
 }
 
-// -- name: Barrier
 const barrierSQL = `SELECT leasehold.commit_barrier()::text`
 
 // Barrier makes an acknowledged commit, which proves that all earlier commits are equally durable.
@@ -196,13 +195,10 @@ func Attempt[T any](ctx context.Context, pool *pgxpool.Pool, c Call, scan pgx.Ro
 	return list, nil
 }
 
-// -- name: PlanKeyed
 const planKeyedSQL = `SELECT set_config('jit', 'off', true), set_config('enable_seqscan', 'off', true)`
 
-// -- name: PlanOrdered
 const planOrderedSQL = `SELECT set_config('enable_sort', 'off', true)`
 
-// -- name: LimitStatement
 const limitStatementSQL = `SELECT set_config('statement_timeout', $1::bigint::text, true)`
 
 // send sends the settings of c, if it has any, and its query as one batch. That is one implicit

@@ -10,7 +10,6 @@ import (
 // to wait for an event, or have new text. A run is named by the HintName of its id.
 const ChannelProgress = "leasehold_progress"
 
-// -- name: Notify
 const notifySQL = `SELECT set_config('synchronous_commit', 'off', true), pg_notify(h.channel, h.named)
   FROM unnest($1::text[], $2::text[]) AS h(channel, named)`
 

@@ -88,7 +88,6 @@ func ExpectSilence(conn *pgx.Conn) {
 	}
 }
 
-// -- name: IdentifyPrimary
 const identifySQL = `SELECT extract(epoch FROM pg_catalog.pg_postmaster_start_time()) WHERE NOT pg_catalog.pg_is_in_recovery()`
 
 // identify adds a new connection to the monitor if its server is a primary.

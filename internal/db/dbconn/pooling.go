@@ -49,7 +49,6 @@ func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.
 	return false, nil
 }
 
-// -- name: ServerProcess
 const serverSQL = `SELECT pg_backend_pid()`
 
 // server returns the pid of the backend that serves one transaction of conn. It avoids prepared

@@ -11,8 +11,6 @@ import (
 )
 
 // A resend would not have settled a call whose key had expired, or that got a conclusive response.
-//
-// -- name: AbandonedCalls
 const abandonedCallsSQL = `SELECT i.id FROM unnest($1::text[]) i(id)
   CROSS JOIN LATERAL (SELECT * FROM leasehold.tool_operations y WHERE y.operation_id = i.id OFFSET 0) x
   WHERE x.attention IS NOT NULL AND x.capabilities ->> 'class' = 'idempotency_key'

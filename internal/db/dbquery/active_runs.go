@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ActiveRuns
 const activeRunsSQL = `SELECT t.active_run_id FROM leasehold.agent_tasks t WHERE t.task_id = ANY ($1)`
 
 // ActiveRuns returns the latest run of each of the tasks, in no particular order.

@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: HasAmendedFamily
 const hasAmendedFamilySQL = `SELECT leasehold.has_amended_family($1)`
 
 // HasAmendedFamily reports whether an operator has amended a request in any run of the run's family.

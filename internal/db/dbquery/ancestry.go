@@ -18,7 +18,6 @@ type Ancestry struct {
 	IsUndo bool
 }
 
-// -- name: ReadAncestry
 const readAncestrySQL = `SELECT i.id, a.path, a.is_undo FROM unnest($1::text[]) i(id) CROSS JOIN LATERAL (
     WITH RECURSIVE up(task_id, path, is_undo, depth) AS (
       SELECT i.id COLLATE "C", '{}'::text[] COLLATE "C", false, 0

@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: ReadAttempts
 const readAttemptsSQL = `SELECT delivered, errors, read_only, in_outage FROM leasehold.read_attempts($1)`
 
 // Attempts is what a sender needs to apply capabilities.attempts to an operation.
@@ -36,7 +35,6 @@ func ReadAttempts(ctx context.Context, db Database, id protocol.OperationID) (At
 	return rows[0], nil
 }
 
-// -- name: ReadToolBug
 const readToolBugSQL = `SELECT recorded, waits FROM leasehold.read_tool_bug($1)`
 
 // ToolBug decides whether a call that has used up its attempts waits for a fix of its tool.
@@ -52,7 +50,6 @@ func ReadToolBug(ctx context.Context, db Database, id protocol.OperationID) (Too
 	return first(dbcall.Query(ctx, db.Pool(), dbcall.Retried("look for a tool's bug", readToolBugSQL, string(id)), pgx.RowToStructByPos[ToolBug]))
 }
 
-// -- name: RecordAbsence
 const recordAbsenceSQL = `SELECT leasehold.record_absence($1, $2, $3, $4, $5::text::jsonb)`
 
 // RecordAbsence journals that a query, which began after the database time asked, has found no effect. It reports
@@ -63,7 +60,6 @@ func RecordAbsence(ctx context.Context, db Database, c protocol.Claim, asked tim
 	return err == nil && rows[0], err
 }
 
-// -- name: ReadRunningAttempt
 const readRunningAttemptSQL = `SELECT now() - j.created_at, coalesce(o.dispatch_until, o.reconcile_until) - j.created_at
   FROM leasehold.tool_operations o
   JOIN leasehold.operation_journal j ON j.operation_id = $1 AND j.revision = o.revision AND j.entry = 0
@@ -96,7 +92,6 @@ type DecisionLimits struct {
 	AcceptedDuplicate bool
 }
 
-// -- name: ReadDecisionLimits
 const readDecisionLimitsSQL = `SELECT effect_may_change, skips_once_within, accepted_duplicate FROM leasehold.read_decision_limits($1)`
 
 // ReadDecisionLimits returns the zero value for an operation that is not unknown.

@@ -1,8 +1,6 @@
 package dbquery
 
 // AuditSQL reads a page of the audit log.
-//
-// -- name: BrowseAudit
 const AuditSQL = `WITH walked AS MATERIALIZED (
     SELECT x.* FROM leasehold.audit_log x WHERE x.audit_id < $1 ORDER BY x.audit_id DESC LIMIT $2)
   SELECT w.audit_id, w.actor, w.database_role, w.action, coalesce(w.task_id, ''), w.run_id, coalesce(w.operation_id, ''), w.reason,
@@ -13,6 +11,4 @@ const AuditSQL = `WITH walked AS MATERIALIZED (
   ORDER BY w.audit_id DESC LIMIT $8`
 
 // AuditEdgeSQL finds the last entry that AuditSQL scans. It returns no row if the log ends first.
-//
-// -- name: BrowseAuditEdge
 const AuditEdgeSQL = `SELECT audit_id FROM leasehold.audit_log WHERE audit_id < $1 ORDER BY audit_id DESC OFFSET $2 - 1 LIMIT 1`

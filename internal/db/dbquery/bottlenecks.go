@@ -12,7 +12,6 @@ import (
 // Bottleneck names the limit that holds back a tool's calls.
 type Bottleneck struct{ Tool, Limit string }
 
-// -- name: Bottlenecks
 const bottlenecksSQL = `SELECT b.tool_name, b.limited_by FROM leasehold.tool_bottlenecks b
   WHERE b.expires_at > now() AND (b.tool_name LIKE '%.*' OR EXISTS (
     SELECT FROM leasehold.tool_operations o

@@ -43,7 +43,6 @@ type CallView struct {
 	ChangedBy string `json:"changed_by"`
 }
 
-// -- name: ReadCall
 const readCallSQL = `SELECT c FROM leasehold.read_call($1) c WHERE c IS NOT NULL`
 
 // ReadCall reads a call. The error wraps ErrNotFound.
@@ -74,7 +73,6 @@ type FoundCall struct {
 	Approval bool
 }
 
-// -- name: FindCall
 const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows, ''), approval IS TRUE
   FROM leasehold.find_call_v2($1, $2, $3, $4, $5, $6)`
 

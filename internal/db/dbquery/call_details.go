@@ -24,8 +24,6 @@ type CallDetail struct {
 }
 
 // The stored size is checked first, so that a large request is not read at all.
-//
-// -- name: ReadCallDetails
 const readCallDetailsSQL = `SELECT i.id,
     CASE WHEN pg_column_size(o.request_body) > 8 * $2::bigint THEN NULL WHEN octet_length(o.request_body::text) <= $2 THEN o.request_body END,
     e.raised, o.hidden, e.results

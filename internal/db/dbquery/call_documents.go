@@ -10,7 +10,6 @@ import (
 	"github.com/leasehold/leasehold/internal/db/dbcall"
 )
 
-// -- name: CallDocuments
 const callDocumentsSQL = `SELECT coalesce(
     (SELECT x.payload #> '{do,calls}' FROM leasehold.all_run_journal x WHERE x.run_id = q.run_id AND x.revision = q.revision),
     (SELECT x.request_body FROM leasehold.all_operations x WHERE x.operation_id = q.operation_id))

@@ -25,7 +25,6 @@ type LiveRun struct {
 	Unstarted bool
 }
 
-// -- name: ReadLiveRun
 const readLiveRunSQL = `SELECT leasehold.export_run(r.run_id),
     coalesce((SELECT b.allowed FROM leasehold.run_blocks b WHERE b.run_id = r.run_id), '{}'),
     (extract(epoch FROM clock_timestamp() - r.created_at) * 1000)::bigint,
@@ -38,7 +37,6 @@ func ReadLiveRun(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID) (L
 	return one("live run "+run.String(), rows, err)
 }
 
-// -- name: ReadStoredRequest
 const readStoredRequestSQL = `SELECT o.request_body FROM leasehold.all_operations o WHERE o.operation_id = $1`
 
 // ReadStoredRequest returns an operation's request, unmasked. The error wraps ErrNotFound.
@@ -52,8 +50,6 @@ func ReadStoredRequest(ctx context.Context, pool *pgxpool.Pool, id protocol.Oper
 
 // This is the function read_writer_shape for a caller without a lease. $1 is a run of edition $3 whose input was written,
 // or else $2 a child task whose result was.
-//
-// -- name: ReadShapeOfWriter
 const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
     SELECT r.task_id FROM leasehold.agent_runs r WHERE r.run_id = $1
   ), candidate(rank, run_id, names) AS (

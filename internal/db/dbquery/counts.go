@@ -8,8 +8,6 @@ const runCandidates = `unnest($1::text[], $2::int[]) t(status, most) CROSS JOIN 
       ORDER BY x.created_at DESC LIMIT t.most) x`
 
 // CountRunsSQL counts the matching runs of each status, and reports whether the scan reached its limit.
-//
-// -- name: CountRuns
 const CountRunsSQL = `SELECT t.status, count(*) FILTER (
       WHERE ($4::text[] IS NULL OR x.tenant_id = ANY ($4))
         AND ($5::jsonb IS NULL OR (SELECT k.labels FROM leasehold.agent_tasks k WHERE k.task_id = x.task_id) @> $5)
@@ -18,8 +16,6 @@ const CountRunsSQL = `SELECT t.status, count(*) FILTER (
 
 // CountOperationsSQL is CountRunsSQL for the operations of tool $1 and the tenants $2. It reads at
 // most $3 operations of an open status, and $4 of a final one. Each branch matches a partial index.
-//
-// -- name: CountOperations
 const CountOperationsSQL = `SELECT o.status, count(*) FILTER (WHERE ` + operationMatches + `), count(*) >= min(o.most) FROM (
     (` + countedOperations + ` x.status = 'prepared' AND x.hold IS NULL AND x.approved_until IS NULL LIMIT $3) UNION ALL
     (` + countedOperations + ` x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL) LIMIT $3) UNION ALL
@@ -33,8 +29,6 @@ const CountOperationsSQL = `SELECT o.status, count(*) FILTER (WHERE ` + operatio
   GROUP BY o.status`
 
 // CountRunOperationsSQL counts the live and archived operations of run $3.
-//
-// -- name: CountRunOperations
 const CountRunOperationsSQL = `SELECT o.status, count(*), false FROM (SELECT x.* FROM ` + allOperations + ` WHERE x.run_id = $3) o
   WHERE ` + operationMatches + ` GROUP BY o.status`
 
@@ -49,8 +43,6 @@ const (
 // statuses share that limit, because a limit for each would distort the failure rate.
 //
 // The last two columns report the limits. Without a workflow, one row carries them.
-//
-// -- name: BrowseWorkflows
 const WorkflowsSQL = `WITH live AS MATERIALIZED (
     SELECT r.* FROM unnest(ARRAY['pending','running']) t(status) CROSS JOIN LATERAL (
       ` + summarisedRuns + ` t.status ORDER BY x.created_at DESC LIMIT $2) r),

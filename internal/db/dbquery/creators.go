@@ -17,7 +17,6 @@ type Creators struct {
 	Names  []string
 }
 
-// -- name: ReadCreators
 const readCreatorsSQL = `SELECT i.id, t.tenant_id, string_to_array(t.creators, chr(10)) FROM unnest($1::text[]) i(id)
   CROSS JOIN LATERAL (SELECT x.tenant_id, x.creators FROM leasehold.agent_tasks x WHERE x.task_id = i.id OFFSET 0) t`
 

@@ -11,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: HastenRuns
 const hastenRunsSQL = `SELECT leasehold.hasten_runs(@actor, @reason)`
 
 // HastenRuns ends the pauses of the runs that new code may let go on, and returns their number.
@@ -21,7 +20,6 @@ func HastenRuns(ctx context.Context, pool *pgxpool.Pool, actor, reason string) (
 
 // A worker makes the following reads for a run whose code has changed. Each returns a zero value if the lease is lost.
 
-// -- name: ReadRecordedRequest
 const recordedRequestSQL = `SELECT leasehold.read_recorded_request($1, $2, $3, $4)`
 
 // ReadRecordedRequest returns the request of one of the run's operations, or the input of the child that id names.
@@ -30,7 +28,6 @@ func ReadRecordedRequest(ctx context.Context, db Database, lease protocol.Lease,
 	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[[]byte]))
 }
 
-// -- name: ReadLiveWriterShape
 const liveWriterShapeSQL = `SELECT leasehold.read_live_writer_shape($1, $2, $3, $4)`
 
 // ReadLiveWriterShape returns the fields of the type that wrote a continued input, while the worker that did so is
@@ -40,7 +37,6 @@ func ReadLiveWriterShape(ctx context.Context, db Database, lease protocol.Lease,
 	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[[]string]))
 }
 
-// -- name: FailureMayUndo
 const failureMayUndoSQL = `SELECT leasehold.failure_may_undo($1, $2, $3)`
 
 // FailureMayUndo reports whether the run's failure could start an undo anywhere in its family.
@@ -49,7 +45,6 @@ func FailureMayUndo(ctx context.Context, db Database, lease protocol.Lease) (boo
 	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool]))
 }
 
-// -- name: IsLastAttempt
 const isLastAttemptSQL = `SELECT leasehold.is_last_attempt($1, $2, $3)`
 
 // IsLastAttempt reports whether the run fails if the attempt under this lease does.

@@ -17,7 +17,6 @@ type EffectCount struct {
 	ByState map[string]int
 }
 
-// -- name: CountEffects
 const countEffectsSQL = `SELECT task_id, counts FROM leasehold.count_effects($1)`
 
 // CountEffects returns an entry for each of the tasks whose family is small enough to count.
@@ -35,7 +34,6 @@ type EffectDetail struct {
 	Result, Hidden json.RawMessage
 }
 
-// -- name: ReadEffectDetails
 const readEffectDetailsSQL = `SELECT i.id, o.* FROM unnest($1::text[]) i(id) CROSS JOIN LATERAL (
     SELECT x.status, coalesce(` + basisIfUnknown + `, ''), coalesce(x.attention, ''), coalesce(x.remote_id, ''),
       CASE WHEN x.remote_id <> '' OR pg_column_size(x.result) > 8 * $2::bigint THEN NULL

@@ -24,8 +24,6 @@ type HiddenValues struct {
 }
 
 // Each family is read once, starting at its root task.
-//
-// -- name: ReadHiddenValues
 const readHiddenValuesSQL = `WITH RECURSIVE ancestor(run_id, task_id) AS (
     SELECT i.id, r.task_id FROM unnest($1::uuid[]) i(id)
     CROSS JOIN LATERAL (SELECT r.task_id FROM leasehold.all_runs r WHERE r.run_id = i.id OFFSET 0) r

@@ -51,16 +51,12 @@ const (
 )
 
 // OperationSQL reads one operation, live or archived.
-//
-// -- name: GetOperation
 const OperationSQL = `WITH page AS (SELECT $2::text AS operation_id, 1 AS n, ` + ungrouped + `)` + readOperations
 
 // FilteredOperationsSQL reads a page of the operations that match a store.OperationFilter, from
 // ($2, $3) back to ($16, $17). The candidates are those of the statuses $18, each read through its
 // partial index. If $18 is empty, they are those of the run, the contradictions, the failed undos or the settlements,
 // and include archived ones if $14 is true.
-//
-// -- name: ListOperations
 const FilteredOperationsSQL = `WITH named AS (
     SELECT x.operation_id FROM ` + allOperations + ` WHERE x.run_id = $6::uuid AND NOT $19
     UNION SELECT j.operation_id FROM leasehold.operation_journal j WHERE $6 IS NULL AND $10 AND j.kind = 'contradiction'
@@ -111,8 +107,6 @@ const (
 )
 
 // FinalEdgeSQL finds operation number $4 from ($2, $3) among those of the final statuses $1.
-//
-// -- name: ListOperationsEdge
 const FinalEdgeSQL = `SELECT o.created_at, o.operation_id FROM (
     (` + filtered + ` x.status COLLATE "C" = ($1::text[])[1]` + newestFinal + ` LIMIT $4) UNION ALL
     (` + filtered + ` x.status COLLATE "C" = ($1::text[])[2]` + newestFinal + ` LIMIT $4) UNION ALL
@@ -124,8 +118,6 @@ const newestOpen = `
 
 // OpenSQL reads a page of open operations. Each branch matches a partial index. The branches for
 // other statuses are not executed.
-//
-// -- name: BrowseOpenOperations
 const OpenSQL = `WITH found AS MATERIALIZED (
     SELECT x.operation_id, x.created_at FROM leasehold.tool_operations x
     WHERE $2 = 'unknown' AND x.status = 'unknown' AND x.next_attempt_at IS NOT NULL AND ($3 = '' OR x.tool_name = $3)` + newestOpen + `),
@@ -163,8 +155,6 @@ const (
 
 // ByRunSQL reads a page of operations, grouped by run. It continues in run ($2, $3), after
 // operation ($8, $9).
-//
-// -- name: BrowseOperationsByRun
 const ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns + `
     ORDER BY s.created_at DESC, s.run_id DESC LIMIT $4),
   page AS MATERIALIZED (
@@ -178,14 +168,10 @@ const ByRunSQL = `WITH walked AS MATERIALIZED (` + newestRuns + `
     ORDER BY n LIMIT $7)` + readOperations
 
 // RunsEdgeSQL finds the last run that ByRunSQL scans. $1 is $4 - 1.
-//
-// -- name: BrowseRunsEdge
 const RunsEdgeSQL = `SELECT w.created_at, w.run_id FROM (` + newestRuns + `) w
   ORDER BY w.created_at DESC, w.run_id DESC OFFSET $1 LIMIT 1`
 
 // InboxSQL lists the operations that need an operator, longest waiting first.
-//
-// -- name: BrowseInbox
 const InboxSQL = `WITH decisions AS MATERIALIZED (
     SELECT o.operation_id, o.unknown_since AS since FROM leasehold.tool_operations o
      WHERE ` + needsDecision + ofInboxTenants + `
@@ -213,8 +199,6 @@ const ofInboxTenants = ` AND ($3::text[] IS NULL OR split_part(o.operation_id, '
 
 // RequestsSQL reads the request bodies of the given operations.
 // Large bodies are skipped, since a list shows only a summary.
-//
-// -- name: BrowseRequests
 const RequestsSQL = `SELECT o.operation_id, o.request_body, o.capabilities -> 'hidden'
   FROM unnest($1::text[]) i(id)
   CROSS JOIN LATERAL (SELECT x.* FROM leasehold.tool_operations x WHERE x.operation_id = i.id OFFSET 0) o

@@ -11,8 +11,6 @@ import (
 )
 
 // OverviewSQL counts queued runs, leases and open operations.
-//
-// -- name: BrowseOverview
 const OverviewSQL = `SELECT clock_timestamp(),
     (SELECT count(*) FROM (SELECT FROM leasehold.run_queue q WHERE NOT q.ready AND q.available_at > now() LIMIT 10000) x),
     (SELECT count(*) FROM (SELECT FROM leasehold.run_waits LIMIT 10000) x),
@@ -34,8 +32,6 @@ const OverviewSQL = `SELECT clock_timestamp(),
   ) l`
 
 // ThroughputSQL counts the runs and takeovers of each minute of the last hour.
-//
-// -- name: BrowseThroughput
 const ThroughputSQL = `WITH hour AS (SELECT date_trunc('minute', now()) - interval '59 min' AS at),
   recent AS MATERIALIZED (
     SELECT r.run_id, r.status, r.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
@@ -59,13 +55,9 @@ const ThroughputSQL = `WITH hour AS (SELECT date_trunc('minute', now()) - interv
   ORDER BY m.at`
 
 // FleetSessionsSQL lists the connected processes.
-//
-// -- name: FleetSessions
 const FleetSessionsSQL = `SELECT role, program, address, connections, busy, since, last_active FROM leasehold.fleet_sessions()`
 
 // WorkerLoadsSQL counts the leases of each worker.
-//
-// -- name: WorkerLoads
 const WorkerLoadsSQL = `SELECT coalesce(nullif(j.worker, ''), 'unnamed'), count(*), count(*) FILTER (WHERE h.expires_at <= clock_timestamp()),
     count(*) FILTER (WHERE j.previous_owner IS NOT NULL),
     coalesce(extract(epoch FROM min(h.expires_at) - clock_timestamp()) * 1000, 0)::bigint, max(j.created_at)
@@ -76,8 +68,6 @@ const WorkerLoadsSQL = `SELECT coalesce(nullif(j.worker, ''), 'unnamed'), count(
   GROUP BY 1 ORDER BY 1`
 
 // ToolActivitySQL counts the operations of recent runs by tool.
-//
-// -- name: ToolActivity
 const ToolActivitySQL = `WITH recent AS MATERIALIZED (
     SELECT s.run_id FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (

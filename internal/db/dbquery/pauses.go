@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: SuspectQueue
 const suspectQueueSQL = `SELECT leasehold.suspect_queue($1, $2)::text`
 
 // MarkSuspects says that a queue's oldest calls may be bad requests, so that probes also take its newest. That changes
@@ -21,7 +20,6 @@ func MarkSuspects(ctx context.Context, db Database, tool, tenant string) error {
 	return err
 }
 
-// -- name: EndProbing
 const endProbingSQL = `SELECT leasehold.end_probing($1, $2)::text`
 
 // EndProbing says that a tool has accepted the resend that was granted under c, so that its calls no longer
@@ -31,7 +29,6 @@ func EndProbing(ctx context.Context, db Database, c protocol.Claim) error {
 	return err
 }
 
-// -- name: RespondingTools
 const respondingToolsSQL = `SELECT leasehold.responding_tools($1)`
 
 // RespondingTools returns those of the paused tools for which [EndProbing] was called after their last pause.

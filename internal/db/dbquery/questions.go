@@ -9,7 +9,6 @@ import (
 	"github.com/leasehold/leasehold/internal/db/dbcall"
 )
 
-// -- name: CountQuestions
 const countQuestionsSQL = `SELECT coalesce(sum(jsonb_array_length(w.questions)), 0)
   FROM (SELECT x.questions FROM leasehold.run_waits x WHERE x.questions IS NOT NULL
           AND ($2::text[] IS NULL OR (SELECT r.tenant_id FROM leasehold.agent_runs r WHERE r.run_id = x.run_id) = ANY ($2)) LIMIT $1) w`

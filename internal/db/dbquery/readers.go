@@ -23,7 +23,6 @@ type ResultReader struct {
 	Fields []string
 }
 
-// -- name: ResultReaders
 const resultReadersSQL = `SELECT * FROM leasehold.result_readers($1)`
 
 // ResultReaders returns the readers of an operation, which need not be registered yet.

@@ -48,7 +48,6 @@ type Progress struct {
 	Until time.Time
 }
 
-// -- name: RecoveryProgress
 const progressSQL = `SELECT greatest(l.since, 'epoch'),
     l.released IS FALSE OR EXISTS (SELECT FROM leasehold.failover_tasks) OR EXISTS (SELECT FROM leasehold.held_by_lost_history()), l.audited_at IS NOT NULL,
     l.confirmed_at IS NOT NULL OR l.released IS TRUE, greatest(l.acknowledged_at, l.last_acknowledged_at, 'epoch')
@@ -83,7 +82,6 @@ type HeldCall struct {
 	OtherSender, LacksDataRule bool
 }
 
-// -- name: ReadHeldCall
 const heldCallSQL = `SELECT * FROM leasehold.read_held_call($1, $2)`
 
 // ReadHeldCall returns a zero value if the call is no longer held. reader is a rules.Sender.
@@ -124,7 +122,6 @@ type PossibleUndo struct {
 	AcknowledgedAt time.Time `json:"acknowledged_at"`
 }
 
-// -- name: PossibleEvents
 const possibleEventsSQL = `SELECT * FROM leasehold.possible_events($1)`
 
 // PossibleEvents returns those of all tasks that no release of all tools has covered.
@@ -133,7 +130,6 @@ func (d Recovery) PossibleEvents(ctx context.Context, readers json.RawMessage) (
 	return queryRecovery(ctx, d, dbcall.Retried("list possible undos and signals", possibleEventsSQL, string(readers)), pgx.RowToStructByPos[PossibleEvent])
 }
 
-// -- name: RecordAudit
 const recordAuditSQL = `SELECT leasehold.record_audit($1)`
 
 // RecordAudit notes that an applied audit has shown the held operations. From then on, a release covers no others.
@@ -142,7 +138,6 @@ func (d Recovery) RecordAudit(ctx context.Context, shown []string) error {
 	return err
 }
 
-// -- name: StartRecovery
 const startRecoverySQL = `SELECT true FROM leasehold.start_recovery(true)`
 
 // StartRecovery turns the lookups on, and keeps tasks from succeeding until the lost inputs are confirmed.
@@ -151,7 +146,6 @@ func (d Recovery) StartRecovery(ctx context.Context) error {
 	return err
 }
 
-// -- name: RecordLists
 const recordListsSQL = `SELECT true FROM leasehold.record_lists($1, $2)`
 
 // RecordLists notes the tools whose whole list an audit has applied, and those among them whose lost intents it has restored.
@@ -171,7 +165,6 @@ type Lag struct {
 // Moves reports whether the family gets further without an operator.
 func (l Lag) Moves() bool { return l.Reason == "runnable" || l.Reason == "sending" }
 
-// -- name: LaggingFamilies
 const laggingSQL = `SELECT task_id, reason, coalesce(operation_id, '') FROM leasehold.lagging_families('', false)`
 
 // LaggingFamilies returns those that a release of all tools would leave out.
@@ -188,7 +181,6 @@ type Release struct {
 	LeftOut []Lag
 }
 
-// -- name: ReleaseCaughtUp
 const releaseSQL = `SELECT r.* FROM leasehold.release_failover_holds_v3($1, $2, $3, $4) r`
 
 // ReleaseCaughtUp releases a tool, or all if it is empty, for the families that have caught up.

@@ -32,7 +32,6 @@ func (d Lookups) senders(ctx context.Context, tools []string) *string {
 	return d.Describer.Senders(ctx, tools)
 }
 
-// -- name: LookupTools
 const lookupToolsSQL = `SELECT leasehold.lookup_tools()`
 
 // DueTools returns the tools that have a lookup due.
@@ -47,7 +46,6 @@ type Lookup struct {
 	Until       time.Time
 }
 
-// -- name: TakeLookups
 const takeLookupsSQL = `SELECT * FROM leasehold.take_lookups($1, $2, $3, $4)`
 
 // Take reserves up to offer[tool] lookups of each tool. One that is not recorded is due again after ttl.
@@ -61,7 +59,6 @@ func (d Lookups) Take(ctx context.Context, offer map[string]int, ttl time.Durati
 	return dbcall.Query(ctx, d.Pool, take, pgx.RowToStructByPos[Lookup])
 }
 
-// -- name: ReadLookup
 const readLookupSQL = `SELECT * FROM leasehold.read_lookup($1, $2)`
 
 // Read returns a zero value if the call needs no lookup any more.
@@ -70,7 +67,6 @@ func (d Lookups) Read(ctx context.Context, l Lookup) (HeldCall, error) {
 	return first(dbcall.Query(ctx, d.Pool, read, scanHeldCall))
 }
 
-// -- name: LookupReaders
 const lookupReadersSQL = `SELECT * FROM leasehold.lookup_readers($1)`
 
 // Readers returns the steps that would get the call's result.
@@ -91,7 +87,6 @@ type LookupOutcome struct {
 	Evidence json.RawMessage
 }
 
-// -- name: RecordLookup
 const recordLookupSQL = `SELECT true FROM leasehold.record_lookup($1, $2, $3, $4, $5, nullif($6::text, '')::jsonb, nullif($7::text, '')::jsonb, $8)`
 
 // Record stores an outcome. It does nothing if the reservation has been replaced.
@@ -104,7 +99,6 @@ func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
 	return err
 }
 
-// -- name: AdvanceRecovery
 const advanceRecoverySQL = `SELECT leasehold.advance_recovery($1)`
 
 // Advance releases the finished and answered families among the next tasks. It returns where to go on, or "" at the end.

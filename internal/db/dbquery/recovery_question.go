@@ -45,7 +45,6 @@ func (s Subject) Operation() protocol.OperationID {
 	return protocol.OperationID(s.ID)
 }
 
-// -- name: RecoverySubjects
 const recoverySubjectsSQL = `SELECT * FROM leasehold.recovery_questions(nullif($1::integer, 0))`
 
 // RecoverySubjects returns up to limit calls, and as many tasks. Zero means all.
@@ -53,7 +52,6 @@ func (d Recovery) RecoverySubjects(ctx context.Context, limit int) ([]Subject, e
 	return queryRecovery(ctx, d, dbcall.Retried("list the recovery's questions", recoverySubjectsSQL, limit), pgx.RowToStructByPos[Subject])
 }
 
-// -- name: AnswerSubject
 const answerSubjectSQL = `SELECT leasehold.answer_question($1, $2, $3, $4, nullif($5::text, '')::jsonb, $6, $7)`
 
 // AnswerSubject returns an outcome of answer_question. result may be nil.

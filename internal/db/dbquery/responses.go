@@ -22,7 +22,6 @@ type Response struct {
 	Results []json.RawMessage
 }
 
-// -- name: ReadResponses
 const readResponsesSQL = `SELECT i.id, leasehold.latest_evidence(i.id), o.hidden,
     (SELECT jsonb_agg(j.result) FROM leasehold.operation_journal j
      WHERE o.hidden ? 'result' AND j.operation_id = i.id AND j.trusted AND j.result IS NOT NULL)

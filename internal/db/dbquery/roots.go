@@ -19,8 +19,6 @@ const isRoot = `NOT (starts_with(x.task_id, 'child/') AND ` + isChild + ` OR sta
 
 // The index scans of the statuses are merged in order, so they stop when the page is full. The row at the scan limit
 // is returned too, because the next page starts there.
-//
-// -- name: RootRuns
 const rootRunsSQL = `SELECT w.run_id, w.created_at, w.matches, w.n = $4 FROM (
     SELECT x.run_id, x.created_at, ` + isRoot + ` AND $6 IN ('', x.tenant_id) AS matches,
       row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC ROWS UNBOUNDED PRECEDING) AS n

@@ -63,7 +63,6 @@ func (s RuleSource) Origin() string {
 	return text
 }
 
-// -- name: RulesInForce
 const rulesInForceSQL = `SELECT leasehold.rules_in_force()`
 
 // RulesInForce reads the combination of all reports.
@@ -71,7 +70,6 @@ func RulesInForce[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 	return queryValue[T](ctx, pool, "read the rules in force", rulesInForceSQL, nil)
 }
 
-// -- name: FleetRules
 const fleetRulesSQL = `SELECT leasehold.rules_in_force()
   || jsonb_build_object('sources', leasehold.fleet_rule_sources(), 'differences', (SELECT coalesce(jsonb_agg(d), '[]') FROM leasehold.differing_reports(NULL) d))`
 
@@ -80,7 +78,6 @@ func FleetRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 	return queryValue[T](ctx, pool, "read the fleet's rules", fleetRulesSQL, nil)
 }
 
-// -- name: SenderRules
 const senderRulesSQL = `SELECT leasehold.sender_rules()`
 
 // SenderRules reads the data rules of each tool.
@@ -88,7 +85,6 @@ func SenderRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 	return queryValue[T](ctx, pool, "read the data rules", senderRulesSQL, nil)
 }
 
-// -- name: ReportRules
 const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @edition, @rules::text::jsonb, @ttl)`
 
 // ReportRules stores a process's rules, which are a JSON object. It returns the subjects that differ from the fleet.
@@ -98,7 +94,6 @@ func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, ro
 	})
 }
 
-// -- name: RenewReport
 const renewReportSQL = `SELECT leasehold.renew_report(@id, @role, @ttl)`
 
 // RenewReport returns the subjects that differ from the fleet, or nil if the database lacks the report.
@@ -106,7 +101,6 @@ func RenewReport(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, role str
 	return queryValue[[]string](ctx, pool, "renew the report", renewReportSQL, pgx.NamedArgs{"id": id.String(), "role": role, "ttl": ttl.Milliseconds()})
 }
 
-// -- name: DismissReports
 const dismissReportsSQL = `SELECT leasehold.dismiss_reports(@process, @tool, @intents, @dry, @actor, @reason)`
 
 // DismissReports drops reports, and returns the rules that end with them.
@@ -116,7 +110,6 @@ func DismissReports[T any](ctx context.Context, pool *pgxpool.Pool, process, too
 	})
 }
 
-// -- name: MappingDiffers
 const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
   SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
     AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
@@ -126,7 +119,6 @@ func MappingDiffers(ctx context.Context, pool *pgxpool.Pool, tool, own string) (
 	return queryValue[bool](ctx, pool, "compare the mappings", mappingDiffersSQL, pgx.NamedArgs{"tool": tool, "own": own})
 }
 
-// -- name: ReportedSchemas
 const reportedSchemasSQL = `SELECT leasehold.schemas_in_force(@tool)`
 
 // ReportedSchemas reads a tool's input schemas.
@@ -134,7 +126,6 @@ func ReportedSchemas[T any](ctx context.Context, pool *pgxpool.Pool, tool string
 	return queryValue[T](ctx, pool, "read the reported schemas", reportedSchemasSQL, pgx.NamedArgs{"tool": tool})
 }
 
-// -- name: UncheckedMisfits
 const uncheckedMisfitsSQL = `SELECT leasehold.unchecked_misfits()`
 
 // UncheckedMisfits reads calls that a schema has held, and that are not yet checked against a newer one.
@@ -142,7 +133,6 @@ func UncheckedMisfits[T any](ctx context.Context, pool *pgxpool.Pool) ([]T, erro
 	return queryValue[[]T](ctx, pool, "read held requests", uncheckedMisfitsSQL, nil)
 }
 
-// -- name: RecordMisfits
 const recordMisfitsSQL = `SELECT leasehold.record_misfits(@checked::text::jsonb)`
 
 // RecordMisfits stores the results of those checks, which are a JSON array, and counts the stored ones.
@@ -150,7 +140,6 @@ func RecordMisfits(ctx context.Context, pool *pgxpool.Pool, checked string) (int
 	return queryValue[int](ctx, pool, "record checked requests", recordMisfitsSQL, pgx.NamedArgs{"checked": checked})
 }
 
-// -- name: HiddenTasks
 const hiddenTasksSQL = `SELECT coalesce(jsonb_agg(t), '[]') FROM leasehold.hidden_tasks(@tasks, @tools) t`
 
 // HiddenTasks returns those of the tasks that are masked whole.
@@ -158,7 +147,6 @@ func HiddenTasks(ctx context.Context, pool *pgxpool.Pool, tasks, tools []string)
 	return queryValue[[]protocol.TaskID](ctx, pool, "find hidden fields", hiddenTasksSQL, pgx.NamedArgs{"tasks": tasks, "tools": tools})
 }
 
-// -- name: InputIsHidden
 const inputIsHiddenSQL = `SELECT leasehold.input_is_hidden(@workflow, nullif(@input, '')::jsonb, @tools)`
 
 // InputIsHidden is HiddenTasks for an input that has no task yet.
@@ -166,7 +154,6 @@ func InputIsHidden(ctx context.Context, pool *pgxpool.Pool, workflow, input stri
 	return queryValue[bool](ctx, pool, "find hidden fields", inputIsHiddenSQL, pgx.NamedArgs{"workflow": workflow, "input": input, "tools": tools})
 }
 
-// -- name: LacksEncryption
 const lacksEncryptionSQL = `SELECT leasehold.unencrypted_field('plan', @input::text::jsonb) IS NOT NULL`
 
 // LacksEncryption reports whether a plan has a plain value that a rule in force encrypts.
@@ -174,7 +161,6 @@ func LacksEncryption(ctx context.Context, pool *pgxpool.Pool, plan string) (bool
 	return queryValue[bool](ctx, pool, "find unencrypted fields", lacksEncryptionSQL, pgx.NamedArgs{"input": plan})
 }
 
-// -- name: UnfinishedRunsOfEdition2
 const unfinishedRunsSQL = `SELECT count(*) FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id) WHERE r.journal_format IN (4, 6)`
 
 // UnfinishedRunsOfEdition2 counts the runs that workers up to protocol 3 do not take. dsn is the migrator's.

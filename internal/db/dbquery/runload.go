@@ -22,7 +22,6 @@ type Database interface {
 	Pool() *pgxpool.Pool
 }
 
-// -- name: MeasureRuns
 const measureRunsSQL = `SELECT leasehold.measure_runs($1, $2)`
 
 // MeasureRuns estimates the bytes that Store.ReadRuns would read for each run, in order. It stops after
@@ -35,7 +34,6 @@ func MeasureRuns(ctx context.Context, db Database, runs []protocol.RunID, limit 
 	return dbcall.Query(ctx, db.Pool(), dbcall.Retried("measure runs", measureRunsSQL, ids, limit), pgx.RowTo[int64])
 }
 
-// -- name: ReleaseLargeRun
 const releaseLargeRunSQL = `SELECT leasehold.release_large_run($1, $2, $3)`
 
 // ReleaseLargeRun releases a lease, and marks the run for AcquireRequest.SkipLarge until its next acquisition.
@@ -59,7 +57,6 @@ type Original struct {
 	Result                 json.RawMessage
 }
 
-// -- name: ReadOriginal
 const readOriginalSQL = `SELECT run_id, step_id, effect_version, tool_name, request_digest, status, coalesce(remote_id, ''), result,
   coalesce(amended_version, 0) FROM leasehold.read_compensated_v2($1, $2, $3, $4)`
 
@@ -89,7 +86,6 @@ type WaitingCall struct {
 // Tool returns the tool of the call's queue, whose name starts with eight digits of a priority. It is empty without a queue.
 func (c WaitingCall) Tool() string { return c.Queue[min(8, len(c.Queue)):] }
 
-// -- name: WaitingCalls
 const waitingCallsSQL = `SELECT id, held, queue, unsent, rate_limited FROM leasehold.waiting_calls($1)`
 
 // WaitingCalls returns those of ids that are held or unsent.
@@ -109,7 +105,6 @@ type StepReport struct {
 	Age      time.Duration
 }
 
-// -- name: ReportSteps
 const reportStepsSQL = `SELECT leasehold.report_steps($1, $2, $3, $4, $5, $6)`
 
 // ReportSteps records running steps for display, at most one for each run. A report ends with its lease, with the

@@ -98,13 +98,9 @@ const awaited = `SELECT CASE
 const noEdge = `, edge AS (SELECT NULL::timestamptz AS created_at, NULL::uuid AS run_id)`
 
 // RunSQL reads one run, live or archived.
-//
-// -- name: GetRun
 const RunSQL = `WITH page AS (SELECT $2::uuid AS run_id)` + noEdge + readRuns
 
 // TaskRunsSQL reads a page of the live and archived runs of task $2.
-//
-// -- name: ListTaskRuns
 const TaskRunsSQL = `WITH page AS MATERIALIZED (
     SELECT x.run_id FROM ` + allRuns + `
     WHERE x.task_id = $2 AND x.created_at <= $3 AND (x.created_at, x.run_id) < ($3, $4::uuid)
@@ -116,8 +112,6 @@ const TaskRunsSQL = `WITH page AS MATERIALIZED (
 
 // NamedTasksRunsSQL reads a page of the live runs of the tasks $11. Its other parameters are those
 // of RunsSQL, and $5 limits the runs of each task.
-//
-// -- name: BrowseNamedTasksRuns
 const NamedTasksRunsSQL = `WITH page AS MATERIALIZED (
     SELECT w.run_id FROM unnest($11::text[]) i(id) CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
@@ -127,8 +121,6 @@ const NamedTasksRunsSQL = `WITH page AS MATERIALIZED (
 
 // RunsSQL reads a page of runs. It merges the index scans of the statuses $2 for at most $5 rows, and
 // applies the filters. edge is the position at which the scan reached that limit.
-//
-// -- name: BrowseRuns
 const RunsSQL = `WITH walked AS MATERIALIZED (
     SELECT * FROM (
       (` + runsOfStatus + `[1]` + runsBefore + `) UNION ALL (` + runsOfStatus + `[2]` + runsBefore + `) UNION ALL

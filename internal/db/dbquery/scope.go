@@ -27,7 +27,6 @@ type ScopeView struct {
 	Questions []string
 }
 
-// -- name: ReadScopes
 const readScopesSQL = `SELECT t.task_id, coalesce(k.run_id, t.active_run_id), t.tenant_id, t.workflow, t.created_at,
     coalesce(split_part(t.creators, chr(10), 1), ''), -- later lines name operators who retried it
     ARRAY(SELECT q ->> 'signal' FROM leasehold.run_waits w, jsonb_array_elements(w.questions) q

@@ -1,8 +1,6 @@
 package dbquery
 
 // SearchSQL finds runs, tasks and operations by id.
-//
-// -- name: Search
 const SearchSQL = `SELECT 'run', r.run_id::text, 'run id or trace id' FROM leasehold.agent_runs r WHERE r.run_id = $2
   UNION ALL
   SELECT 'run', r.run_id::text, 'run id, archived' FROM leasehold.archived_runs r WHERE r.run_id = $2

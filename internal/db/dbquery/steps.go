@@ -5,8 +5,6 @@ package dbquery
 //
 // An operation has the timestamp of the plan that registered it. Ordering operations of one plan
 // by length first puts step-2 before step-10.
-//
-// -- name: StepRecords
 const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
     SELECT $1::uuid, 0
     UNION ALL
@@ -57,8 +55,6 @@ const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status,
 // StepOutputsSQL reads the output of each given journal entry or operation, in the given order.
 // A request is read only to mask its hidden fields in the response, and then counts as output.
 // The compressed copy of a model's reply is left out, because no mask can look into it.
-//
-// -- name: StepOutputs
 const StepOutputsSQL = `SELECT CASE WHEN s.fits THEN coalesce(o.result, j.output) END,
     NOT s.fits AND coalesce(o.result, j.output) IS NOT NULL,
     o.hidden, CASE WHEN s.fits AND o.hidden IS NOT NULL THEN o.request_body END,

@@ -4,8 +4,6 @@ package dbquery
 // returns the replies, messages and values among them, then one row of the kind "run" with the last revision
 // that it has read, and then the current chunks if that is the run's last revision. For the attempt
 // with epoch $4 and step $5, chunks begin at byte $6. If no chunk ends there, the text has been replaced, and they begin at 0.
-//
-// -- name: StreamRecords
 const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRuns + ` WHERE x.run_id = $2 AND x.task_id = $1),
   run AS MATERIALIZED (
     SELECT x.*, least(x.revision, x.after + 64) AS through FROM (

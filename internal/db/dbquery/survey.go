@@ -8,7 +8,6 @@ import (
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 )
 
-// -- name: SurveyRuns
 const surveySQL = `SELECT facts, workers, refused FROM leasehold.survey_runs()`
 
 // SurveyRuns reads the facts from which a reconciler counts stuck runs, and decodes the live workers into workers.

@@ -15,7 +15,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// -- name: FailureCode
 const failureCodeSQL = `SELECT code, operation_id FROM leasehold.failure_code($1)`
 
 // ReadFailure returns the failure code of a run and the operation concerned. Either may be empty.
@@ -29,7 +28,6 @@ func ReadFailure(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID) (c
 	return code, operation, nil
 }
 
-// -- name: ListedResult
 const listedResultSQL = `SELECT (
   SELECT CASE WHEN leasehold.hides_listed_results() THEN '{"$masked": "omit-from-logs"}' ELSE i.lost_result END
   FROM leasehold.operation_intents i WHERE i.operation_id = $1 AND i.lost_result IS NOT NULL)`
@@ -59,7 +57,6 @@ type ValueSearch struct {
 	}
 }
 
-// -- name: PublishedValue
 const publishedValueSQL = `SELECT run_id, revision, status, entry FROM leasehold.published_value($1, $2, $3, $4)`
 
 // FindValue returns a task's latest value of a name. It skips the entries that last, which may be zero, has covered.

@@ -23,7 +23,6 @@ type TaskState struct {
 	Call, Result string
 }
 
-// -- name: WatchTasks
 const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, progress, executing, call, result
   FROM leasehold.watch_tasks_v2($1, $2, coalesce($3::text[], '{}'))`
 

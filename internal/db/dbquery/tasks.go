@@ -10,8 +10,6 @@ const readTasks = `
   FROM page t ORDER BY t.created_at DESC, t.task_id DESC`
 
 // TaskSQL reads one task.
-//
-// -- name: GetTask
 const TaskSQL = `WITH page AS (SELECT * FROM leasehold.agent_tasks t WHERE t.task_id = $1)` + readTasks
 
 const (
@@ -23,27 +21,19 @@ const (
 
 // TasksSQL reads a page of the tasks from ($1, $2) back to ($4, $5) that have the labels $6. The
 // coalesce hides the labels from their index, which would read every match.
-//
-// -- name: ListTasks
 const TasksSQL = `WITH page AS MATERIALIZED (
     SELECT * FROM leasehold.agent_tasks t
     WHERE ` + tasksBefore + ` AND t.created_at >= $4 AND (t.created_at <> $4 OR t.task_id >= $5)
       AND coalesce(t.labels @> $6::jsonb, $6 IS NULL)` + newestTasks + ` LIMIT $3)` + readTasks
 
 // TasksEdgeSQL finds task number $3 from ($1, $2).
-//
-// -- name: ListTasksEdge
 const TasksEdgeSQL = `SELECT t.created_at, t.task_id FROM leasehold.agent_tasks t WHERE ` + tasksBefore + newestTasks + ` OFFSET $3 - 1 LIMIT 1`
 
 // NamedTasksSQL reads a page of the tasks $4.
-//
-// -- name: ListNamedTasks
 const NamedTasksSQL = `WITH page AS MATERIALIZED (
     SELECT t.* FROM unnest($4::text[]) i(id)
     CROSS JOIN LATERAL (SELECT * FROM leasehold.agent_tasks x WHERE x.task_id = i.id OFFSET 0) t
     WHERE ` + tasksBefore + newestTasks + ` LIMIT $3)` + readTasks
 
 // LabelledSQL reads up to $2 ids from the index of labels.
-//
-// -- name: ListLabelledTasks
 const LabelledSQL = `SELECT t.task_id FROM leasehold.agent_tasks t WHERE t.labels @> $1::jsonb LIMIT $2`

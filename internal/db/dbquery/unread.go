@@ -29,8 +29,6 @@ type Unread struct {
 }
 
 // Each conversation is read once. Its input and journal are large, so they are read only if it has messages.
-//
-// -- name: ReadUnread
 const readUnreadSQL = `WITH RECURSIVE agent(requested, task_id, run_id) AS (
     SELECT t.task_id, t.task_id, t.active_run_id FROM unnest($1::text[]) i(id)
     CROSS JOIN LATERAL (SELECT x.task_id, x.workflow, x.active_run_id FROM leasehold.agent_tasks x WHERE x.task_id = i.id OFFSET 0) t

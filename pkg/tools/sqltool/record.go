@@ -14,12 +14,10 @@ const DDL = `CREATE TABLE leasehold_effects (
 );
 `
 
-// -- name: InsertRecord
 // This waits for any open transaction that has inserted the same ID.
 const insertRecordSQL = `INSERT INTO leasehold_effects (operation_id, run_id, step_id, tool, digest)
 VALUES ($1, $2, $3, $4, $5) ON CONFLICT (operation_id) DO NOTHING`
 
-// -- name: CheckConstraints
 // A deferred constraint would fail at COMMIT, where an error makes the outcome unknown.
 const checkConstraintsSQL = `SET CONSTRAINTS ALL IMMEDIATE`
 
@@ -31,17 +29,13 @@ const commitSettings = `set_config('idle_in_transaction_session_timeout', $2, tr
             < array_position('{off,local,remote_write,on,remote_apply}'::text[], $3::text)
        THEN set_config('synchronous_commit', $3::text, true) END`
 
-// -- name: StoreResult
 const storeResultSQL = `UPDATE leasehold_effects SET result = $4::jsonb WHERE operation_id = $1 RETURNING ` + commitSettings
 
-// -- name: FindRecord
 // The row lock is a write, so the following COMMIT waits until earlier commits are durable.
 // Otherwise a visible record could still be lost.
 const findRecordSQL = `SELECT digest, result::text, ` + commitSettings + ` FROM leasehold_effects WHERE operation_id = $1 FOR UPDATE`
 
-// -- name: ListRecords
 const listRecordsSQL = `SELECT operation_id, recorded_at, result FROM leasehold_effects
 WHERE tool = $1 AND recorded_at >= $2 ORDER BY recorded_at, operation_id`
 
-// -- name: RecordPersistence
 const persistenceSQL = `SELECT relpersistence FROM pg_catalog.pg_class WHERE oid = to_regclass('leasehold_effects')`

@@ -35,7 +35,6 @@ type transaction struct {
 // be old because they lack CPU.
 func (o transaction) silent() bool { return strings.HasPrefix(o.Wait, "Client ") }
 
-// -- name: OpenTransactions
 const openTransactionsSQL = `SELECT pid, usename, clock_timestamp() - xact_start,
     coalesce(wait_event_type || ' ' || wait_event, 'running')
   FROM pg_stat_activity

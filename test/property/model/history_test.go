@@ -241,8 +241,6 @@ type journaled struct {
 
 // termsSQL lists the leases. A lease's revision is the run's revision at the acquisition, including
 // the start that the acquisition may write.
-//
-// -- name: Terms
 const termsSQL = `SELECT l.owner::uuid, l.epoch, (extract(epoch FROM l.created_at) * 1000000)::bigint,
     (SELECT max(j.revision) FROM leasehold.run_journal j
      WHERE j.run_id = l.run_id AND (j.epoch < l.epoch OR (j.epoch = l.epoch AND j.kind = 'start')))
@@ -265,7 +263,6 @@ func readTerms(ctx context.Context, probe *pgx.Conn) (map[protocol.Owner]journal
 	return out, err
 }
 
-// -- name: Writes
 const writesSQL = `SELECT call_id, revision, (extract(epoch FROM created_at) * 1000000)::bigint FROM leasehold.run_journal`
 
 func readWrites(ctx context.Context, probe *pgx.Conn) (map[protocol.CallID]journaled, error) {

@@ -140,7 +140,6 @@ func (t *recorder) wait(least, most time.Duration) {
 	}
 }
 
-// -- name: Kill
 const killSQL = `SELECT pg_terminate_backend(pid) FROM pg_stat_activity
   WHERE datname = current_database() AND usename = 'test_worker'
   ORDER BY state = 'active' DESC, random() LIMIT 1`
@@ -161,7 +160,6 @@ func killSessions(t *testing.T, ctx context.Context, probe *pgx.Conn, stop <-cha
 	}
 }
 
-// -- name: Sessions
 const sessionsSQL = `SELECT count(*) FROM pg_stat_activity WHERE datname = current_database() AND usename = 'test_worker'`
 
 // waitForSessions waits until all client sessions have ended. A session can still execute a

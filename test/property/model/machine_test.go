@@ -104,8 +104,6 @@ func (m *machine) same(rt *rapid.T, what string, want, got any) {
 }
 
 // passSQL waits until every instant lifetime has expired on the database clock.
-//
-// -- name: Pass
 const passSQL = `SELECT pg_sleep_until(clock_timestamp() + interval '2 ms')`
 
 func (m *machine) pass(rt *rapid.T) {

@@ -38,8 +38,6 @@ type operationView struct {
 
 // viewSQL reads the state of all runs of one workflow. It runs after every instant lifetime has
 // expired, so its result does not depend on timing.
-//
-// -- name: View
 const viewSQL = `
 SELECT json_build_object(
   'Runs', (SELECT coalesce(json_agg(json_build_object(

@@ -146,7 +146,6 @@ func (s *scenario) view(r *row, ruleInForce bool) view {
 	return v
 }
 
-// -- name: View
 const viewSQL = `SELECT o.status, o.hold IS NOT NULL,
     leasehold.send_fence(o, leasehold.run_wants(r, o), NULL, leasehold.required_of(o.tool_name), now(), now() + $2::interval) IS NULL,
     coalesce(leasehold.last_basis($1), ''), coalesce((SELECT l.to_status FROM leasehold.late_verdict(o) l), ''),

@@ -1,14 +1,11 @@
 package doctor
 
-// -- name: DoctorFunctionOpen
 const functionOpenSQL = `
   SELECT p.oid::regprocedure::text, 'PUBLIC may execute it'
   FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace
   WHERE n.nspname = 'leasehold' AND has_function_privilege('public', p.oid, 'EXECUTE')`
 
 // pg_temp must be listed last. PostgreSQL searches it first if it is omitted.
-//
-// -- name: DoctorFunctionUnpinned
 const functionUnpinnedSQL = `
   SELECT p.oid::regprocedure::text,
     coalesce((SELECT c FROM unnest(p.proconfig) AS c WHERE c LIKE 'search_path=%'), 'no search_path')
@@ -16,7 +13,6 @@ const functionUnpinnedSQL = `
   WHERE n.nspname = 'leasehold' AND p.prosecdef
     AND NOT coalesce(p.proconfig, '{}') @> ARRAY['search_path=pg_catalog, leasehold, pg_temp']`
 
-// -- name: DoctorWriteGrant
 var writeGrantSQL = reach + `
   SELECT x.object, x.privilege || ' to ' || CASE x.grantee WHEN 0 THEN 'PUBLIC' ELSE pg_get_userbyid(x.grantee)::text END
     || ` + members("x.grantee") + `
@@ -35,8 +31,6 @@ var writeGrantSQL = reach + `
   WHERE x.grantee <> x.owner AND x.privilege <> 'SELECT' AND NOT (x.privilege = 'USAGE' AND starts_with(x.object, 'schema '))`
 
 // An object's owner has all privileges on it and can disable its triggers.
-//
-// -- name: DoctorForeignOwner
 var foreignOwnerSQL = reach + `
   SELECT x.object, 'belongs to ' || pg_get_userbyid(x.owner) || ` + members("x.owner") + `
   FROM (
@@ -117,8 +111,6 @@ const Triggers = `
 // A trigger is off if it is missing, disabled or fires only on a replica. The second branch
 // includes foreign-key triggers. The third finds session_replication_role=replica, which turns off
 // all triggers for a role or database.
-//
-// -- name: DoctorTriggerOff
 const triggerOffSQL = `
   SELECT w.place || '.' || w.name, 'missing' FROM (VALUES ` + Triggers + `) AS w(place, name)
   WHERE NOT EXISTS (SELECT FROM pg_trigger t JOIN pg_class c ON c.oid = t.tgrelid JOIN pg_namespace n ON n.oid = c.relnamespace

@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorRowFromFuture
 const rowFromFutureSQL = `
   SELECT r.run_id::text, 'agent_runs: ' || greatest(r.created_at, r.updated_at) FROM checked_runs r
   WHERE greatest(r.created_at, r.updated_at) > now() + interval '1 second'
@@ -20,25 +19,20 @@ const rowFromFutureSQL = `
   SELECT j.operation_id, 'operation_journal: ' || j.created_at FROM checked_operation_journal j
   WHERE j.created_at > now() + interval '1 second'`
 
-// -- name: DoctorGate
 const gateSQL = `
   SELECT 'database_gate', coalesce(g.state || ' since ' || g.updated_at || ': ' || g.reason, 'has no row')
   FROM (SELECT) AS one LEFT JOIN leasehold.database_gate g ON true
   WHERE g.state IS DISTINCT FROM 'open'`
 
 // Skip a hot standby, whose identity is expected to differ.
-//
-// -- name: DoctorGateIdentity
 const gateIdentitySQL = `
   SELECT 'database_gate', c.difference FROM leasehold.contract_state() c
   WHERE NOT c.standing_by AND c.difference IS NOT NULL`
 
-// -- name: DoctorStandby
 const standbySQL = `
   SELECT 'database_gate', c.standby FROM leasehold.contract_state() c
   WHERE NOT c.standing_by AND c.durability <> 'asynchronous' AND c.standby IS NOT NULL`
 
-// -- name: DoctorFailoverHold
 const failoverHoldSQL = `
   SELECT o.operation_id, 'since ' || o.created_at FROM leasehold.held_by_lost_history() o`
 

@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorEventReceipt
 const eventReceiptSQL = `
   SELECT coalesce(e.run_id, j.run_id)::text, 'event ' || coalesce(e.event_id, j.event_id) || ' is journaled ' || coalesce(j.n, 0)
       || ' times, and is ' || CASE WHEN e.received THEN 'received' WHEN NOT e.received THEN 'unreceived' ELSE 'missing' END
@@ -10,7 +9,6 @@ const eventReceiptSQL = `
     ON j.run_id = e.run_id AND j.event_id = e.event_id
   WHERE coalesce(j.n, 0) IS DISTINCT FROM e.received::integer`
 
-// -- name: DoctorChildUpdateLost
 const childUpdateLostSQL = `
   SELECT c.task_id, 'is ' || r.status || ', and its parent ' || p.run_id || ' is ' || p.status
   FROM checked_runs p JOIN leasehold.child_tasks c ON c.parent_run_id = p.run_id
@@ -23,12 +21,10 @@ const childUpdateLostSQL = `
       ELSE p.finished_at IS NULL
         AND NOT EXISTS (SELECT FROM leasehold.run_events e WHERE e.task_id = p.task_id AND e.name = c.task_id) END`
 
-// -- name: DoctorChildUpdateOverdue
 const childUpdateOverdueSQL = `
   SELECT u.task_id, u.kind || ' since ' || u.created_at FROM leasehold.child_updates u WHERE u.created_at < now() - $2
     AND NOT leasehold.cancel_is_deferred(u.kind, u.task_id)`
 
-// -- name: DoctorSignalUnreceived
 const signalUnreceivedSQL = `
   SELECT e.run_id::text, 'is ' || coalesce(r.status, 'archived') || ', and did not receive ' || count(*) || ' signal(s) named ' || e.name
   FROM checked_events e LEFT JOIN leasehold.agent_runs r USING (run_id)

@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorSuccessWithoutEvidence
 const successWithoutEvidenceSQL = `
   SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, '(none)')
       || CASE WHEN o.result IS NULL THEN ', without a result' ELSE ', without a recorded response' END
@@ -16,8 +15,6 @@ const successWithoutEvidenceSQL = `
 //   - An operator decided it when no request could be in flight.
 //   - A query found nothing after the settle window, and the tool declares absence to be proof.
 //   - Every attempt is proven to have had no effect. Read-only tools never have one.
-//
-// -- name: DoctorFailureWithoutFact
 const failureWithoutEvidenceSQL = `
   SELECT o.operation_id, 'resolved by ' || coalesce(o.resolved_by, '(none)') || ', on the basis of '
       || coalesce((SELECT coalesce(j.basis, '(none)') || ' at ' || j.created_at FROM leasehold.operation_journal j
@@ -50,8 +47,6 @@ const failureWithoutEvidenceSQL = `
 
 // This repeats the rule of rejection_covers_all using only the tables, so that it also checks
 // verdicts stored without that function.
-//
-// -- name: DoctorUnexplainedAttempt
 const unexplainedAttemptSQL = `
   WITH failures AS (
     SELECT o.operation_id, o.capabilities, o.attempts, o.resolved_by,
@@ -91,15 +86,12 @@ const unexplainedAttemptSQL = `
 
 // A success that arrives after an operator's decision is reported as a contradiction instead. This
 // check finds a success that was recorded earlier, or that refutes an automatic verdict.
-//
-// -- name: DoctorFailureAgainstEvidence
 const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
   FROM checked_operation_journal e JOIN leasehold.tool_operations o USING (operation_id)
   WHERE e.trusted AND e.to_status = 'succeeded' AND o.status = 'failed_final'
     AND (e.kind <> 'contradiction' OR o.resolved_by IS DISTINCT FROM 'operator')`
 
-// -- name: DoctorTrustedWithoutClaim
 const trustedWithoutClaimSQL = `
   SELECT j.operation_id, j.kind || ' at ' || j.created_at || ', for a claim of revision ' || coalesce(j.claim_revision::text, 'none')
   FROM checked_operation_journal j
@@ -115,7 +107,6 @@ const trustedWithoutClaimSQL = `
     WHERE c.operation_id = j.operation_id AND c.revision = j.claim_revision AND c.owner = j.owner
       AND c.kind IN ('claim','resend','ask_cancel'))`
 
-// -- name: DoctorCallbackWithoutMessage
 const callbackWithoutMessageSQL = `
   SELECT o.operation_id, 'is ' || o.status || ' by a callback without a trusted message'
   FROM checked_operations o

@@ -1,13 +1,11 @@
 package doctor
 
-// -- name: DoctorWriteAfterEnd
 const writeAfterEndSQL = `
   SELECT e.run_id::text, 'revision ' || l.revision || ' (' || l.kind || ') follows revision ' || e.revision
       || ' (' || e.kind || ')'
   FROM checked_run_journal e JOIN leasehold.run_journal l ON l.run_id = e.run_id AND l.revision > e.revision
   WHERE e.kind IN ('complete','fail','cancel')`
 
-// -- name: DoctorWriteWithoutTerm
 const writeWithoutEpochSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' (' || j.kind || ') under epoch ' || coalesce(j.epoch::text, 'none')
       || CASE WHEN t.epoch IS NULL THEN ', which was never granted' ELSE ', by a different owner' END
@@ -15,7 +13,6 @@ const writeWithoutEpochSQL = `
   LEFT JOIN leasehold.lease_journal t ON t.run_id = j.run_id AND t.epoch = j.epoch
   WHERE CASE WHEN j.owner IS NULL THEN j.kind <> 'cancel' ELSE t.owner IS DISTINCT FROM j.owner END`
 
-// -- name: DoctorWriteOfOldTerm
 const writeOfOldEpochSQL = `
   SELECT w.run_id::text, 'revision ' || w.revision || ' has epoch ' || w.epoch || ', after one of epoch ' || w.newest
   FROM (SELECT j.run_id, j.revision, j.epoch, max(j.epoch) OVER (
@@ -26,8 +23,6 @@ const writeOfOldEpochSQL = `
 // The lock on the lease row orders writes and takeovers, and each takes its timestamp under that
 // lock. Timestamps therefore reveal a stale write that precedes the new owner's first write, which
 // revisions cannot.
-//
-// -- name: DoctorWriteAfterTakeover
 const writeAfterTakeoverSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' of epoch ' || j.epoch || ' at ' || j.created_at
       || '; the next epoch began at ' || t.over
@@ -36,13 +31,11 @@ const writeAfterTakeoverSQL = `
   JOIN leasehold.run_journal j ON t.run_id = j.run_id AND t.epoch = j.epoch
   WHERE j.created_at > t.over`
 
-// -- name: DoctorLeaseTakenEarly
 const leaseTakenEarlySQL = `
   SELECT t.run_id::text, 'epoch ' || t.epoch || ' began at ' || t.created_at || ', the previous lease was valid until ' || t.previous_expires_at
   FROM checked_lease_journal t
   WHERE t.kind = 'acquire' AND t.previous_expires_at > t.created_at`
 
-// -- name: DoctorTermGap
 const epochGapSQL = `
   SELECT t.run_id::text, 'epoch ' || t.epoch || ' follows ' || t.previous
   FROM (SELECT l.run_id, l.epoch, l.kind, lag(l.epoch, 1, 0::bigint) OVER (PARTITION BY l.run_id ORDER BY l.epoch) AS previous
@@ -51,8 +44,6 @@ const epochGapSQL = `
 
 // The audit log records a decision by operation and a cancellation by run, in the transaction that
 // makes it.
-//
-// -- name: DoctorUnaudited
 const unauditedSQL = `
   SELECT j.operation_id, 'decided at ' || j.created_at FROM checked_operation_journal j
   WHERE j.kind = 'decide' AND NOT EXISTS (

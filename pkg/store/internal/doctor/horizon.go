@@ -1,8 +1,6 @@
 package doctor
 
 // The threshold is that of the alert LeaseholdVacuumHorizonHeld.
-//
-// -- name: DoctorHorizonHeld
 const horizonHeldSQL = `
   SELECT h.subject, concat_ws(', ', replace(h.kind, '_', ' ') || ' is ' || h.transactions || ' transactions old', 'since ' || h.since, h.detail)
   FROM leasehold.horizon_holders() h

@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorLeaseEpoch
 const leaseEpochSQL = `
   SELECT l.run_id::text, 'lease is at epoch ' || l.epoch || ', its journal ends at ' || coalesce(j.epoch, 0)
       || CASE WHEN l.owner IS NOT NULL AND l.owner IS DISTINCT FROM j.owner THEN ', with another owner' ELSE '' END
@@ -10,7 +9,6 @@ const leaseEpochSQL = `
   WHERE l.epoch <> coalesce(j.epoch, 0)
      OR (l.owner IS NOT NULL AND l.owner IS DISTINCT FROM j.owner AND j.kind IS DISTINCT FROM 'raise')`
 
-// -- name: DoctorLeaseOfEndedRun
 const leaseOfEndedRunSQL = `
   SELECT l.run_id::text, 'is ' || r.status || ' and has a lease row' || CASE WHEN l.owner IS NULL THEN '' ELSE ', owned' END
   FROM leasehold.worker_leases l JOIN leasehold.agent_runs r USING (run_id) WHERE r.status NOT IN ('pending','running')
@@ -18,15 +16,12 @@ const leaseOfEndedRunSQL = `
   SELECT w.run_id::text, 'is ' || r.status || ' and has a wait row'
   FROM leasehold.run_waits w JOIN leasehold.agent_runs r USING (run_id) WHERE r.status NOT IN ('pending','running')`
 
-// -- name: DoctorRunWithoutLease
 const runWithoutLeaseSQL = `
   SELECT r.run_id::text, 'is ' || r.status FROM leasehold.agent_runs r
   WHERE r.status IN ('pending','running')
     AND NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = r.run_id)`
 
 // One hour is the limit that checked_ttl enforces for leases and claims.
-//
-// -- name: DoctorBeyondCeiling
 const beyondCeilingSQL = `
   SELECT l.run_id::text, 'lease expires at ' || l.expires_at FROM leasehold.worker_leases l
   WHERE l.owner IS NOT NULL AND l.expires_at > now() + interval '1 hour'
@@ -34,7 +29,6 @@ const beyondCeilingSQL = `
   SELECT o.operation_id, 'claim expires at ' || o.dispatch_until FROM leasehold.tool_operations o
   WHERE o.status = 'dispatching' AND o.dispatch_until > now() + interval '1 hour'`
 
-// -- name: DoctorLeaseNotRequeued
 const leaseNotRequeuedSQL = `
   SELECT l.run_id::text, 'expired at ' || l.expires_at FROM leasehold.worker_leases l
   WHERE l.owner IS NOT NULL AND l.expires_at < now() - $2

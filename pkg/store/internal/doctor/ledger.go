@@ -1,8 +1,6 @@
 package doctor
 
 // CHECK constraints reject some of these inconsistencies. Only the functions prevent the others.
-//
-// -- name: DoctorOperationShape
 const operationShapeSQL = `
   SELECT x.operation_id, x.fault FROM (
     SELECT o.operation_id, CASE
@@ -21,7 +19,6 @@ const operationShapeSQL = `
     END AS fault FROM checked_operations o) x
   WHERE x.fault IS NOT NULL`
 
-// -- name: DoctorOperationArc
 const invalidTransitionSQL = `
   WITH arc(kind, was, became) AS (VALUES ` + Transitions + `)
   SELECT j.operation_id, 'revision ' || j.revision || ': ' || j.kind || ' from ' || coalesce(j.from_status, '(none)')
@@ -43,7 +40,6 @@ const Transitions = `
     ('resolve','unknown','succeeded'), ('resolve','unknown','failed_final'),
     ('decide','unknown','succeeded'), ('decide','unknown','failed_final')`
 
-// -- name: DoctorOperationState
 const operationStateSQL = `
   SELECT o.operation_id, 'is ' || o.status || ' at revision ' || o.revision || ', its journal ends in '
       || coalesce(j.to_status, '(none)') || ' at ' || coalesce(j.revision, 0)
@@ -52,7 +48,6 @@ const operationStateSQL = `
                      WHERE e.operation_id = o.operation_id AND e.entry = 0 ORDER BY e.revision DESC LIMIT 1) j ON true
   WHERE o.status IS DISTINCT FROM coalesce(j.to_status, 'prepared') OR o.revision <> coalesce(j.revision, 0)`
 
-// -- name: DoctorSendCount
 const sendCountSQL = `
   SELECT o.operation_id, 'counts ' || o.attempts || ' sends, its journal has ' || j.n
   FROM checked_operations o

@@ -1,17 +1,14 @@
 package doctor
 
-// -- name: DoctorOperationID
 const operationIDSQL = `
   SELECT o.operation_id, 'should be ' || r.tenant_id || '/' || o.run_id || '/' || o.step_id || '/' || o.effect_version
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)
   WHERE o.operation_id <> r.tenant_id || '/' || o.run_id || '/' || o.step_id || '/' || o.effect_version`
 
-// -- name: DoctorIntentTwice
 const intentTwiceSQL = `
   SELECT min(o.operation_id), 'same run, step and version: ' || string_agg(o.operation_id, ', ' ORDER BY o.operation_id)
   FROM checked_operations o GROUP BY o.run_id, o.step_id, o.effect_version HAVING count(*) > 1`
 
-// -- name: DoctorIntentRepeated
 const intentRepeatedSQL = `
   SELECT b.operation_id, 'sends ' || b.tool_name || ' the same request as ' || a.operation_id
   FROM checked_operations a
@@ -22,8 +19,6 @@ const intentRepeatedSQL = `
 // A resumed run reuses the successful results of the runs that it resumes. It may repeat a failed
 // or cancelled operation, and a fresh run may repeat any. OFFSET 0 keeps the two subqueries as
 // lookups; otherwise the planner might first join all operations by step.
-//
-// -- name: DoctorIntentAfterSuccess
 const intentAfterSuccessSQL = `
   WITH RECURSIVE line(run_id, ancestor) AS (
     SELECT r.run_id, r.resumed_from FROM checked_runs r WHERE r.resumed_from IS NOT NULL
@@ -41,8 +36,6 @@ const intentAfterSuccessSQL = `
       AND a.status <> 'cancelled' OFFSET 0) n`
 
 // A plan entry and its operations are written in one transaction, with the same timestamp.
-//
-// -- name: DoctorOperationUnplanned
 const operationUnplannedSQL = `
   SELECT o.operation_id, 'registered at ' || o.created_at
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)
@@ -50,7 +43,6 @@ const operationUnplannedSQL = `
                     WHERE j.run_id = o.run_id AND j.kind = 'plan' AND j.created_at = o.created_at)
     AND NOT EXISTS (SELECT FROM leasehold.audit_log a WHERE a.operation_id = o.operation_id AND a.action = 'amend')`
 
-// -- name: DoctorPreparedOnEndedRun
 const preparedOnEndedRunSQL = `
   SELECT o.operation_id, 'its run is ' || r.status
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)
@@ -58,8 +50,6 @@ const preparedOnEndedRunSQL = `
 
 // prepared-on-ended-run reports prepared operations. The two conditions on unknown match the
 // partial indexes.
-//
-// -- name: DoctorOpenOnSucceededRun
 const openOnSucceededRunSQL = `
   SELECT o.operation_id, 'is ' || o.status || ', its run succeeded at ' || coalesce(r.finished_at::text, '(none)')
   FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)

@@ -52,7 +52,6 @@ const administrators = `(SELECT a.oid FROM pg_roles a JOIN pg_roles m ON m.oid =
 // trusted is true if the member of reach r is the migrator or one of its administrators.
 const trusted = `(r.member = ` + migrator + ` OR r.member IN ` + administrators + `)`
 
-// -- name: DoctorActsAsOwner
 const actsAsOwnerSQL = reach + `
   SELECT r.member::regrole::text, min(r.way) FROM reach r
   WHERE r.role = 'leasehold_owner'::regrole
@@ -65,8 +64,6 @@ const actsAsOwnerSQL = reach + `
 
 // The two file and program roles can access every file of the server, including its tables and
 // logins.
-//
-// -- name: DoctorWritesAllData
 const writesAllDataSQL = reach + `
   SELECT r.member::regrole::text, min(r.way) FROM reach r
   WHERE r.role::regrole::text IN ('pg_write_all_data','pg_write_server_files','pg_execute_server_program')
@@ -77,8 +74,6 @@ const writesAllDataSQL = reach + `
 
 // Default privileges apply to future objects. roles.sql creates a global entry for the owner that
 // omits PUBLIC. Without that entry, PUBLIC can execute every new function.
-//
-// -- name: DoctorDefaultGrant
 const defaultGrantSQL = `
   SELECT 'default privileges of ' || d.defaclrole::regrole || coalesce(' in ' || n.nspname, ''),
     a.privilege_type || ' on new ' || CASE d.defaclobjtype WHEN 'r' THEN 'tables' WHEN 'S' THEN 'sequences' WHEN 'f' THEN 'functions'
@@ -91,7 +86,6 @@ const defaultGrantSQL = `
   WHERE NOT EXISTS (SELECT FROM pg_default_acl d
                     WHERE d.defaclrole = 'leasehold_owner'::regrole AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
-// -- name: DoctorTwoRoles
 const twoRolesSQL = reach + `
   SELECT r.member::regrole::text, string_agg(DISTINCT r.way, '; ') FROM reach r
   WHERE r.role::regrole::text IN ` + applicationRoles + `
@@ -104,12 +98,10 @@ const twoRolesSQL = reach + `
   WHERE g.rolname IN ` + applicationRoles + `
     AND (g.rolsuper OR g.rolcreaterole OR g.rolbypassrls OR g.rolreplication OR g.rolcanlogin)`
 
-// -- name: DoctorActsAs
 const actsAsSQL = reach + `
   SELECT r.member::regrole::text, string_agg(DISTINCT r.way, '; ') FROM reach r
   WHERE r.role::regrole::text IN ` + applicationRoles + ` GROUP BY r.member`
 
-// -- name: DoctorAboveTheWalls
 const unrestrictedRolesSQL = reach + `
   SELECT s.rolname::text, 'is a superuser' || CASE WHEN s.rolcanlogin THEN '' ELSE ' that cannot log in' END FROM pg_roles s WHERE s.rolsuper
   UNION ALL

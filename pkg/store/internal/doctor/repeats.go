@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorIntentUnguarded
 const intentUnguardedSQL = `
   SELECT o.operation_id, o.status || CASE WHEN i.operation_id IS NULL THEN ', without a row in operation_intents'
       WHEN i.turn IS NULL THEN ', without a turn' ELSE ', waiting in spite of turn ' || i.turn END
@@ -11,8 +10,6 @@ const intentUnguardedSQL = `
 // Skip an earlier operation that was settled. Skip one that has a compensation, because only a search of its family shows
 // whether that ran. An operation gets its turn no later than its first send. A deliberate repeat of a
 // purged operation cannot be checked.
-//
-// -- name: DoctorRepeatSent
 const repeatSentSQL = `
   WITH sent AS NOT MATERIALIZED (
     SELECT * FROM leasehold.all_operations o WHERE o.first_send_at IS NOT NULL AND o.status <> 'failed_final' AND o.settled_at IS NULL)
@@ -31,7 +28,6 @@ const repeatSentSQL = `
     AND (i.follows IS NULL OR EXISTS (SELECT FROM sent x WHERE x.operation_id = i.follows OFFSET 0))
     AND s.first_send_at < earlier.updated_at + (s.capabilities ->> 'once_within_ms')::bigint * interval '1 millisecond')`
 
-// -- name: DoctorRepeatOverdue
 const repeatOverdueSQL = `
   SELECT i.operation_id, 'waiting since ' || i.created_at || ' for ' || coalesce(h.id, 'a free intent')
   FROM leasehold.operation_intents i JOIN leasehold.tool_operations o USING (operation_id),

@@ -13,8 +13,6 @@ const provesAbsence = `q.kind = 'query' AND q.evidence @> '{"absence_proven":tru
 // of each expired claim. A clock change cannot explain a finding, because grant_resend compared the
 // same timestamps. A resend need not wait for a read-only tool, or for an attempt that its sender
 // recorded as not executed.
-//
-// -- name: DoctorResendTooEarly
 const resendTooEarlySQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until ' || s.busy
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
@@ -36,8 +34,6 @@ const resendTooEarlySQL = `
 //   - The sender of every earlier attempt recorded that it had no effect.
 //   - The tool has attempts, and a query has just proven absence.
 //   - An operator accepted a duplicate.
-//
-// -- name: DoctorResendNotAllowed
 const resendNotAllowedSQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || ', of class '
       || coalesce(o.capabilities ->> 'class', 'none') || ', first sent at ' || coalesce(o.first_send_at::text, '(none)')
@@ -67,8 +63,6 @@ const resendNotAllowedSQL = `
 
 // This repeats the rule of grant_cancel. After a cancellation request, it also requires a success
 // to be confirmed by the tool or by an operator.
-//
-// -- name: DoctorCancelNotAllowed
 const cancelNotAllowedSQL = `
   SELECT c.operation_id, 'revision ' || c.revision || ' at ' || c.created_at || '; its run is ' || r.status
       || ', and it is ' || o.status || coalesce(' by ' || o.resolved_by, '')

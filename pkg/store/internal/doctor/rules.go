@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorRulesDiffer
 const rulesDifferSQL = `
   SELECT s.tool, s.setting || ' comes from ' || s.role || ' ' || s.process || CASE WHEN s.stopped THEN ', which has stopped' ELSE '' END
   FROM leasehold.tool_rules t, leasehold.rule_sources(t.tool_name, '{}') s
@@ -10,8 +9,6 @@ const rulesDifferSQL = `
   FROM leasehold.differing_reports(NULL) d WHERE NOT d.stopped OR d.awaits_dismissal`
 
 // A tool whose reports have all stopped, while a newer process runs without it, was renamed or removed.
-//
-// -- name: DoctorIntentsChanged
 const intentsChangedSQL = `
   SELECT t.tool_name, c.what || ' at ' || c.at FROM leasehold.tool_rules t CROSS JOIN LATERAL (
     SELECT 'its intents changed', t.intent_changed_at
@@ -22,7 +19,6 @@ const intentsChangedSQL = `
     HAVING max(p.expires_at) <= now() AND EXISTS (SELECT FROM leasehold.process_reports l WHERE l.expires_at > now())) c(what, at)
   WHERE c.at + (t.rules ->> 'once_within_ms')::bigint * interval '1 millisecond' > now()`
 
-// -- name: DoctorRulesUnreported
 const rulesUnreportedSQL = `
   SELECT DISTINCT s.program, 'is connected as a ' || s.role || ', and reports no rules' FROM leasehold.fleet_sessions() s
   WHERE s.role IN ('worker','dispatcher','reconciler') AND leasehold.session_component(s.program) IN ('worker','dispatcher','reconciler')
@@ -30,8 +26,6 @@ const rulesUnreportedSQL = `
     AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p)`
 
 // It reads the 1,000 newest runs, which show whether a submitter still lacks the policy.
-//
-// -- name: DoctorInputUnencrypted
 const inputUnencryptedSQL = `
   SELECT r.task_id, u.field
   FROM (SELECT x.task_id, x.workflow, x.input FROM leasehold.agent_runs x ORDER BY x.run_id DESC LIMIT 1000) r,

@@ -16,8 +16,6 @@ import (
 // settingsSQL also takes the snapshot. The search path stops a caller's schema from shadowing SQL
 // operators, and makes details use qualified names. The lock timeout avoids waiting for a migration
 // that holds a table.
-//
-// -- name: DoctorSettings
 const settingsSQL = `SELECT set_config('statement_timeout', $1, true), set_config('lock_timeout', '2s', true),
   set_config('search_path', 'pg_catalog', true), set_config('TimeZone', 'UTC', true), set_config('DateStyle', 'ISO', true)`
 

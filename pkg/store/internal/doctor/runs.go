@@ -1,6 +1,5 @@
 package doctor
 
-// -- name: DoctorActiveRun
 const activeRunSQL = `
   SELECT t.task_id, CASE WHEN t.active_run_id IS NULL THEN 'has no active run'
       WHEN r.run_id IS NULL THEN 'active run ' || t.active_run_id || ' does not exist'
@@ -16,12 +15,10 @@ const activeRunSQL = `
     AND NOT EXISTS (SELECT FROM leasehold.agent_runs x
                     WHERE x.task_id = r.task_id AND x.run_id <> r.run_id AND x.status IN ('pending','running'))`
 
-// -- name: DoctorTwoLiveRuns
 const twoLiveRunsSQL = `
   SELECT r.task_id, 'live runs: ' || string_agg(r.run_id::text, ', ' ORDER BY r.run_id)
   FROM leasehold.agent_runs r WHERE r.status IN ('pending','running') GROUP BY r.task_id HAVING count(*) > 1`
 
-// -- name: DoctorRunState
 const runStateSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', its journal ends in ' || coalesce(j.kind, '(none)')
       || CASE WHEN r.finished_at IS NULL THEN '' ELSE ', finished at ' || r.finished_at END
@@ -38,8 +35,6 @@ const runStateSQL = `
 
 // The journal's primary key makes revisions unique, so there is no gap if the row count equals the
 // last revision.
-//
-// -- name: DoctorRunRevision
 const runRevisionSQL = `
   SELECT r.run_id::text, 'is at revision ' || r.revision || ', its journal has ' || j.n
       || ' rows, the last of revision ' || coalesce(j.last, 0)
@@ -48,7 +43,6 @@ const runRevisionSQL = `
                       FROM leasehold.run_journal x WHERE x.run_id = r.run_id) j
   WHERE r.revision <> coalesce(j.last, 0) OR r.revision <> j.n OR coalesce(j.first, 1) <> 1`
 
-// -- name: DoctorRowWithoutRun
 const rowWithoutRunSQL = `
   SELECT o.operation_id, 'in tool_operations, of run ' || o.run_id FROM checked_operations o
   WHERE NOT EXISTS (SELECT FROM leasehold.agent_runs r WHERE r.run_id = o.run_id)
@@ -73,8 +67,6 @@ const rowWithoutRunSQL = `
 
 // The plan entry names each operation's compensating call. A failed run with a compensation cannot
 // be retried, so there are no resumed runs to consider. The effects are read once for each run, whatever the statistics say.
-//
-// -- name: DoctorNotCompensated
 const notCompensatedSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', and ' || e.operation_id || ' is ' || e.status
   FROM (SELECT x.run_id, x.status FROM checked_runs x
@@ -86,8 +78,6 @@ const notCompensatedSQL = `
   CROSS JOIN LATERAL leasehold.uncompensated_effects(r.run_id) e WHERE split_part(e.operation_id, '/', 2) = r.run_id::text`
 
 // Only a task with children or several runs can have such effects.
-//
-// -- name: DoctorStandingEffect
 const standingEffectSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', and ' || e.operation_id || ' (' || e.tool || ') of task ' || e.task_id || ' is ' || e.status
   FROM (SELECT x.run_id, x.status FROM checked_runs x
@@ -97,13 +87,11 @@ const standingEffectSQL = `
                OR EXISTS (SELECT FROM leasehold.archived_runs y WHERE y.task_id = x.task_id)) OFFSET 0) r
   CROSS JOIN LATERAL leasehold.uncompensated_effects(r.run_id) e WHERE e.standing`
 
-// -- name: DoctorUndoFailed
 const undoFailedSQL = `
   SELECT u.operation_id, coalesce((SELECT 'task ' || t.task_id || ' has stopped at its undo' FROM leasehold.agent_tasks t WHERE t.compensates = u.run_id),
                                   'run ' || u.run_id || ' has failed to undo it')
   FROM leasehold.failed_undos() u`
 
-// -- name: DoctorCallUnsent
 const callUnsentSQL = `
   SELECT u.operation_id, 'to ' || u.tool || ' was cancelled when its run failed'
   FROM (SELECT x.run_id FROM checked_runs x JOIN leasehold.agent_tasks t ON t.task_id = x.task_id AND t.active_run_id = x.run_id
@@ -113,8 +101,6 @@ const callUnsentSQL = `
 // Workers note the effects that a finished run skipped. Workers of protocol 1 did not, so the last
 // part looks for their traces in operations from before the upgrade: a replay that called a tool a
 // second time, as a new version, under a new step id, or after a task retry.
-//
-// -- name: DoctorSkippedEffect
 const skippedEffectSQL = `
   SELECT j.run_id::text, 'ended without reaching ' || (j.payload #>> '{note,skipped}')
   FROM checked_run_journal j WHERE j.kind = 'note' AND j.payload -> 'note' ? 'skipped'

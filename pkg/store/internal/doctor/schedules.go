@@ -1,26 +1,19 @@
 package doctor
 
 // The last task itself may have been purged.
-//
-// -- name: DoctorScheduleTask
 const scheduleTaskSQL = `
   SELECT s.name, 'its last task is ' || coalesce(s.last_task_id, 'not recorded') FROM leasehold.schedules s
   WHERE s.fired > 0 AND (s.last_task_id IS NULL
     OR right(s.last_task_id, 20) > to_char(s.handled_until AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24:MI:SS"Z"'))`
 
-// -- name: DoctorScheduleOverdue
 const scheduleOverdueSQL = `SELECT s.name, 'was due at ' || s.due_at FROM leasehold.schedules s WHERE s.due_at < now() - $2`
 
-// -- name: DoctorScheduleFailing
 const scheduleFailingSQL = `SELECT s.name, s.error FROM leasehold.schedules s WHERE s.error IS NOT NULL`
 
-// -- name: DoctorScheduleAhead
 const scheduleAheadSQL = `
   SELECT s.name, 'fires nothing until ' || s.handled_until FROM leasehold.schedules s WHERE s.handled_until > now() + $2`
 
 // The patterns are those of cron.CheckDialect that a stored expression can match.
-//
-// -- name: DoctorScheduleDialect
 const scheduleDialectSQL = `
   SELECT s.name, s.cron || ' has ' || d.name || ' syntax' FROM leasehold.schedules s
   JOIN (VALUES ('Amazon EventBridge', '^([^ ]+ [^ ]+ [?] [^ ]+ [^ ]+|([^ ]+ ){4}[?]) [^ ]+$'),

@@ -45,19 +45,14 @@ func (s Scope) prepare(c Check) (settings, tables string) {
 // scanSettingsSQL forces hash joins, which take linear time, for checks that read whole tables.
 // Without good statistics, the planner has joined such tables by step id, which is the same in
 // every run. It still uses a lookup where there is no alternative.
-//
-// -- name: DoctorScanSettings
 const scanSettingsSQL = `SELECT set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
   set_config('jit', 'off', true)`
 
 // lookupSettingsSQL forces index lookups, in the order in which a check joins its tables.
-//
-// -- name: DoctorLookupSettings
 const lookupSettingsSQL = `SELECT set_config('enable_hashjoin', 'off', true), set_config('enable_mergejoin', 'off', true),
   set_config('enable_seqscan', 'off', true), set_config('enable_material', 'off', true),
   set_config('join_collapse_limit', '1', true), set_config('jit', 'off', true)`
 
-// -- name: DoctorAllRows
 const allRowsSQL = `WITH checked_runs AS NOT MATERIALIZED (SELECT * FROM leasehold.agent_runs),
   checked_run_journal AS NOT MATERIALIZED (SELECT * FROM leasehold.run_journal),
   checked_lease_journal AS NOT MATERIALIZED (SELECT * FROM leasehold.lease_journal),
@@ -77,8 +72,6 @@ const (
 )
 
 // Each branch of open_runs matches a partial index.
-//
-// -- name: DoctorRangeRows
 const rangeRowsSQL = `WITH live_runs AS (SELECT r.run_id, r.task_id FROM leasehold.agent_runs r WHERE r.status IN ('pending','running')),
   open_runs AS (
     SELECT x.run_id FROM (

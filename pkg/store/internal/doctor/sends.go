@@ -1,19 +1,15 @@
 package doctor
 
-// -- name: DoctorClaimNotExpired
 const claimNotExpiredSQL = `
   SELECT o.operation_id, 'its claim ended at ' || o.dispatch_until FROM leasehold.tool_operations o
   WHERE o.status = 'dispatching' AND o.dispatch_until < now() - $2`
 
-// -- name: DoctorSendBeforeRow
 const sendBeforeRowSQL = `
   SELECT o.operation_id, 'sent at ' || o.first_send_at || ', registered at ' || o.created_at
   FROM checked_operations o WHERE o.first_send_at < o.created_at`
 
 // Each send writes one clock reading to both the row and the journal. The last send ends within one
 // hour, the limit for every claim.
-//
-// -- name: DoctorSendWindow
 const sendWindowSQL = `
   SELECT o.operation_id, 'sent from ' || o.first_send_at || ' until ' || o.last_send_until
       || coalesce(', claimed until ' || o.dispatch_until, '') || '; its journal has a claim at '
@@ -30,8 +26,6 @@ const sendWindowSQL = `
 // This finding is proof. A retry takes its timestamp after the old run's end is visible, and a
 // claim reads the run after taking its own timestamp. A later claim of the old run therefore saw
 // that the run had finished.
-//
-// -- name: DoctorClaimAfterRetry
 const claimAfterRetrySQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; its task was retried at '
       || min(n.created_at)
@@ -50,8 +44,6 @@ const claimAfterRetrySQL = `
 // still have seen a live run. PostgreSQL does not record when a commit became visible; its commit
 // timestamp precedes the wait for the standby. On a healthy system this race takes less than a
 // second.
-//
-// -- name: DoctorClaimAfterEnd
 const claimAfterEndSQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; ' || e.kind
       || ' of its run at ' || e.created_at

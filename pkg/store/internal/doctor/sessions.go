@@ -1,8 +1,6 @@
 package doctor
 
 // The MCP adapter marks the evidence of such a call, so the check needs no configuration.
-//
-// -- name: DoctorSessionShared
 const sessionSharedSQL = `
   SELECT o.tool_name, 'used another tenant''s session, last at ' || max(j.created_at)
   FROM checked_operation_journal j JOIN leasehold.tool_operations o USING (operation_id)

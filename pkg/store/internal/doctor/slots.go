@@ -2,8 +2,6 @@ package doctor
 
 // Runs of one key may have different limits. The holder that was admitted last had room under its
 // own limit, so the count never exceeds the highest one.
-//
-// -- name: DoctorKeyOverLimit
 const keyOverLimitSQL = `
   SELECT t.concurrency_key, count(*) || ' runs are admitted, and the limit is ' || max(t.concurrency_limit)
   FROM leasehold.agent_runs r JOIN leasehold.agent_tasks t USING (task_id)
@@ -11,7 +9,6 @@ const keyOverLimitSQL = `
     AND (r.status = 'running' OR EXISTS (SELECT FROM leasehold.run_queue q WHERE q.run_id = r.run_id))
   GROUP BY t.concurrency_key HAVING count(*) > max(t.concurrency_limit)`
 
-// -- name: DoctorSlotUpdateLost
 const slotUpdateLostSQL = `
   SELECT s.run_id::text, 'is ' || s.state || ' for key ' || s.concurrency_key FROM leasehold.run_slots s
   WHERE (s.state = 'delayed' OR NOT EXISTS (SELECT FROM leasehold.worker_leases l WHERE l.run_id = s.run_id))
@@ -26,7 +23,6 @@ const slotUpdateLostSQL = `
     AND NOT EXISTS (SELECT FROM leasehold.slot_updates u JOIN leasehold.run_slots s USING (run_id)
                     WHERE u.concurrency_key = k.concurrency_key AND (u.ended OR s.state <> 'delayed'))`
 
-// -- name: DoctorSlotUpdateOverdue
 const slotUpdateOverdueSQL = `
   SELECT u.run_id::text, 'key ' || u.concurrency_key || ', due at ' || u.due_at FROM leasehold.slot_updates u WHERE u.due_at < now() - $2`
 

@@ -1,14 +1,11 @@
 package doctor
 
-// -- name: DoctorDoubtForgotten
 const unknownWithoutNextStepSQL = `
   SELECT o.operation_id, 'unknown since ' || o.unknown_since FROM checked_operations o
   WHERE o.status = 'unknown' AND o.next_attempt_at IS NULL AND o.attention IS NULL`
 
 // The last condition matches the two partial indexes. doubt-forgotten reports the rows that it
 // excludes.
-//
-// -- name: DoctorDoubtOld
 const unknownTooLongSQL = `
   SELECT o.operation_id, 'unknown since ' || o.unknown_since || ' after ' || o.rounds || ' rounds; '
       || coalesce('needs manual review: ' || o.attention, 'next attempt at ' || o.next_attempt_at)
@@ -16,14 +13,11 @@ const unknownTooLongSQL = `
   WHERE o.status = 'unknown' AND o.settled_at IS NULL AND o.unknown_since < now() - $3
     AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)`
 
-// -- name: DoctorDoubtForPerson
 const needsReviewSQL = `
   SELECT o.operation_id, 'since ' || o.unknown_since || ': ' || o.attention FROM leasehold.tool_operations o
   WHERE o.status = 'unknown' AND o.settled_at IS NULL AND o.attention IS NOT NULL`
 
 // A contradiction counts as acknowledged if the audit log has a later entry for its operation.
-//
-// -- name: DoctorContradiction
 const contradictionSQL = `
   SELECT c.operation_id, 'is ' || coalesce(c.from_status, '(none)') || ', a response at ' || c.created_at || ' says '
       || coalesce(c.to_status, '(none)')
@@ -31,14 +25,12 @@ const contradictionSQL = `
   WHERE c.kind = 'contradiction' AND NOT EXISTS (
     SELECT FROM leasehold.audit_log a WHERE a.operation_id = c.operation_id AND a.created_at > c.created_at)`
 
-// -- name: DoctorEvidenceOfNothing
 const orphanEvidenceSQL = `
   SELECT j.operation_id, count(*) || ' responses, the last at ' || max(j.created_at)
   FROM checked_operation_journal j
   WHERE j.entry > 0 AND NOT EXISTS (SELECT FROM leasehold.all_operations o WHERE o.operation_id = j.operation_id)
   GROUP BY j.operation_id`
 
-// -- name: DoctorDecidedByOne
 const decidedByOneSQL = `
   SELECT d.operation_id, 'decided as ' || coalesce(d.to_status, '(none)') || ' by ' || coalesce(d.evidence ->> 'actor', '(none)')
   FROM checked_operation_journal d JOIN leasehold.tool_operations o USING (operation_id)
@@ -53,7 +45,6 @@ const decidedByOneSQL = `
       AND lower(btrim(p.evidence ->> 'actor')) <> lower(btrim(d.evidence ->> 'actor'))
       AND (p.evidence ->> 'until')::timestamptz > d.created_at)`
 
-// -- name: DoctorActUnaudited
 const actUnauditedSQL = `
   SELECT j.operation_id, j.kind || ' by ' || coalesce(j.evidence ->> 'actor', '(none)') || ' at ' || j.created_at
   FROM checked_operation_journal j

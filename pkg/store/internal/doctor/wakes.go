@@ -9,7 +9,6 @@ const openKeys = `
       AND NOT EXISTS (SELECT FROM leasehold.run_events e WHERE e.run_id = w.run_id AND e.name = a.id AND NOT e.received))) AS open
     FROM unnest(w.operations) AS a(id) LEFT JOIN leasehold.tool_operations o ON o.operation_id = a.id) n`
 
-// -- name: DoctorRunAsleep
 const lostWakeupSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ' since ' || r.updated_at FROM leasehold.agent_runs r
   WHERE r.status IN ('pending','running')
@@ -20,8 +19,6 @@ const lostWakeupSQL = `
                     WHERE w.run_id = r.run_id AND n.open > 0)`
 
 // An operation that is listed twice counts twice, both in w.remaining and in n.open.
-//
-// -- name: DoctorWaitCount
 const waitCountSQL = `
   SELECT w.run_id::text, 'waits for ' || w.remaining || ' operations, ' || n.open || ' are open'
   FROM leasehold.run_waits w` + openKeys + `
@@ -30,13 +27,11 @@ const waitCountSQL = `
     WHEN p.payload ? 'events' THEN w.remaining > n.open
     ELSE w.remaining <> n.open END`
 
-// -- name: DoctorQueueLeftOver
 const queueLeftOverSQL = `
   SELECT q.run_id::text, 'is ' || r.status || ', queued for ' || q.available_at
   FROM leasehold.run_queue q JOIN leasehold.agent_runs r USING (run_id)
   WHERE r.status NOT IN ('pending','running') AND q.available_at < now() - $2`
 
-// -- name: DoctorTimerOverdue
 const timerOverdueSQL = `
   SELECT q.run_id::text, 'was due at ' || q.available_at
   FROM leasehold.run_queue q WHERE NOT q.ready AND q.available_at < now() - $2`
