@@ -86,11 +86,18 @@ const unexplainedAttemptSQL = `
 
 // A success that arrives after an operator's decision is reported as a contradiction instead. This
 // check finds a success that was recorded earlier, or that refutes an automatic verdict.
+// A success is no finding if the effect may have been removed since, by an operator or by a cancellation at the service.
+// A reconciler must still never fail an operation whose success is already in the journal.
 const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
   FROM checked_operation_journal e JOIN leasehold.tool_operations o USING (operation_id)
   WHERE e.trusted AND e.to_status = 'succeeded' AND o.status = 'failed_final'
-    AND (e.kind <> 'contradiction' OR o.resolved_by IS DISTINCT FROM 'operator')`
+    AND CASE
+      WHEN e.kind = 'contradiction' AND o.resolved_by = 'operator' THEN false
+      WHEN e.kind = 'contradiction' OR o.resolved_by = 'operator' THEN o.settled_at IS NULL AND NOT EXISTS (
+        SELECT FROM leasehold.operation_journal c
+        WHERE c.operation_id = o.operation_id AND c.kind = 'ask_cancel' AND c.revision >= e.claim_revision)
+      ELSE true END`
 
 const trustedWithoutClaimSQL = `
   SELECT j.operation_id, j.kind || ' at ' || j.created_at || ', for a claim of revision ' || coalesce(j.claim_revision::text, 'none')
