@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/leasehold/leasehold/migrations"
 )
 
@@ -52,5 +54,20 @@ func TestProtocolIsRaisedWhenSQLChanged(t *testing.T) {
 	}
 	if migrations.MinProtocol > released {
 		t.Errorf("migrations.MinProtocol shuts out the release, which speaks protocol %d", released)
+	}
+}
+
+// functionsSQL describes each function, with a digest of its definition and privileges.
+const functionsSQL = `SELECT string_agg(f.line, chr(10) ORDER BY f.line) FROM (
+  SELECT p.oid::regprocedure || ' ' || md5(pg_get_functiondef(p.oid) || (SELECT array_agg(a::text ORDER BY a::text)::text FROM unnest(p.proacl) a))
+  FROM pg_proc p WHERE p.pronamespace = 'leasehold'::regnamespace) f(line)`
+
+// A function that was renamed since the last release must not stay behind.
+func TestUpgradeLeavesTheFunctionsOfANewDatabase(t *testing.T) {
+	t.Parallel()
+	fresh, upgraded := newSite(t, current, ""), newSite(t, latest, "")
+	upgraded.new.migrate()
+	if diff := cmp.Diff(fresh.new.Text(functionsSQL), upgraded.new.Text(functionsSQL)); diff != "" {
+		t.Errorf("list a renamed function in migrations/functions/dropped.sql (-new database +upgraded):\n%s", diff)
 	}
 }

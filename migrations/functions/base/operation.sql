@@ -1,6 +1,7 @@
 -- Facts about one operation that several features need. These functions only read.
 
--- had_turn reports whether an operation has taken a turn, and so may have been sent.
+-- had_turn reports whether once_within has let an operation through, so that it may have been sent. operation_intents.turn
+-- numbers the operations of one intent that were let through.
 CREATE OR REPLACE FUNCTION leasehold.had_turn(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
 BEGIN
@@ -8,7 +9,7 @@ BEGIN
 END $$;
 
 -- may_have_effect reports whether an operation has an effect, or may get one. Only a live run has prepared
--- operations. One that never had its turn under once_within counts, because the holder of its intent has the effect.
+-- operations. One that once_within has never let through counts, because the holder of its intent has the effect.
 CREATE OR REPLACE FUNCTION leasehold.may_have_effect(p_id text, p_status text, p_capabilities jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -33,7 +34,7 @@ BEGIN
           ORDER BY j.revision DESC, j.entry DESC LIMIT 1);
 END $$;
 
--- turn_succeeded_at returns when a turn had its effect, or null.
+-- turn_succeeded_at returns when the operation of a row of operation_intents had its effect, or null.
 CREATE OR REPLACE FUNCTION leasehold.turn_succeeded_at(p leasehold.operation_intents) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -49,3 +49,10 @@ BEGIN
     SELECT (j.payload #>> '{received,event_id}')::bigint FROM run_journal j
     WHERE j.run_id = ANY (p_runs) AND j.kind = 'event' AND j.payload ? 'received');
 END $$;
+
+-- is_purging reports whether this transaction has called allow_deletes.
+CREATE OR REPLACE FUNCTION leasehold.is_purging() RETURNS boolean
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM retention_state s WHERE s.purging = pg_current_xact_id());
+END $$;

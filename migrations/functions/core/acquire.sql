@@ -7,7 +7,8 @@
 -- outcome: ok | busy (the run is locked or has an owner) | missing (it has ended) | admitted | mark.
 -- 'admitted' asks the caller to notify workers; if the row has a run, that run has got a signal.
 -- keyed says that the run has a concurrency slot. A run gets p_edition at its first acquisition, unless it resumes
--- another. With p_turns, tenants take turns (order/run_fairness.sql). p_skip_large leaves out the runs of release_large_run.
+-- another. p_turns has the tenant that the worker served last at each priority (order/run_fairness.sql).
+-- p_skip_large leaves out the runs of release_large_run.
 --
 -- The row 'mark' has the p_mark of the next call with these workflows (order/queue_mark.sql). Without one, pass '{}'.
 CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v4(

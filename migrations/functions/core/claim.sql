@@ -1,4 +1,7 @@
--- Claims of prepared operations. order/lane.sql decides their order.
+-- Claims of prepared operations. A claim is one journaled attempt, with no retries beneath it.
+--
+-- lock_next_calls (order/next_calls.sql) chooses operations and locks them with SKIP LOCKED. It decides only order and
+-- pace. start_claims then passes each through the send fence.
 
 -- claim_operations_v4 claims at most p_slots[i] operations of each tool, and 100 in all. It never
 -- waits. With p_repeat, after a lost response, it first returns the claims that p_owner already holds.
@@ -23,19 +26,14 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 #variable_conflict use_column
 DECLARE
-  v_ttl   interval := checked_ttl(p_ttl_ms, 'claim ttl');
-  v_empty CONSTANT claim_batch := ROW('{}', '{}', '{}', '{}');
-  v_all   claim_batch := v_empty;
-  v_batch claim_batch;
-  v_want  integer;
-  v_room  integer;
-  v_from  integer;
-  v_to    integer := 0;
-  v_skip  boolean;
-  v_probe boolean;
-  v_picked      integer;
-  v_limited     boolean;
-  v_has_buckets boolean;
+  v_ttl  interval := checked_ttl(p_ttl_ms, 'claim ttl');
+  v_all  claim_batch := ROW('{}', '{}', '{}', '{}');
+  v_next record;
+  v_want integer;
+  v_from integer;
+  v_to   integer := 0;
+  -- The caller's settings for the tool differ from the rules in force, in a way that could leak a field or fail a run.
+  v_misconfigured boolean;
   -- The capabilities that each tool's rules require.
   v_required jsonb := '{}';
 BEGIN
@@ -49,51 +47,20 @@ BEGIN
     v_from := v_to + 1;
     v_to := coalesce(p_lanes_end[i], 0);
     v_want := least(p_slots[i], 100 - cardinality(v_all.ids));
-    v_room := v_want;
-    tool_name := p_tools[i];
     CONTINUE WHEN v_want <= 0;
     SELECT lacks_data_rule(for_tool(p_senders, p_tools[i]), r.rules)
-           OR (r.disputed <> '{}' AND awaits_leading_sender(r, 'dispatcher', for_tool(p_senders, p_tools[i]))) IS TRUE OR EXISTS (
-             SELECT FROM tool_state s WHERE s.tool_name IN (p_tools[i], tool_pattern(p_tools[i])) AND s.paused_until > clock_timestamp()),
-           CASE WHEN r.required <> '{}' THEN jsonb_set(v_required, p_tools[i:i], r.required) ELSE v_required END,
-           EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = '' AND s.tool_name IN (p_tools[i], tool_pattern(p_tools[i]))),
-           EXISTS (SELECT FROM tenant_usage u WHERE u.tool_name = p_tools[i])
-    INTO v_skip, v_required, v_probe, v_has_buckets FROM (SELECT) one LEFT JOIN rules_of(p_tools[i]) r ON true;
-    CONTINUE WHEN v_skip;
-    IF v_has_buckets THEN
-      PERFORM unthrottle_due_tenants(p_tools[i], coalesce(p_tenant_rate[i], 0), p_tenant_burst[i]);
-      FOR k IN v_from .. v_to LOOP
-        p_since[k] := '-infinity';  -- a call that has moved back may be older than the caller's bound
-      END LOOP;
-    END IF;
-    v_limited := p_fleet_slots[i] > 0 OR p_fleet_rate[i] > 0 OR p_tenant_rate[i] > 0;
-    -- An idle poll must take no lock.
-    IF (v_limited OR v_probe) IS TRUE AND (next_open_lane(p_tools[i], '', p_lanes[v_from:v_to], p_since[v_from:v_to])).name IS NULL THEN
-      v_batch := v_empty;
-    ELSE
-      IF v_limited THEN
-        SELECT least(f.room, v_want), f.limited_by, f.retry_ms INTO v_room, limited_by, retry_ms
-        FROM try_fleet_room(p_tools[i], p_fleet_slots[i], p_fleet_rate[i], p_fleet_burst[i]) f;
-      END IF;
-      v_batch := CASE WHEN v_room = 0 THEN v_empty WHEN v_probe THEN probe_turn(v_empty, p_tools[i], NULL, v_room)
-                      ELSE lock_prepared(p_tools[i], v_room, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to]) END;
-    END IF;
-    v_picked := cardinality(v_batch.ids);
-    IF p_tenant_rate[i] > 0 AND v_picked > 0 THEN
-      v_batch := spend_tenant_tokens(p_tools[i], v_batch, p_tenant_rate[i], p_tenant_burst[i]);
-    END IF;
-    v_all := ROW(v_all.ids || v_batch.ids, v_all.lanes || v_batch.lanes, v_all.heads || v_batch.heads, v_all.resources);
-    IF p_fleet_rate[i] > 0 AND cardinality(v_batch.ids) > 0 THEN
-      PERFORM spend_tokens(p_tools[i], cardinality(v_batch.ids), p_fleet_rate[i], p_fleet_burst[i]);
-    END IF;
-    IF v_room < v_want AND cardinality(v_batch.ids) = v_room THEN
-      RETURN NEXT;
-    ELSIF p_tenant_rate[i] > 0 THEN
-      limited_by := 'fleet.tenant_rate';
-      -- Calls without a token may have taken the places of other tenants' calls.
-      retry_ms := CASE WHEN v_picked = v_room AND cardinality(v_batch.ids) < v_picked THEN 1
-                       ELSE next_tenant_due_ms(p_tools[i], p_tenant_rate[i], p_tenant_burst[i]) END;
-      CONTINUE WHEN retry_ms IS NULL;
+             OR (r.disputed <> '{}' AND awaits_leading_sender(r, 'dispatcher', for_tool(p_senders, p_tools[i]))),
+           CASE WHEN r.required <> '{}' THEN jsonb_set(v_required, p_tools[i:i], r.required) ELSE v_required END
+    INTO v_misconfigured, v_required FROM (SELECT) one LEFT JOIN rules_of(p_tools[i]) r ON true;
+    CONTINUE WHEN v_misconfigured;
+
+    v_next := lock_next_calls(p_tools[i], v_want, p_lanes[v_from:v_to], p_since[v_from:v_to], p_last[v_from:v_to],
+                              p_fleet_slots[i], p_fleet_rate[i], p_fleet_burst[i], p_tenant_rate[i], p_tenant_burst[i]);
+    v_all := ROW(v_all.ids || (v_next.batch).ids, v_all.lanes || (v_next.batch).lanes, v_all.heads || (v_next.batch).heads, '{}');
+    IF v_next.retry_ms IS NOT NULL THEN
+      tool_name := p_tools[i];
+      limited_by := v_next.limited_by;
+      retry_ms := v_next.retry_ms;
       RETURN NEXT;
     END IF;
   END LOOP;

@@ -3,7 +3,7 @@
 --   reason     added when                                    lifted by
 --   approval   its tool or step requires approval            an approval
 --   intent     its task has the same intent open             an approval
---   repeat     it waits for its turn under once_within       decide_repeat
+--   repeat     another call has its intent (once_within)     decide_repeat
 --   rule       its request lacks a key, or fits no schema    lift_rule_holds
 --   failover   a lost history may have sent it               an answer or a release
 --   withdrawn  it has that hold, and its run has given it up nothing

@@ -81,11 +81,10 @@ BEGIN
   -- Spaced items cannot get an intent here, and check_entries has found that they lack no rule. If a process has
   -- reported one since then, they get it before their first claim.
   IF p_spacing = '0' AND EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
-    PERFORM await_relaxation();
     SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
   END IF;
-  SELECT bool_or(o.effect_version > 1) AS versions, bool_or(o.capabilities ? 'intent_key') AS intent_keys,
-         bool_or(o.capabilities ? 'once_within_ms') AS once_within, array_agg(o.operation_id) FILTER (WHERE starts_with(o.hold, 'schema,')) AS misfits,
+  SELECT bool_or(o.effect_version > 1) AS versions, bool_or(o.capabilities ?| '{intent_key,once_within_ms}') AS intents,
+         array_agg(o.operation_id) FILTER (WHERE starts_with(o.hold, 'schema,')) AS misfits,
          EXISTS (SELECT FROM agent_runs r WHERE r.run_id = ANY (array_agg(o.run_id)) AND r.resumed_from IS NOT NULL) AS resumed
   INTO v_has FROM unnest(p_operations) o;
   IF v_has.versions THEN
@@ -103,19 +102,11 @@ BEGIN
          p_at + (o.item - 1) * p_spacing, p_at + (o.item - 1) * p_spacing, o.lane
   FROM unnest(p_operations) o
   ON CONFLICT (operation_id) DO NOTHING;
-  IF v_waiting IS NOT NULL THEN
-    PERFORM add_hold(w.id, 'rule') FROM unnest(v_waiting) AS w(id);
+  IF v_waiting IS NOT NULL OR v_has.misfits IS NOT NULL THEN
+    PERFORM hold_for_rules(v_waiting, v_has.misfits);
   END IF;
-  IF v_has.misfits IS NOT NULL THEN
-    PERFORM hold_misfit(o) FROM unnest(v_has.misfits) AS m(id), find_operation(m.id) o WHERE o.status = 'prepared';
-  END IF;
-  IF v_has.intent_keys THEN
-    PERFORM hold_duplicate_intents(ARRAY(SELECT o.operation_id FROM unnest(p_operations) o), p_at);
-  END IF;
-  IF v_has.once_within THEN
-    PERFORM register_intents(array_agg(o.operation_id), array_agg(o.item), p_plans, p_at) FROM unnest(p_operations) o;
-    UPDATE agent_runs r SET journal_format = 3
-    WHERE r.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_operations) o WHERE o.capabilities ? 'once_within_ms')) AND r.journal_format < 3;
+  IF v_has.intents THEN
+    PERFORM guard_repeats(p_operations, p_plans, p_at);
   END IF;
 END $$;
 

@@ -1,56 +1,80 @@
 -- When an unknown operation may become final. attempt.sql has the facts that these checks read.
 
--- verdict_is_proven reports whether the evidence supports a final status for an unknown operation.
+-- verdict_is_proven reports whether the evidence supports the final status that a reconciler proposes in q.
 -- This is invariant 4: without positive evidence, the operation stays unknown.
 CREATE OR REPLACE FUNCTION leasehold.verdict_is_proven(o leasehold.tool_operations, q leasehold.operation_result, p_at timestamptz)
 RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-DECLARE
-  v_ended boolean := (SELECT NOT run_wants(r, o) FROM agent_runs r WHERE r.run_id = o.run_id);
 BEGIN
-  RETURN CASE
-    WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN false
-    -- A read-only operation of an ended run needs no evidence to fail.
-    WHEN q.status = 'failed_final' AND NOT (o.capabilities @> '{"read_only":true}' AND v_ended) AND NOT CASE
-      WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
-      WHEN q.basis = 'absent' THEN absence_is_proven(o, p_at)
-      WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_ended
-      ELSE false END THEN false
-    WHEN q.status = 'failed_final' AND seen_succeeded(o.operation_id) THEN false
-    -- After a cancellation request, an effect that was seen earlier or meanwhile may disappear.
-    WHEN q.status = 'succeeded' AND q.resolved_by <> 'cancel' AND cancel_requested(o.operation_id)
-      AND (q.resolved_by <> 'query' OR in_flight_until(o) > p_at) THEN false
-    -- The response to a cancellation counts only under its grant.
-    WHEN q.resolved_by = 'cancel' THEN EXISTS (
+  IF (CASE q.status WHEN 'succeeded' THEN success_is_proven(o, q, p_at) ELSE failure_is_proven(o, q, p_at) END) IS NOT TRUE THEN
+    RETURN false;
+  END IF;
+  -- If the reconciler did not get the response itself, or needed a grant for it, the journal must agree.
+  RETURN CASE q.resolved_by
+    WHEN 'cancel' THEN EXISTS (
       SELECT FROM operation_journal c
       WHERE c.operation_id = o.operation_id AND c.revision = o.revision AND c.entry = 0 AND c.kind = 'ask_cancel')
-    WHEN q.resolved_by = 'late_response' THEN EXISTS (
+    WHEN 'late_response' THEN EXISTS (
       SELECT FROM operation_journal e WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.trusted AND e.to_status = q.status)
-    WHEN q.resolved_by = 'callback' THEN called_back(o.operation_id, q.status)
+    WHEN 'callback' THEN called_back(o.operation_id, q.status)
     ELSE true END;
 END $$;
 
--- rejection_covers_all reports whether rejections account for every attempt that
--- may have been executed. p_by and p_evidence describe a rejection that the
--- operation's reconciler is about to record; with nulls only the journal counts.
+-- success_is_proven reports whether q shows an effect that will stay.
+CREATE OR REPLACE FUNCTION leasehold.success_is_proven(o leasehold.tool_operations, q leasehold.operation_result, p_at timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    WHEN q.basis <> 'succeeded' THEN false
+    WHEN NOT cancel_requested(o.operation_id) THEN true
+    -- The service was asked to cancel the request, so an effect that was seen earlier or meanwhile may disappear.
+    WHEN q.resolved_by = 'cancel' THEN true  -- it responded that it was too late
+    ELSE q.resolved_by = 'query' AND in_flight_until(o) <= p_at END;
+END $$;
+
+-- failure_is_proven reports whether q shows that no attempt has had an effect, or will have one.
+CREATE OR REPLACE FUNCTION leasehold.failure_is_proven(o leasehold.tool_operations, q leasehold.operation_result, p_at timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_unwanted boolean := (SELECT NOT run_wants(r, o) FROM agent_runs r WHERE r.run_id = o.run_id);
+BEGIN
+  RETURN CASE
+    WHEN seen_succeeded(o.operation_id) THEN false
+    WHEN o.capabilities @> '{"read_only":true}' AND v_unwanted THEN true
+    WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
+    WHEN q.basis = 'absent' THEN absence_is_proven(o, p_at)
+    -- While its run wants it, such a call is sent again instead.
+    WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_unwanted
+    -- A timeout ends here.
+    ELSE false END;
+END $$;
+
+-- rejection_covers_all reports whether rejections account for every attempt that may have been executed. p_by and
+-- p_evidence describe a rejection that the reconciler is about to record. With nulls, only the journal counts.
 --
--- A remote can reject a resend before it looks up the key, so a response covers
--- only its own attempt unless one of the conditions below extends it.
+-- A service can execute the first attempt, lose the response, and reject the resend before it looks up the key.
+-- So each attempt needs one of the reasons in the last CASE.
 CREATE OR REPLACE FUNCTION leasehold.rejection_covers_all(
   p leasehold.tool_operations, p_by text, p_evidence jsonb, p_at timestamptz
 ) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_key_first CONSTANT boolean := reliable_capabilities(p) @> '{"key_checked_first":true}';
-  v_queried   CONSTANT text := CASE p_by WHEN 'query' THEN coalesce(p_evidence ->> 'asked', 'rejected') END;
+  v_capabilities CONSTANT jsonb := reliable_capabilities(p);
+  v_key_first    CONSTANT boolean := v_capabilities @> '{"key_checked_first":true}';
+  v_queried      CONSTANT text := CASE p_by WHEN 'query' THEN coalesce(p_evidence ->> 'asked', 'rejected') END;
 BEGIN
-  IF reliable_capabilities(p) @> '{"read_only":true}'
-     -- Older reconcilers report an empty query after a rejected resend as a rejection.
-     OR (v_queried = 'absent' AND reliable_capabilities(p) @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at) THEN
+  IF v_capabilities @> '{"read_only":true}' THEN
+    RETURN true;
+  END IF;
+  -- Older reconcilers report an empty query after a rejected resend as a rejection.
+  IF v_queried = 'absent' AND v_capabilities @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at THEN
     RETURN true;
   END IF;
   RETURN (
     WITH journal AS MATERIALIZED (
+      -- The trusted evidence, and the response that is about to be recorded.
       SELECT j.revision, j.kind, j.owner, j.claim_revision, j.basis, j.message, j.created_at,
              j.evidence @> '{"replayed":true}' AS replayed
       FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.trusted
@@ -58,40 +82,48 @@ BEGIN
       SELECT p.revision, 'resolve', p.reconcile_owner, p.revision, 'rejected', NULL, p_at, p_evidence @> '{"replayed":true}'
       WHERE p_by IN ('response','retry','cancel')
     ), responses AS (
+      -- What the holder of each claim or grant has recorded, under the revision of that claim or grant.
       SELECT a.revision, a.kind, e.basis, e.replayed, deduplicates_at(p, e.created_at) AS key_retained
       FROM journal a JOIN journal e ON e.claim_revision = a.revision AND e.owner = a.owner
       WHERE a.kind IN ('claim','resend','ask_cancel')
+    ), rejections AS (
+      SELECT * FROM responses r WHERE r.basis = 'rejected'
     ), delivered AS (
+      -- The attempts that may have been executed.
       SELECT r.revision, bool_or(r.basis = 'in_progress') AS accepted, bool_and(r.key_retained) AS key_retained
       FROM responses r WHERE r.kind <> 'ask_cancel'
       GROUP BY r.revision HAVING NOT bool_or(r.basis IN ('not_sent','not_executed'))
-    ), reports AS (
-      -- Callbacks and polls do not say which attempt failed.
+    ), only_job AS (
+      -- The last of those attempts, if the service cannot have a second job: it is the only attempt, or it passed the key lookup.
+      SELECT l.revision FROM (SELECT d.*, count(*) OVER () AS attempts FROM delivered d ORDER BY d.revision DESC LIMIT 1) l
+      WHERE l.attempts = 1 OR (l.key_retained AND (l.accepted OR v_key_first))
+    ), job_failures AS (
+      -- Callbacks and polls say that a job has failed, but not which attempt started it.
       SELECT e.revision FROM journal e WHERE e.message IS NOT NULL AND e.basis = 'rejected'
       UNION ALL
       SELECT p.revision WHERE v_queried = 'rejected'
     )
-    SELECT
-      -- A query is about the whole operation, unless it polls the job of one attempt.
-      (v_queried IS NOT DISTINCT FROM 'rejected' AND p.capabilities @> '{"query":true}'
-       AND NOT (p.capabilities @> '{"polls":true}' AND EXISTS (SELECT FROM delivered d WHERE d.accepted)))
-      -- A report counts if only one job can exist: one delivery, or the last one passed the key lookup.
-      OR EXISTS (
-        SELECT FROM (SELECT d.*, count(*) OVER () AS n FROM delivered d ORDER BY d.revision DESC LIMIT 1) l
-        JOIN reports r ON r.revision >= l.revision
-        WHERE l.n = 1 OR (l.key_retained AND (l.accepted OR v_key_first)))
-      OR NOT EXISTS (
-        SELECT FROM delivered d WHERE NOT EXISTS (
-          -- A proof of absence covers the attempts before it.
-          SELECT FROM operation_journal j
-          WHERE j.operation_id = p.operation_id AND j.revision >= d.revision AND j.kind = 'query' AND j.evidence @> '{"absence_proven":true}'
-        ) AND NOT EXISTS (
-          SELECT FROM responses r
-          WHERE r.basis = 'rejected' AND r.revision >= d.revision
-            AND (r.revision = d.revision OR r.kind = 'ask_cancel'
-                 OR (r.key_retained AND (r.replayed OR v_key_first))
-                 -- After the retention, a third attempt may replay the second and miss the first.
-                 OR (r.replayed AND p.attempts = 2)))));
+    SELECT NOT EXISTS (SELECT FROM delivered d WHERE CASE
+      WHEN EXISTS (SELECT FROM rejections r WHERE r.revision = d.revision)
+        THEN 'the attempt itself was rejected'
+      WHEN EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.kind = 'ask_cancel')
+        THEN 'the service has cancelled the request'
+      WHEN EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.key_retained AND (r.replayed OR v_key_first))
+        THEN 'a later attempt was rejected after the service had looked up the key'
+      -- After the key's retention, a third attempt could replay the second and miss the first.
+      WHEN p.attempts = 2 AND EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.replayed)
+        THEN 'the only other attempt got a replay of its rejection'
+      -- A poll of an accepted job is about one attempt only.
+      WHEN v_queried = 'rejected' AND p.capabilities @> '{"query":true}'
+       AND NOT (p.capabilities @> '{"polls":true}' AND EXISTS (SELECT FROM delivered x WHERE x.accepted))
+        THEN 'a query for the whole operation shows a rejection'
+      WHEN EXISTS (SELECT FROM only_job l JOIN job_failures f ON f.revision >= l.revision)
+        THEN 'the only job has failed'
+      WHEN EXISTS (SELECT FROM operation_journal j
+                   WHERE j.operation_id = p.operation_id AND j.revision >= d.revision
+                     AND j.kind = 'query' AND j.evidence @> '{"absence_proven":true}')
+        THEN 'a later query has proven that there was no effect'
+    END IS NULL));
 END $$;
 
 -- late_verdict returns the late response or callback that decides an operation: a

@@ -1,12 +1,5 @@
 -- Triggers that let history leave the live tables only by archiving or purging.
 
--- is_purging reports whether this transaction has called allow_deletes.
-CREATE OR REPLACE FUNCTION leasehold.is_purging() RETURNS boolean
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-BEGIN
-  RETURN EXISTS (SELECT FROM retention_state s WHERE s.purging = pg_current_xact_id());
-END $$;
-
 -- refuse_unpurged allows a write only in a purge. TG_ARGV[0] is the error message.
 CREATE OR REPLACE FUNCTION leasehold.refuse_unpurged() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

@@ -1,12 +1,12 @@
 -- The order in which prepared operations are claimed.
 --
 -- A tool's queue is divided into lanes, one for each priority and tenant. Lower priority values
--- go first. The lanes of one priority take turns, and each lane is served oldest first.
+-- go first. The lanes of one priority are served round robin, and each lane oldest first.
 --
 -- The caller passes the lanes that it was served from recently, in ascending order (p_lanes).
 -- p_since has a lower bound on updated_at for each, which skips dead index entries: 0.1 ms
--- instead of 60 ms after 600,000 claims under an old snapshot. p_last marks the lane that had the
--- last turn in its priority. These affect order and cost, never safety.
+-- instead of 60 ms after 600,000 claims under an old snapshot. p_last marks the lane that was
+-- served last in its priority. These affect order and cost, never safety.
 
 -- try_resource locks a resource, and reports whether no operation on it is dispatching or unknown. The
 -- lock keeps two claims apart. The function must be VOLATILE, so that it sees commits made before it got the lock.
@@ -120,13 +120,13 @@ BEGIN
   END LOOP;
 END $$;
 
--- take_turn is lock_lane, unless the lane's tenant has been paused.
-CREATE OR REPLACE FUNCTION leasehold.take_turn(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
+-- lock_lane_or_probe is lock_lane, unless the lane's tenant has been paused.
+CREATE OR REPLACE FUNCTION leasehold.lock_lane_or_probe(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   IF EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id = tenant_of_lane(p_lane.name) AND s.tool_name IN (p_tool, tool_pattern(p_tool))) THEN
-    RETURN probe_turn(p_batch, p_tool, p_lane, p_limit);
+    RETURN lock_paused_queue(p_batch, p_tool, p_lane, p_limit);
   END IF;
   RETURN lock_lane(p_batch, p_tool, p_lane, p_limit);
 END $$;
@@ -154,7 +154,7 @@ BEGIN
 END $$;
 
 -- share_rest fills a batch up to p_limit from lanes that may have more, in equal shares. Rounding down
--- leaves the remainder to a last round of single turns, after which the next claim continues.
+-- leaves the remainder to a last round of one operation for each lane, after which the next claim continues.
 CREATE OR REPLACE FUNCTION leasehold.share_rest(p_batch leasehold.claim_batch, p_tool text, p_open leasehold.open_lane[], p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -173,7 +173,7 @@ BEGIN
       IF v_had = p_limit THEN
         RETURN p_batch;
       END IF;
-      p_batch := take_turn(p_batch, p_tool, v_lane, v_share);
+      p_batch := lock_lane_or_probe(p_batch, p_tool, v_lane, v_share);
       IF cardinality(p_batch.ids) = v_had + v_share THEN
         p_open := p_open || v_lane;
       END IF;
@@ -182,8 +182,8 @@ BEGIN
   RETURN p_batch;
 END $$;
 
--- lock_by_turns locks up to p_limit operations of one tool, and returns them in the order of their turns.
-CREATE OR REPLACE FUNCTION leasehold.lock_by_turns(p_tool text, p_limit integer, p_lanes text[], p_since timestamptz[], p_last boolean[])
+-- lock_round_robin locks up to p_limit operations of one tool, from one lane after another, and returns them in that order.
+CREATE OR REPLACE FUNCTION leasehold.lock_round_robin(p_tool text, p_limit integer, p_lanes text[], p_since timestamptz[], p_last boolean[])
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -191,7 +191,7 @@ DECLARE
   v_first    open_lane := next_open_lane(p_tool, '', p_lanes, p_since);  -- of this priority
   v_next     open_lane;  -- the first lane of the next priority
   v_lane     open_lane;
-  v_open     open_lane[];  -- lanes that may have more, in the order of their next turns
+  v_open     open_lane[];  -- lanes that may have more, in the order in which they are served next
   v_priority text;
   v_last     text COLLATE "C";
   v_wrapped  boolean;
@@ -221,7 +221,7 @@ BEGIN
       v_had := cardinality(v_batch.ids);
       -- The only lane with work needs no second round.
       v_share := CASE WHEN v_lane.name = v_last AND cardinality(v_open) = 0 THEN p_limit - v_had ELSE 1 END;
-      v_batch := take_turn(v_batch, p_tool, v_lane, v_share);
+      v_batch := lock_lane_or_probe(v_batch, p_tool, v_lane, v_share);
       IF cardinality(v_batch.ids) = p_limit THEN
         RETURN v_batch;
       ELSIF cardinality(v_batch.ids) = v_had + v_share THEN
@@ -244,7 +244,7 @@ DECLARE
   v_empty CONSTANT claim_batch := ROW('{}', '{}', '{}', '{}');
   v_only  open_lane;
 BEGIN
-  -- Fast path: the caller knows one lane and no other has work, so there are no turns to take.
+  -- Fast path: the caller knows one lane and no other has work, so there is nothing to share.
   SELECT p_lanes[1], h.updated_at, h.resource_key IS NOT NULL INTO v_only
   FROM (SELECT) one LEFT JOIN (
     SELECT o.updated_at, o.resource_key FROM tool_operations o
@@ -255,7 +255,7 @@ BEGIN
     AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane < p_lanes[1])
     AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = p_tool AND o.lane > p_lanes[1]);
   IF NOT FOUND THEN
-    RETURN lock_by_turns(p_tool, p_limit, p_lanes, p_since, p_last);
+    RETURN lock_round_robin(p_tool, p_limit, p_lanes, p_since, p_last);
   ELSIF v_only.head IS NULL THEN
     RETURN v_empty;
   END IF;

@@ -66,21 +66,21 @@ RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   IF p_lane.name IS NULL THEN
-    RETURN lock_by_turns(p_tool, p_limit, '{}', '{}', '{}');
+    RETURN lock_round_robin(p_tool, p_limit, '{}', '{}', '{}');
   END IF;
   RETURN lock_lane(p_batch, p_tool, p_lane, p_limit);
 END $$;
 
--- suspect_turn adds the next calls of the locked queue p, which has suspects, to a batch. p_probe_open says that the
+-- lock_around_suspects adds the next calls of the locked queue p, which has suspects, to a batch. p_probe_open says that the
 -- queue's probe is in flight.
-CREATE OR REPLACE FUNCTION leasehold.suspect_turn(
+CREATE OR REPLACE FUNCTION leasehold.lock_around_suspects(
   p leasehold.tenant_pauses, p_probe_open boolean, p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer
 ) RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_had integer := cardinality(p_batch.ids);
 BEGIN
-  -- Prefer a call that has arrived since the last probe. After three such turns try the oldest, because the new calls may
+  -- Prefer a call that has arrived since the last probe. After three such probes try the oldest, because the new calls may
   -- be the bad ones.
   IF p.newest_turns < 3 OR p_probe_open THEN
     p_batch := lock_newest(p_batch, p_tool, p, CASE WHEN p.responds OR p.newest_turns = 0 THEN '-infinity' ELSE p.turn_at END,

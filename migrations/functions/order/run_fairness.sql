@@ -1,11 +1,11 @@
--- Under edition 2, the tenants that have ready runs of one priority take turns, in the order of their names.
+-- Under edition 2, the tenants that have ready runs of one priority are served round robin, in the order of their names.
 -- A worker passes the tenant that it served last at each priority. This affects order, never safety.
 --
 -- Queries order by tenant_id even for one tenant, which keeps the planner from run_queue_order_idx.
 
--- order_by_turns replaces the heads of the queues, p_runs, with as many runs in the order of their turns.
+-- interleave_tenants replaces the heads of the queues, p_runs, with as many runs from one tenant after another.
 -- Only their last priority is reordered, because p_runs has all runs of the more urgent ones.
-CREATE OR REPLACE FUNCTION leasehold.order_by_turns(p_runs uuid[], p_workflows text[], p_queues text[], p_turns jsonb, p_skip_large boolean)
+CREATE OR REPLACE FUNCTION leasehold.interleave_tenants(p_runs uuid[], p_workflows text[], p_queues text[], p_last_served jsonb, p_skip_large boolean)
 RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -27,7 +27,7 @@ BEGIN
   END IF;
   v_urgent := ARRAY(SELECT c.id FROM unnest(p_runs) AS c(id) WHERE (SELECT q.priority FROM run_queue q WHERE q.run_id = c.id) < v_priority);
   v_room := cardinality(p_runs) - cardinality(v_urgent);
-  v_tenants := next_tenants(p_workflows, p_queues, v_priority, p_turns ->> v_priority::text, v_room, p_skip_large);
+  v_tenants := next_tenants(p_workflows, p_queues, v_priority, p_last_served ->> v_priority::text, v_room, p_skip_large);
   RETURN v_urgent || ARRAY(
     SELECT h.run_id
     FROM unnest(v_tenants) WITH ORDINALITY AS t(name, place),

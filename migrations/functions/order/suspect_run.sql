@@ -30,7 +30,7 @@ END $$;
 -- next_suspect returns the suspect among p_runs that a worker may take, or null while it tries another. The one
 -- with the fewest attempts goes first, so that the culprit does not hold up the others.
 --
--- A trial ends with the run's progress, park or error. So that long steps need not take turns, it also ends after
+-- A trial ends with the run's progress, park or error. So that one long step does not hold up the other suspects, it also ends after
 -- 15 seconds, and after four times as long with each further attempt.
 CREATE OR REPLACE FUNCTION leasehold.next_suspect(p_runs uuid[], p_worker text, p_format integer) RETURNS uuid
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

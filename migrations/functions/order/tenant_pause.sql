@@ -13,46 +13,82 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tenant TO leasehold_dispatcher, leasehold_reconciler;
 
--- probe_turn is take_turn for a tenant that has a row in tenant_pauses. For three seconds after a pause of the whole
--- tool, it takes nothing. A healthy tenant then probes the tool, even if its calls are less urgent.
--- Without p_lane, it is the turn of a whole tool that has suspects (outage.sql).
-CREATE OR REPLACE FUNCTION leasehold.probe_turn(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
+-- lock_ended_pause locks a tenant's row in tenant_pauses, if its pause is over. The tenant '' stands for the whole tool.
+--
+-- For three seconds after a pause of the whole tool, a tenant that has failed still waits. A healthy tenant then probes the
+-- tool, even if its calls are less urgent.
+CREATE OR REPLACE FUNCTION leasehold.lock_ended_pause(p_tool text, p_tenant text) RETURNS leasehold.tenant_pauses
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_queue tenant_pauses;
+BEGIN
+  SELECT * INTO v_queue FROM tenant_pauses s
+  WHERE s.tenant_id = p_tenant AND s.tool_name IN (p_tool, tool_pattern(p_tool))
+    AND paused_until(p_tool, s.tenant_id) <= now()
+    AND (s.tenant_id <> '' AND paused_until(p_tool, NULL) > now() - interval '3 seconds') IS NOT TRUE
+  LIMIT 1 FOR UPDATE SKIP LOCKED;
+  RETURN v_queue;
+END $$;
+
+-- probe_got_response reports whether the probe of a queue shows that the service is up. p_status is the probe's status.
+CREATE OR REPLACE FUNCTION leasehold.probe_got_response(p_queue leasehold.tenant_pauses, p_status text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE p_status
+    WHEN 'succeeded' THEN true
+    WHEN 'unknown' THEN last_basis(p_queue.probe_id) = 'in_progress'
+    -- An adapter can reject a bad request without sending it. So in a queue with suspects, the rejection must have a response.
+    WHEN 'failed_final' THEN p_queue.newest_turns IS NULL OR (last_send_entry(p_queue.probe_id)).evidence ? 'answer'
+  END IS TRUE;
+END $$;
+
+-- note_responding records that the service has responded to a new call of a queue with suspects. A probe of the whole tool
+-- also counts for the queue of the probe's tenant.
+CREATE OR REPLACE FUNCTION leasehold.note_responding(p_queue leasehold.tenant_pauses) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  UPDATE tenant_pauses s SET responds = true, probe_id = NULL
+  WHERE s.tool_name = p_queue.tool_name AND s.tenant_id = ANY (ARRAY(
+    SELECT x.tenant_id FROM tenant_pauses x
+    WHERE x.tool_name = p_queue.tool_name AND x.tenant_id IN (p_queue.tenant_id, split_part(p_queue.probe_id, '/', 1))
+      AND x.newest_turns IS NOT NULL
+    FOR UPDATE SKIP LOCKED));
+END $$;
+
+-- lock_paused_queue adds the next calls of a queue that has a row in tenant_pauses to a batch. The queue is that of p_lane's
+-- tenant, or without p_lane that of the whole tool. outage.sql explains queues with suspects.
+CREATE OR REPLACE FUNCTION leasehold.lock_paused_queue(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v        tenant_pauses;
-  v_status text;
-  v_open   boolean;
-  v_had    integer := cardinality(p_batch.ids);
+  v_queue            tenant_pauses := lock_ended_pause(p_tool, coalesce(tenant_of_lane(p_lane.name), ''));
+  v_has_suspects     boolean := v_queue.newest_turns IS NOT NULL;
+  v_probe_status     text := (SELECT o.status FROM tool_operations o WHERE o.operation_id = v_queue.probe_id);
+  v_probe_in_flight  boolean := (v_probe_status = 'dispatching' OR v_queue.probe_id = ANY (p_batch.ids)) IS TRUE;
+  v_probe_was_oldest boolean := NOT v_has_suspects OR v_queue.responds OR v_queue.newest_turns = 0;
+  v_had              integer := cardinality(p_batch.ids);
 BEGIN
-  SELECT * INTO v FROM tenant_pauses s
-  WHERE s.tenant_id = coalesce(tenant_of_lane(p_lane.name), '') AND s.tool_name IN (p_tool, tool_pattern(p_tool))
-    AND paused_until(p_tool, s.tenant_id) <= now() AND (s.tenant_id <> '' AND paused_until(p_tool, NULL) > now() - interval '3 seconds') IS NOT TRUE
-  LIMIT 1 FOR UPDATE SKIP LOCKED;
-  v_status := (SELECT o.status FROM tool_operations o WHERE o.operation_id = v.probe_id);
-  v_open := (v_status = 'dispatching' OR v.probe_id = ANY (p_batch.ids)) IS TRUE;
-  IF v.tool_name IS NULL OR (v_open AND NOT v.responds) THEN
+  IF v_queue.tool_name IS NULL THEN  -- it is still paused, or another claim is serving it
     RETURN p_batch;
-  ELSIF v_status = 'succeeded' OR (v_status = 'unknown' AND last_basis(v.probe_id) = 'in_progress')
-     -- An adapter can reject a call without sending it.
-     OR (v_status = 'failed_final' AND (v.newest_turns IS NULL OR (last_send_entry(v.probe_id)).evidence ? 'answer')) THEN
-    -- If the probe was the oldest call, its response ends the probing, and the usual order returns.
-    IF v.responds OR coalesce(v.newest_turns, 0) = 0 THEN
-      DELETE FROM tenant_pauses s WHERE s.tenant_id = v.tenant_id AND s.tool_name = v.tool_name;
+  END IF;
+  IF v_probe_in_flight AND NOT v_queue.responds THEN
+    RETURN p_batch;
+  END IF;
+
+  IF probe_got_response(v_queue, v_probe_status) THEN
+    IF v_probe_was_oldest THEN  -- the usual order returns
+      DELETE FROM tenant_pauses s WHERE s.tenant_id = v_queue.tenant_id AND s.tool_name = v_queue.tool_name;
       RETURN lock_oldest(p_batch, p_tool, p_lane, p_limit);
     END IF;
-    -- A probe of the whole tool counts for its tenant too.
-    UPDATE tenant_pauses s SET responds = true, probe_id = NULL WHERE s.tool_name = v.tool_name AND s.tenant_id = ANY (ARRAY(
-      SELECT x.tenant_id FROM tenant_pauses x
-      WHERE x.tool_name = v.tool_name AND x.tenant_id IN (v.tenant_id, split_part(v.probe_id, '/', 1)) AND x.newest_turns IS NOT NULL
-      FOR UPDATE SKIP LOCKED));
-    v.responds := true;
-    v.probe_id := NULL;
+    PERFORM note_responding(v_queue);
+    v_queue.responds := true;
+    v_queue.probe_id := NULL;
   END IF;
-  IF v.newest_turns IS NOT NULL THEN
-    RETURN suspect_turn(v, v_open, p_batch, p_tool, p_lane, p_limit);
+
+  IF v_has_suspects THEN
+    RETURN lock_around_suspects(v_queue, v_probe_in_flight, p_batch, p_tool, p_lane, p_limit);
   END IF;
   p_batch := lock_lane(p_batch, p_tool, p_lane, 1);
-  UPDATE tenant_pauses s SET probe_id = p_batch.ids[v_had + 1] WHERE s.tenant_id = v.tenant_id AND s.tool_name = v.tool_name;
+  UPDATE tenant_pauses s SET probe_id = p_batch.ids[v_had + 1] WHERE s.tenant_id = v_queue.tenant_id AND s.tool_name = v_queue.tool_name;
   RETURN p_batch;
 END $$;

@@ -1,6 +1,6 @@
 -- fleet.tenant_rate: a token bucket for each tenant of a tool. Callers hold the tool's lock (tool_limit.sql).
 --
--- A claim picks its calls as usual, and then keeps those whose tenant has a token. So the fast path, the turns and the
+-- A claim picks its calls as usual, and then keeps those whose tenant has a token. So the fast path, the round robin and the
 -- probes need no check of their own.
 --
 -- If the other calls stayed in their lanes, every claim would visit every throttled tenant. So they move to throttled
@@ -84,7 +84,7 @@ BEGIN
     END IF;
     PERFORM save_tenant_bucket(v_bucket);
   END LOOP;
-  -- A probe that got no token keeps its turn. This claim has locked its row already (suspect_turn).
+  -- If a probe got no token, the next claim must try the same kind of probe. This claim has locked its row already (lock_around_suspects).
   IF cardinality(v_kept) < cardinality(p_batch.ids) THEN
     UPDATE tenant_pauses s
     SET probe_id = NULL, turn_at = '-infinity', newest_turns = CASE s.newest_turns WHEN 0 THEN 3 ELSE s.newest_turns - 1 END

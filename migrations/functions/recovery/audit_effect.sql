@@ -1,7 +1,91 @@
 -- How "failover audit" records an effect that it has found. lost_effect.sql says what follows.
 
--- judge_effect says what apply_effect does with an entry of a tool's list, and changes nothing. Before an
--- acknowledgement it assumes one. p_entry has the members of store.ListedEffect.
+-- listed_effect turns an entry of a tool's list into a row of lost_effects. p_entry has the members of store.ListedEffect.
+-- p_op is the operation with the entry's id, or null.
+CREATE OR REPLACE FUNCTION leasehold.listed_effect(p_entry jsonb, p_result jsonb, p_op leasehold.tool_operations)
+RETURNS leasehold.lost_effects
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v lost_effects := jsonb_populate_record(NULL::lost_effects, p_entry);
+  v_has_policy boolean := p_op.capabilities ? 'hidden' OR EXISTS (SELECT FROM rules_of(v.tool_name) r WHERE r.rules ? 'protected');
+BEGIN
+  v.run_id := split_part(v.operation_id, '/', 2);
+  v.lineage := lineage_of(v.run_id);
+  v.result := p_result;
+  IF v_has_policy THEN
+    -- Keep the result only if the caller has applied the whole data policy. The remote id would appear in the audit log.
+    v.result := CASE WHEN p_entry ? 'protects' AND NOT EXISTS (SELECT FROM rules_of(v.tool_name) r WHERE lacks_data_rule(p_entry, r.rules))
+                     THEN p_result END;
+    v.remote_id := '';
+  END IF;
+  v.intent := CASE WHEN p_entry -> 'capabilities' ? 'intent_key'
+    THEN nullif(value_at_pointer(p_entry #>> '{capabilities,intent_key}', p_entry -> 'request'), '') ELSE p_entry ->> 'digest' END;
+  v.recorded_as := (SELECT max(e.recorded_as) FROM lost_effects e WHERE e.operation_id = v.operation_id AND e.remote_id = v.remote_id);
+  RETURN v;
+END $$;
+
+-- root_of_listed_run returns the root task of the family that a run belongs to, or null if that is unclear. The run may be
+-- lost. p_relatives are the surviving runs with its lineage.
+CREATE OR REPLACE FUNCTION leasehold.root_of_listed_run(p_run uuid, p_relatives uuid[]) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN coalesce(
+    -- The run has survived.
+    root_task(p_run),
+    -- It was the retry or compensation of a survivor.
+    (SELECT root_task(r.id) FROM unnest(p_relatives) AS r(id) WHERE p_run IN (retry_run_id(r.id), compensation_run_id(r.id))),
+    -- Only one family has its lineage.
+    (SELECT CASE WHEN count(DISTINCT t.id) = 1 THEN min(t.id) END FROM unnest(p_relatives) AS r(id), root_task(r.id) AS t(id)));
+END $$;
+
+-- ledger_lacks_effect reports whether a listed effect, which the service dates at p_at, may come from the lost period.
+-- p_op is the operation with the effect's id, or null.
+CREATE OR REPLACE FUNCTION leasehold.ledger_lacks_effect(
+  p_effect leasehold.lost_effects, p_at timestamptz, p_op leasehold.tool_operations, p_same_call boolean, p_loss leasehold.lost_history
+) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  -- The ten minutes allow for a difference between the service's clock and ours.
+  v_since timestamptz := p_loss.since - interval '10 minutes';
+BEGIN
+  RETURN CASE
+    WHEN p_loss.incarnation IS NULL THEN false        -- nothing was lost
+    WHEN p_effect.recorded_as IS NOT NULL THEN false  -- an operation already accounts for it
+    WHEN p_op.status = 'prepared' THEN true           -- the ledger has no record of the send
+    WHEN p_op.settled_at IS NOT NULL THEN false       -- an operator has dealt with it
+    WHEN p_op.status IN ('dispatching','unknown') THEN p_same_call OR has_hold(p_op.operation_id, 'failover')
+    WHEN p_op.status = 'succeeded' THEN false
+    -- The operation is missing, or the ledger says that it had no effect.
+    WHEN p_at < v_since THEN false
+    -- A purge also removes operations.
+    ELSE NOT EXISTS (SELECT FROM agent_tasks t WHERE t.purged_at > v_since AND t.active_run_id = p_effect.run_id) END;
+END $$;
+
+-- intent_is_unguarded reports whether a lost effect is inside its once_within, and nothing in the ledger would stop its repeat.
+CREATE OR REPLACE FUNCTION leasehold.intent_is_unguarded(
+  p_effect leasehold.lost_effects, p_at timestamptz, p_capabilities jsonb, p_op leasehold.tool_operations, p_same_call boolean
+) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_in_window boolean := p_capabilities ? 'once_within_ms' AND p_at + capability_ms(p_capabilities, 'once_within_ms') > now();
+BEGIN
+  RETURN (
+    p_effect.intent IS NOT NULL AND v_in_window
+    -- The call itself has survived, and holds the intent.
+    AND NOT (p_same_call AND p_op.status IN ('prepared','dispatching','unknown') AND had_turn(p_op.operation_id))
+    -- A purge or an earlier audit has stored the intent.
+    AND NOT EXISTS (SELECT FROM operation_intents i
+                    WHERE i.operation_id IN (p_effect.operation_id, lost_turn_id(p_effect.operation_id, p_effect.intent))
+                      AND (i.expires_at > '-infinity') IS TRUE)) IS TRUE;
+END $$;
+
+-- judge_effect says what apply_effect would do with an entry of a tool's list, and changes nothing. While the gate is
+-- closed, it assumes that the loss has been acknowledged.
+--
+--   same_call        the effect is proven to be that of the operation with its id
+--   keeps            it is stored in lost_effects, because its family may have survived
+--   records          its operation is marked succeeded
+--   restores_intent  it stops repeats under once_within again
 CREATE OR REPLACE FUNCTION leasehold.judge_effect(
   p_entry jsonb, p_result jsonb,
   OUT effect leasehold.lost_effects, OUT same_call boolean, OUT records boolean, OUT keeps boolean, OUT restores_intent boolean
@@ -9,49 +93,21 @@ CREATE OR REPLACE FUNCTION leasehold.judge_effect(
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_loss lost_history := CASE gate_state() WHEN 'closed' THEN next_loss(database_incarnation() + 1, now()) ELSE (SELECT l FROM lost_history l) END;
-  -- The ten minutes allow for a difference between the remote service's clock and ours.
-  v_since timestamptz := v_loss.since - interval '10 minutes';
-  v_at    timestamptz := p_entry ->> 'at';
-  v_op    tool_operations := (SELECT o FROM find_operation(p_entry ->> 'operation_id') o);
-  v_runs  uuid[];
-  v_lost  boolean;
+  v_at   timestamptz := p_entry ->> 'at';
+  v_op   tool_operations := (SELECT o FROM find_operation(p_entry ->> 'operation_id') o);
+  v_relatives uuid[];
+  v_lost      boolean;
 BEGIN
-  effect := jsonb_populate_record(NULL::lost_effects, p_entry);
-  effect.run_id := split_part(effect.operation_id, '/', 2);
-  effect.lineage := lineage_of(effect.run_id);
+  effect := listed_effect(p_entry, p_result, v_op);
   effect.incarnation := coalesce(v_loss.incarnation, database_incarnation() + 1);
-  effect.result := p_result;
-  -- For a tool with a data policy, keep the result only if the caller has applied the policy. Drop the remote id, which
-  -- would appear in the audit log.
-  IF v_op.capabilities ? 'hidden' OR EXISTS (SELECT FROM rules_of(effect.tool_name) r WHERE r.rules ? 'protected') THEN
-    effect.result := CASE WHEN p_entry ? 'protects' AND NOT EXISTS (SELECT FROM rules_of(effect.tool_name) r WHERE lacks_data_rule(p_entry, r.rules))
-                          THEN p_result END;
-    effect.remote_id := '';
-  END IF;
-  effect.intent := CASE WHEN p_entry -> 'capabilities' ? 'intent_key'
-    THEN nullif(value_at_pointer(p_entry #>> '{capabilities,intent_key}', p_entry -> 'request'), '') ELSE p_entry ->> 'digest' END;
-  effect.recorded_as := (SELECT max(e.recorded_as) FROM lost_effects e WHERE e.operation_id = effect.operation_id AND e.remote_id = effect.remote_id);
-  v_runs := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.run_id BETWEEN effect.lineage AND lineage_of(effect.run_id, 'f'));
-  effect.root_task := coalesce(
-    root_task(effect.run_id),
-    (SELECT root_task(r.id) FROM unnest(v_runs) AS r(id) WHERE effect.run_id IN (retry_run_id(r.id), compensation_run_id(r.id))),
-    (SELECT CASE WHEN count(DISTINCT t.id) = 1 THEN min(t.id) END FROM unnest(v_runs) AS r(id), root_task(r.id) AS t(id)));
+  v_relatives := ARRAY(SELECT r.run_id FROM agent_runs r WHERE r.run_id BETWEEN effect.lineage AND lineage_of(effect.run_id, 'f'));
+  effect.root_task := root_of_listed_run(effect.run_id, v_relatives);
 
   same_call := is_same_call(v_op, effect);
-  v_lost := v_loss.incarnation IS NOT NULL AND effect.recorded_as IS NULL AND CASE
-    WHEN v_op.status = 'prepared' THEN true
-    WHEN v_op.settled_at IS NOT NULL THEN false
-    WHEN v_op.status IN ('dispatching','unknown') THEN same_call OR has_hold(v_op.operation_id, 'failover')
-    WHEN v_op.status = 'succeeded' OR v_at < v_since THEN false
-    ELSE NOT EXISTS (SELECT FROM agent_tasks t WHERE t.purged_at > v_since AND t.active_run_id = effect.run_id) END;
-  keeps := v_lost AND v_runs <> '{}';
+  v_lost := ledger_lacks_effect(effect, v_at, v_op, same_call, v_loss);
+  keeps := v_lost AND v_relatives <> '{}';
   records := keeps AND can_record(v_op, effect);
-  restores_intent := (v_lost AND effect.intent IS NOT NULL AND p_entry -> 'capabilities' ? 'once_within_ms'
-    AND v_at + capability_ms(p_entry -> 'capabilities', 'once_within_ms') > now()
-    AND NOT (same_call AND v_op.status IN ('prepared','dispatching','unknown') AND had_turn(v_op.operation_id))
-    AND NOT EXISTS (SELECT FROM operation_intents i
-                    WHERE i.operation_id IN (effect.operation_id, lost_turn_id(effect.operation_id, effect.intent))
-                      AND (i.expires_at > '-infinity') IS TRUE)) IS TRUE;
+  restores_intent := (v_lost AND intent_is_unguarded(effect, v_at, p_entry -> 'capabilities', v_op, same_call)) IS TRUE;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.judge_effect TO leasehold_operator, leasehold_auditor;
 

@@ -87,20 +87,28 @@ BEGIN
 END $$;
 
 -- key_protects_until returns until when the tool would recognise p as the request of the lost history.
--- That needs the same request under the same id: a Go workflow or a model may now choose another.
+-- That needs the same request under the same id. After the loss, a Go workflow or a model may choose another request.
 CREATE OR REPLACE FUNCTION leasehold.key_protects_until(p leasehold.tool_operations, p_loss leasehold.lost_history) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_run record;
+  v_run          record;
+  v_once_within  boolean := p.capabilities ? 'once_within_ms';
+  v_same_request boolean;
 BEGIN
   SELECT r.workflow, r.created_at INTO v_run FROM agent_runs r WHERE r.run_id = p.run_id;
-  IF (CASE WHEN p.registered_incarnation < p_loss.incarnation THEN NOT p.capabilities ? 'once_within_ms' OR had_turn(p.operation_id)
-           ELSE v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p)
-                AND NOT p.capabilities ? 'once_within_ms' END) THEN
-    p.first_send_at := least(p.first_send_at, greatest(p_loss.since, v_run.created_at));
-    RETURN coalesce(resend_until(p), '-infinity');
+  IF p.registered_incarnation < p_loss.incarnation THEN
+    -- The operation has survived. If it was still waiting as a repeat, another call may have taken its intent since.
+    v_same_request := NOT v_once_within OR had_turn(p.operation_id);
+  ELSE
+    -- It was registered after the loss. Only a plan that has survived is sure to make the same request again.
+    v_same_request := v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p) AND NOT v_once_within;
   END IF;
-  RETURN '-infinity';
+  IF v_same_request IS NOT TRUE THEN
+    RETURN '-infinity';
+  END IF;
+  -- The key's retention counts from the earliest time at which the lost history could have sent it.
+  p.first_send_at := least(p.first_send_at, greatest(p_loss.since, v_run.created_at));
+  RETURN coalesce(resend_until(p), '-infinity');
 END $$;
 
 -- has_fixed_request reports whether the id of an operation determines its request in every history.

@@ -17,8 +17,16 @@ BEGIN
   END IF;
 END $$;
 
--- bind_new_operations returns operations with the rules in force, and the ids of those that must wait.
+-- bind_new_operations returns operations with the rules in force, and the ids of those that lack a key and must wait.
 CREATE OR REPLACE FUNCTION leasehold.bind_new_operations(p leasehold.new_operation[], OUT operations leasehold.new_operation[], OUT waiting text[])
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM await_relaxation();
+  SELECT * INTO operations, waiting FROM with_rules_in_force(p);
+END $$;
+
+-- with_rules_in_force is STABLE, so that all operations get the rules of one snapshot.
+CREATE OR REPLACE FUNCTION leasehold.with_rules_in_force(p leasehold.new_operation[], OUT operations leasehold.new_operation[], OUT waiting text[])
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_op    new_operation;
@@ -31,6 +39,14 @@ BEGIN
       waiting := waiting || v_op.operation_id;
     END IF;
   END LOOP;
+END $$;
+
+-- hold_for_rules holds new operations whose requests lack a key that the rules need, or fit no reported schema.
+CREATE OR REPLACE FUNCTION leasehold.hold_for_rules(p_lacking_keys text[], p_misfits text[]) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  PERFORM add_hold(w.id, 'rule') FROM unnest(p_lacking_keys) AS w(id);
+  PERFORM hold_misfit(o) FROM unnest(p_misfits) AS m(id), find_operation(m.id) o WHERE o.status = 'prepared';
 END $$;
 
 -- bind_prepared gives a locked, prepared operation the rules that have come into force since its registration.
@@ -65,21 +81,38 @@ BEGIN
   END IF;
 END $$;
 
--- lift_rule_holds ends the wait of the operations whose requests have the keys that are now in force,
--- and that no schema holds. It skips locked operations.
+-- still_breaks_rules reports whether a prepared operation must keep its hold 'rule'.
+CREATE OR REPLACE FUNCTION leasehold.still_breaks_rules(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN CASE
+    -- Its request has not been found to fit a schema.
+    WHEN EXISTS (SELECT FROM operation_holds h, rules_of(p.tool_name) r
+                 WHERE h.operation_id = p.operation_id AND h.misfits IS NOT NULL AND r.rules ? 'checks_input') THEN true
+    -- Its request lacks a key that is in force.
+    WHEN (bound_capabilities(p.capabilities, required_of(p.tool_name), p.request_body, true)).waits IS NOT FALSE THEN true
+    ELSE is_sealed_otherwise(p.tool_name, p.request_body) END;
+END $$;
+
+-- lift_rule_holds lifts the hold 'rule' from the operations that no longer need it. It skips locked operations.
 CREATE OR REPLACE FUNCTION leasehold.lift_rule_holds(p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_id text;
 BEGIN
-  -- Start a pending hold 'failover' now. In the lost history an operator has probably amended this call, and the amendment
-  -- had another idempotency key.
-  PERFORM CASE WHEN has_hold(f.operation_id, 'failover') THEN add_hold(f.operation_id, 'failover') END, lift_holds(f.operation_id, '{rule}', p_at) FROM (
+  FOR v_id IN
     SELECT o.operation_id FROM tool_operations o
     WHERE o.operation_id = ANY (ARRAY(SELECT h.operation_id FROM operation_holds h WHERE h.reason = 'rule'))
-      AND CASE WHEN o.status = 'prepared' AND EXISTS (SELECT FROM operation_holds h, rules_of(o.tool_name) r
-                                                      WHERE h.operation_id = o.operation_id AND h.misfits IS NOT NULL AND r.rules ? 'checks_input') THEN false
-               WHEN o.status = 'prepared' THEN NOT (bound_capabilities(o.capabilities, required_of(o.tool_name), o.request_body, true)).waits
-                                               AND NOT is_sealed_otherwise(o.tool_name, o.request_body) ELSE true END
-    LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED) f;
+      AND CASE WHEN o.status = 'prepared' THEN NOT still_breaks_rules(o) ELSE true END
+    LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED
+  LOOP
+    -- Start a pending hold 'failover' now. In the lost history an operator has probably amended this call, and the amendment
+    -- had another idempotency key.
+    IF has_hold(v_id, 'failover') THEN
+      PERFORM add_hold(v_id, 'failover');
+    END IF;
+    PERFORM lift_holds(v_id, '{rule}', p_at);
+  END LOOP;
 END $$;
 
 -- is_sealed_otherwise reports, under edition 2, whether a request has an encrypted value in its intent that the rules in

@@ -55,17 +55,17 @@ func outcomes() []mutant {
 		},
 		{
 			"rejection: every attempt", "a rejected resend fails an operation whose first attempt took effect",
-			[]edit{{in: function("verdict_is_proven"), old: "rejection_covers_all(o, q.resolved_by, q.evidence, p_at)", new: "true"}},
+			sql("failure_is_proven", "rejection_covers_all(o, q.resolved_by, q.evidence, p_at)", "true"),
 			test{"./test/property/verdict", "TestVerdictsMatchRemoteEffects"},
 		},
 		{
 			"resolution: success", "an unknown operation succeeds without evidence",
-			[]edit{{in: function("verdict_is_proven"), old: "    WHEN q.status = 'succeeded' AND q.basis <> 'succeeded' THEN false\n"}},
+			sql("success_is_proven", "q.basis <> 'succeeded'", "false"),
 			store("TestResolveRejectsAVerdictWithoutEvidence"),
 		},
 		{
 			"resolution: failure", "an unknown operation fails without evidence",
-			[]edit{{in: function("verdict_is_proven"), old: "ELSE false END THEN false", new: "ELSE true END THEN false"}},
+			sql("failure_is_proven", "ELSE false END", "ELSE true END"),
 			store("TestResolveRejectsAVerdictWithoutEvidence"),
 		},
 		{
