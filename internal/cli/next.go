@@ -57,7 +57,8 @@ func nextStep(err error, path string) string {
 	case errors.Is(err, protocol.ErrRunLive):
 		return "wait for the run (`leasehold run watch RUN`) or cancel it (`leasehold run cancel RUN`)"
 	case errors.Is(err, protocol.ErrOpenOperations):
-		return "wait for the open operations (`leasehold operation show OPERATION`), or decide unknown ones with `leasehold operation resolve`"
+		return "wait for the open operations (`leasehold operation show OPERATION`), or decide unknown ones with `leasehold operation resolve`, " +
+			"also those that are marked compensated"
 	case errors.Is(err, protocol.ErrTaskConflict):
 		return "compare with `leasehold task show TASK`; a different definition needs a new task_id"
 	case errors.Is(err, protocol.ErrSecondPerson):

@@ -323,6 +323,10 @@ func TestUnexecutedCallNeedsAnOperatorAfterANewApproval(t *testing.T) {
 	if !errors.Is(err, protocol.ErrNotAllowed) || b.shown(id).Attention == "" {
 		t.Fatalf("the resend: %v, with the review reason %q", err, b.shown(id).Attention)
 	}
+	const factSQL = `SELECT (leasehold.operation_facts(run_id, 'default', ARRAY[operation_id], false) @> '[{"misses_rule":true}]')::text FROM leasehold.tool_operations`
+	if b.text(factSQL) != "true" {
+		t.Error("the run's facts do not say that the resends have stopped")
+	}
 	creator := store.Actor{Name: b.text(`SELECT creators FROM leasehold.agent_tasks`), Reason: "mine"}
 	if err := b.operator.AuthorizeResend(b.ctx, id, 2, false, creator); !errors.Is(err, protocol.ErrNotAllowed) {
 		t.Errorf("the creator's resend: %v", err)

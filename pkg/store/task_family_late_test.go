@@ -27,6 +27,7 @@ func TestChildThatOutlastsItsParentIsUndoneFirst(t *testing.T) {
 
 	undoing := b.compensation(parent)
 	statuses := b.originals(undoing)
+	b.wantStanding(parent, plain) // an operator who saw the others here would undo them by hand
 	b.relay()
 	b.wantUndoing(parent, own)
 	b.wantUndoing(child, late, below)

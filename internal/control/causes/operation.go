@@ -106,6 +106,8 @@ func orCancel(f dbquery.RunFacts) string {
 func reviewAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
 	const resolve = "Find out at the remote service whether the call took effect, and resolve the operation."
 	switch {
+	case o.MissesRule:
+		return "It is not resent until you decide. Run leasehold operation resend, or leasehold operation resolve --did-not-happen."
 	case o.Ended == endedWithBadResult:
 		return "The function has done its work. Mark the operation succeeded, and supply its result."
 	case o.Ended == endedWithBug && o.ReadOnly:

@@ -133,6 +133,8 @@ type OperationFacts struct {
 	LimitedBy    string `json:"limited_by"`
 	// BasisFromQuery is set if Basis is the response to a query, which is then newer than ResponseStatus.
 	BasisFromQuery bool `json:"basis_from_query"`
+	// MissesRule is set if it is no longer resent, because a resend would skip a newer approval or once_within.
+	MissesRule bool `json:"misses_rule"`
 	// Pause is the tool's last pause, which may have run out. It is zero after a resume.
 	Pause struct {
 		Until      time.Time `json:"until"`

@@ -38,13 +38,13 @@ END $$;
 
 -- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and below it
 -- that lack their declared compensation. The run's own never should. The others are standing, unless
--- a retry has resumed the run.
+-- a retry has resumed the run or their undo is about to start.
 CREATE OR REPLACE FUNCTION leasehold.uncompensated_effects(p_run uuid)
 RETURNS TABLE (task_id text, operation_id text, tool text, status text, standing boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
   RETURN QUERY
-    SELECT c.task_id, c.operation_id, c.tool, c.status, NOT c.own AND NOT EXISTS (
+    SELECT c.task_id, c.operation_id, c.tool, c.status, NOT c.own AND NOT awaits_late_undo(c.task_id, c.call) AND NOT EXISTS (
              SELECT FROM agent_runs r WHERE r.resumed_from = p_run
              UNION ALL SELECT FROM archived_runs r WHERE r.task_id = (SELECT run_task(p_run)) AND r.resumed_from = p_run)
     FROM open_compensations(p_run, 'detached') c ORDER BY c.place;

@@ -30,6 +30,15 @@ BEGIN
     WHERE u.update_id = ANY (p_ids) AND u.kind = 'cancel' AND u.ended_run_id IS NOT NULL AND r.status = 'succeeded';
 END $$;
 
+-- awaits_late_undo reports whether the relay has yet to start the undo of an effect. p_task has made the call, and p_call declares its undo.
+CREATE OR REPLACE FUNCTION leasehold.awaits_late_undo(p_task text, p_call jsonb) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN p_call @> '{"inherited":true}' AND NOT task_is_live(p_task) AND EXISTS (
+    SELECT FROM child_updates u
+    WHERE u.kind = 'cancel' AND u.ended_run_id IS NOT NULL AND u.task_id IN (SELECT e.child FROM parent_edges(p_task) e));
+END $$;
+
 -- undo_late_children applies the missed cancellations among p_ids, and returns how many it has deleted.
 --
 -- The lock on the parent's task keeps its own parent from resuming it meanwhile. The relay holds leases, which
