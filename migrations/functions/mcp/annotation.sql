@@ -1,4 +1,4 @@
--- Annotations of trusted servers. Workers cannot contact a server, so dispatchers record what it
+-- Annotations of trusted MCP servers. Workers cannot contact a server, so dispatchers record what it
 -- lists. A worker uses the list only for a tool that its own configuration trusts, and only when it
 -- takes the capability snapshot of a new operation.
 

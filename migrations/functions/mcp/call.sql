@@ -2,11 +2,11 @@
 --
 -- A call is a task with a one-step plan, and its id is 'mcp-call/' HASH '/' NUMBER. HASH stands for the
 -- intent, and NUMBER counts its calls. Two callers that both see call N end without an effect therefore
--- create the same task N + 1, also before any operation exists. The guard of repeats/once_within.sql remains the last
--- defence. An operation of any other task counts as a call whose id is the operation's.
+-- create the same task N + 1, even before any operation exists. repeats/once_within.sql still checks the
+-- operation. If another kind of task has an operation with the intent, that counts as a call, and its id is the operation's id.
 
--- turn_receipt returns null unless the turn has succeeded. It covers the time of that, so it cannot be
--- computed from a call's id, nor before the success.
+-- turn_receipt returns the receipt of the operation p, or null unless it has succeeded. The receipt hashes the time
+-- of the success, so a caller cannot compute it from the call's id, or in advance.
 CREATE OR REPLACE FUNCTION leasehold.turn_receipt(p leasehold.operation_intents) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -14,7 +14,7 @@ BEGIN
     p.operation_id || ' ' || (extract(epoch FROM turn_succeeded_at(p)) * 1000000)::bigint, 'UTF8')), 'hex'), 24);
 END $$;
 
--- times_done counts the effects of p's intent that are inside their window, among its last 1,000 turns.
+-- times_done counts the effects of p's intent that are inside their window, among its last 1,000 admitted operations.
 CREATE OR REPLACE FUNCTION leasehold.times_done(p leasehold.operation_intents) RETURNS integer
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -37,7 +37,7 @@ BEGIN
   RETURN v_count;
 END $$;
 
--- call_status says what a caller is told. p_op is null until a worker has registered the operation.
+-- call_status returns the status that /mcp reports. p_op is null until a worker has registered the operation.
 -- p_run_status, p_run and p_expired describe the call's newest run, and are null for another task's operation.
 CREATE OR REPLACE FUNCTION leasehold.call_status(
   p_op leasehold.tool_operations, p_compensable boolean, p_run uuid, p_run_status text, p_expired boolean
@@ -52,7 +52,8 @@ BEGIN
     WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
     WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
     WHEN p_op.status = 'unknown' AND NOT none_executed(p_op.operation_id) THEN 'unknown'
-    -- Every attempt was refused. After the run's end, it can still be sent if a reconciler holds it, or its tool or an operator wants that.
+    -- No attempt was executed, so the call is pending while it can be resent. After its run has ended, that needs a
+    -- reconciler's live claim, on_cancel: complete or an operator's resend.
     WHEN p_op.status = 'unknown' AND (coalesce(p_run_status, 'running') IN ('pending','running') OR p_op.reconcile_until > now()
                                       OR outlives_run(p_op)) THEN 'pending'
     -- The run has yet to register its operation. If there is an earlier one, an operator has retried the task.
@@ -75,14 +76,14 @@ BEGIN
 END $$;
 
 -- is_conflict reports whether a caller gets a conflict instead of the earlier call. p_request is the result of
--- compare_requests. 'unknown' is no conflict after a purge, or a retry of the same request would be refused.
+-- compare_requests. After a purge, 'unknown' is not a conflict. Otherwise a retry of the same request would be refused.
 CREATE OR REPLACE FUNCTION leasehold.is_conflict(p_request text, p_purged boolean) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN p_request = 'different' OR (p_request = 'unknown' AND NOT p_purged);
 END $$;
 
--- with_comparison adds to a call of read_call how a request compares with it.
+-- with_comparison compares a request with p_call, a result of read_call, and adds the members 'request' and 'conflict'.
 CREATE OR REPLACE FUNCTION leasehold.with_comparison(p_call jsonb, p_digest text, p_body jsonb) RETURNS jsonb
 LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT p_call || jsonb_build_object('request', c.request, 'conflict', is_conflict(c.request, p_call -> 'digests' = '[]'))
@@ -157,9 +158,9 @@ BEGIN
     'refused_at', CASE WHEN v_status = 'denied' THEN v_op.updated_at ELSE v_op.settled_at END));
 END $$;
 
--- read_call returns the call that answers the caller of p_call. A call is created only after those before it have
--- ended, but an operator can retry one of them. While that has or may get the effect that p_call asked for, the
--- caller must not be told that there is none.
+-- read_call returns the state to report for p_call. That is usually p_call's own state. But suppose that call 2 has
+-- failed, and an operator has retried call 1, which has the same request. Call 1 may now cause the effect, so
+-- read_call returns its state. Otherwise the caller would be told that there is no effect.
 CREATE OR REPLACE FUNCTION leasehold.read_call(p_call text) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -185,9 +186,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_call TO leasehold_operator;
 
--- find_call_v2 decides what a request of a tool with once_within leads to. It returns the existing call that
--- answers it, or else the id of the task to create and the operation that this follows, and whether it needs
--- approval. All are null for a receipt that is not one of this intent's.
+-- find_call_v2 decides how to handle a request for a tool with once_within. If an earlier call answers the request,
+-- it sets existing. Otherwise next_task is the task to create, follows is the operation that it deliberately repeats, and
+-- approval says whether it needs an approval. All are null if p_receipt is not of this intent, or repeat is 'never'.
 CREATE OR REPLACE FUNCTION leasehold.find_call_v2(
   p_tenant text, p_tool text, p_capabilities jsonb, p_body jsonb, p_digest text, p_receipt text,
   OUT existing jsonb, OUT next_task text, OUT follows text, OUT approval boolean
@@ -202,7 +203,7 @@ DECLARE
   v_task     text;
   v_own      jsonb;  -- the newest call with this prefix
   v_held     jsonb;  -- the call of the holder
-  v_last     jsonb;  -- the call of the newest turn
+  v_last     jsonb;  -- the call of the last admitted operation
   v_sets     boolean := sets_state(p_tool, p_capabilities);
   -- Read the repeat setting from the rules in force, because the caller's may be less strict.
   v_repeat   text := (SELECT r.rules ->> 'repeat' FROM rules_of(p_tool) r WHERE p_receipt <> '');
@@ -245,7 +246,7 @@ BEGIN
 
   existing := CASE
     WHEN v_own ->> 'status' IN ('pending','awaiting_approval','unknown') THEN v_own
-    -- The ledger does not hold this intent for it, after an amendment or from a worker without once_within.
+    -- The call has succeeded, but is not this intent's holder: it was amended, or its worker lacked once_within.
     WHEN v_own ->> 'status' = 'succeeded' AND v_own ->> 'intent' IS DISTINCT FROM v_key.intent
       AND (v_own ->> 'updated_at')::timestamptz + capability_ms(p_capabilities, 'once_within_ms') > now() THEN v_own
     -- A withdrawn call holds its intent until a reconciler has closed it. The new call waits for that.
@@ -254,7 +255,8 @@ BEGIN
       AND NOT (v_sets AND v_held ? 'changed_by') THEN v_held END;
   existing := with_comparison(existing, p_digest, p_body);
   IF existing IS NULL THEN
-    -- An operator's refusal stands for an hour. That of a repeat does not outrank an allowance for one.
+    -- For an hour, return the call that an operator has denied or marked compensated. Skip a refused deliberate
+    -- repeat if this request has no receipt and an operator has allowed a repeat.
     existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
                  WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
                    AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);

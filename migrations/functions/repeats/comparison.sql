@@ -17,7 +17,7 @@ BEGIN
     ELSE 'unknown' END;
 END $$;
 
--- compare_with compares a request with that of an operation that has taken a turn.
+-- compare_with compares a request with that of the admitted operation p_holder. After a purge, only the digest is left.
 CREATE OR REPLACE FUNCTION leasehold.compare_with(p_holder text, p_digest text, p_body jsonb) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
   SELECT coalesce((SELECT compare_requests(p_digest, p_body, o.request_digest, o.request_body) FROM find_operation(p_holder) o),
@@ -42,7 +42,8 @@ BEGIN
            FROM operation_intents i WHERE i.operation_id = r.operation_id) LIMIT 1);
 END $$;
 
--- waited_for_denial reports whether an operator has denied one of the last 1,000 turns of p's intent while p waited.
+-- waited_for_denial reports whether an operator has denied an operation of p's intent while p waited.
+-- It reads the last 1,000 admitted operations.
 CREATE OR REPLACE FUNCTION leasehold.waited_for_denial(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

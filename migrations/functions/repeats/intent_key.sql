@@ -1,11 +1,10 @@
--- The intent that a request names. A model that plans the same charge again under a new step id
+-- intent_key without once_within. A model that plans the same charge again under a new step id
 -- gets another operation id, so neither a key nor a query at the tool would find the repeat.
 -- once_within.sql has the guard of tools with once_within.
 
--- hold_duplicate_intents enforces intent_key without once_within. It holds a new operation for
--- approval if any run of its task has an open one with the same intent. Of two in one call, the
--- first is not held. An operation that is only registered again is skipped, because it may have
--- been approved.
+-- hold_duplicate_intents holds a new operation for approval if any run of its task has an open
+-- operation with the same intent. If p_ids has two with one intent, the first is not held. An
+-- operation that was already registered is skipped, because it may have been approved.
 CREATE OR REPLACE FUNCTION leasehold.hold_duplicate_intents(p_ids text[], p_at timestamptz) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off

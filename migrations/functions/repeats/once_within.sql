@@ -1,18 +1,18 @@
 -- The guard against repeated intents, for tools with once_within.
 --
--- An operation can be claimed only after it has taken a turn of its intent. The first operation of
--- an intent takes turn 1 when it is registered. Every other one gets the hold 'repeat', until
--- decide_repeats gives it the next turn or stops it.
+-- An operation can be claimed only after it is admitted, which sets operation_intents.turn to its intent's
+-- next number. The first operation of an intent is admitted when it is registered. Every other one gets
+-- the hold 'repeat', until decide_repeats admits or stops it.
 --
--- The rows of an intent are written only under lock_intent, and read in a later statement. Nothing
--- waits for that lock: an operation that misses it is left to decide_repeats. The unique index on
--- turns and the trigger tool_operations_transition are the backstops.
+-- The rows of an intent are written only under lock_intent, and read in a statement after the one that locks.
+-- Nothing waits for that lock: an operation that does not get it is left to decide_repeats. The unique index on
+-- the column turn and the trigger tool_operations_transition are the backstops.
 
 CREATE OR REPLACE FUNCTION leasehold.lock_intent(p_tenant text, p_tool text, p_intent text) RETURNS boolean
 LANGUAGE sql VOLATILE AS
 $$ SELECT pg_catalog.pg_try_advisory_xact_lock(pg_catalog.hashtextextended(p_tenant || '/' || p_tool || ' ' || p_intent, 1)) $$;
 
--- register_intents adds the operations with once_within that this transaction has inserted at p_at.
+-- register_intents records the intents of the operations with once_within that this transaction has inserted at p_at.
 -- p_plans[p_items[i]] is the journal entry that registered p_ids[i].
 CREATE OR REPLACE FUNCTION leasehold.register_intents(p_ids text[], p_items integer[], p_plans jsonb[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -75,11 +75,12 @@ BEGIN
   PERFORM record_own_effect(e.operation_id) FROM lost_effects e WHERE e.operation_id = ANY (ARRAY(SELECT n.operation_id FROM unnest(v_new) n));
 END $$;
 
--- intent_holder returns the operation that keeps others from p's intent, or no row if it is free. Its
+-- intent_holder returns the operation that holds p's intent, or no row if the intent is free. Its
 -- state is 'open', 'undoing' or 'done'. p_capabilities has the window.
 --
--- A deliberate repeat without an effect gives the intent back to the operation that it follows. Any
--- other turn began when the intent was free, so the search ends there.
+-- The search starts at the newest admitted operation. If that was a deliberate repeat and had no effect, the
+-- operation that it follows is the holder again. Any other operation was admitted while the intent was free,
+-- so the search ends there.
 CREATE OR REPLACE FUNCTION leasehold.intent_holder(p leasehold.operation_intents, p_capabilities jsonb, p_at timestamptz)
 RETURNS TABLE (operation_id text, state text, repeat_allowed boolean)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -111,8 +112,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- decide_repeat gives a waiting operation its turn ('admitted'), ends it unsent ('stopped'), or
--- leaves it (null). The caller holds the locks of the operation and of its intent.
+-- decide_repeat admits a waiting operation ('admitted'), ends it unsent ('stopped'), or
+-- leaves it waiting (null). The caller holds the locks of the operation and of its intent.
 CREATE OR REPLACE FUNCTION leasehold.decide_repeat(p leasehold.operation_intents, p_op leasehold.tool_operations) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -130,14 +131,14 @@ BEGIN
     RETURN 'admitted';
   END IF;
   SELECT * INTO v_holder FROM intent_holder(p, p_op.capabilities, v_at);
-  -- A compensation does not wait for a compensation, which may be its own.
+  -- Wait while the holder is open or being undone. An undo does not wait for the holder's undo, which may be itself.
   IF v_holder.state = 'open' OR (v_holder.state = 'undoing' AND NOT p.undoes
       AND (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = run_task(p_op.run_id)) IS NULL) THEN
     RETURN NULL;
   END IF;
 
   v_later := later_call(v_holder.operation_id, p.created_at);
-  -- If the holder may be this operation's own lost effect, the operation gets a turn, and waits with the hold 'failover'.
+  -- If the holder may be this operation's own lost effect, the operation is admitted, and waits with the hold 'failover'.
   IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
      OR (v_later IS NOT NULL AND v_rules.sets_state) THEN
     IF waited_for_denial(p) THEN
@@ -151,7 +152,7 @@ BEGIN
     PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
     PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
-  -- The repeat also waits while a process has a window under which it would be sent.
+  -- Do not stop the repeat during a recovery, or while some process reports a shorter window that has already ended.
   ELSIF awaits_recovery(p) OR (v_rules.shortest_window IS NOT NULL AND NOT EXISTS (SELECT FROM intent_holder(p, v_rules.shortest_window, v_at))) THEN
     RETURN NULL;
   END IF;
@@ -247,8 +248,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.decide_repeats TO leasehold_worker;
 
--- allow_repeat lets one more operation of an intent through. p_id is the holder, or a repeat that
--- it stopped. outcome: ok | missing | not_allowed (why says so) | proposed | same_person.
+-- allow_repeat allows one more operation of an intent. p_id is the holder, or a repeat that
+-- it stopped. outcome: ok | missing | not_allowed (why has the reason) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.allow_repeat(p_id text, p_actor text, p_reason text)
 RETURNS TABLE (outcome text, status text, revision bigint, why text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -261,7 +262,7 @@ DECLARE
   v_holder text;
 BEGIN
   PERFORM require_reason(p_reason);
-  -- decide_repeats never writes a row that has its turn, so the row's lock is enough.
+  -- decide_repeats never writes the row of an admitted operation, so the row's lock is enough.
   SELECT * INTO v_row FROM operation_intents i WHERE i.operation_id = v_id AND i.turn IS NOT NULL FOR NO KEY UPDATE;
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
@@ -297,7 +298,7 @@ GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, le
 CREATE OR REPLACE TRIGGER operation_intents_identity
   BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes, lost_result ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
--- Only an unsent operation that waits as a repeat again may give its turn back (restore_intent).
+-- An admission is final, with one exception: restore_intent makes an unsent operation wait as a repeat again.
 CREATE OR REPLACE FUNCTION leasehold.operation_intents_decided() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

@@ -4,7 +4,7 @@
 --
 --   awaits   meaning                                 read again
 --   ''       it is new, or its intent has changed    at once
---   holder   the intent's newest turn is open        when an operation of the intent ends, and by a sweep
+--   holder   the last admitted operation is open     when an operation of the intent ends, and by a sweep
 --   other    an undo, recovery or rollout goes on    by a sweep of its own
 
 -- waiting_repeats returns the repeats of an intent that are not decided. It is inlined.
@@ -17,8 +17,9 @@ $$;
 
 -- note_intent_change is called by the trigger tool_operations_transition when p ends or is settled.
 --
--- The usual response has no repeats, and writes nothing. Its lock keeps a repeat that arrives before the
--- commit due. Other ends take no lock, because one cancellation may end thousands of operations.
+-- Usually a response ends p and no repeat waits, so no row is written. The function then holds the intent's lock:
+-- a repeat that arrives before the commit cannot be decided yet, and stays due. If p ends in another way, the
+-- function writes a row and takes no lock, because one cancellation may end thousands of operations.
 CREATE OR REPLACE FUNCTION leasehold.note_intent_change(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE
@@ -31,8 +32,8 @@ BEGIN
   END IF;
 END $$;
 
--- wake_repeats makes the repeats of up to 100 changed intents due. A change stays while its intent is locked:
--- the lock's owner may have read the holder before it ended.
+-- wake_repeats makes the repeats of up to 100 changed intents due. If another transaction has locked an intent,
+-- its row in intent_changes stays, because that transaction may have read the holder before the holder ended.
 CREATE OR REPLACE FUNCTION leasehold.wake_repeats() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -60,8 +61,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- move_repeat_sweep records the last repeat that a sweep has read, or with a null that it starts again.
--- A sweep through tenants is named by what they await, and a tenant's own by that, a slash and the tenant.
+-- move_repeat_sweep records the last repeat that a sweep has read. A null p_last restarts the sweep.
+-- p_name is a value of awaits for the sweep across tenants ('holder'), or 'holder/acme' for the sweep within a tenant.
 CREATE OR REPLACE FUNCTION leasehold.move_repeat_sweep(p_name text, p_last leasehold.operation_intents) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -76,7 +77,7 @@ BEGIN
 END $$;
 
 -- repeat_shares divides p_size rows among the tenants whose repeats await p_awaits. If there are
--- more tenants than rows, they take turns from call to call.
+-- more tenants than rows, successive calls serve them round robin.
 CREATE OR REPLACE FUNCTION leasehold.repeat_shares(p_awaits text, p_size integer) RETURNS TABLE (tenant text, share integer)
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -116,7 +117,8 @@ BEGIN
     ORDER BY w.created_at, w.operation_id LIMIT p_limit);
 END $$;
 
--- sweep_tenant_repeats returns a tenant's next p_size repeats that await p_awaits. It writes nothing while there are no more.
+-- sweep_tenant_repeats returns a tenant's next p_size repeats that await p_awaits.
+-- If the tenant has at most p_size in all, it stores no position.
 CREATE OR REPLACE FUNCTION leasehold.sweep_tenant_repeats(p_awaits text, p_tenant text, p_size integer) RETURNS leasehold.operation_intents[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -132,8 +134,8 @@ BEGIN
   RETURN v_rows[1:p_size];
 END $$;
 
--- due_repeats returns the repeats to decide, oldest first. Each brings the oldest repeat of its intent,
--- which it must not overtake.
+-- due_repeats returns the repeats to decide, oldest first. With each due repeat it also returns the oldest
+-- waiting repeat of the same intent, so that a newer repeat is not admitted first.
 CREATE OR REPLACE FUNCTION leasehold.due_repeats() RETURNS leasehold.operation_intents[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
 DECLARE
