@@ -13,6 +13,9 @@ import (
 
 // Store is the part of *store.Store that a dispatcher requires. Connect as leasehold_dispatcher.
 // Each method except Listen is one short transaction.
+//
+// A wrapper should embed *store.Store, because this interface hides optional methods.
+// Any wrapper costs an extra round trip, because results are then written and operations claimed separately.
 type Store interface {
 	// ClaimOperations claims prepared operations and returns the confirmed claims. After
 	// ErrOutcomeUnknown, the dispatcher repeats the request with Recover set.

@@ -14,6 +14,8 @@ import (
 
 // Store is the part of *store.Store that a reconciler requires. Connect as leasehold_reconciler.
 // Each method is one short transaction.
+//
+// A wrapper should embed *store.Store, because this interface hides optional methods.
 type Store interface {
 	// ExpireClaims marks up to limit operations with expired claims as unknown.
 	ExpireClaims(ctx context.Context, limit int) ([]store.ExpiredClaim, error)

@@ -41,6 +41,8 @@ type Service struct {
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
 	// Registerer holds the metrics while Run runs, each with the label "role". Nil exports none.
+	// Services that share a registry each need a label from prometheus.WrapRegistererWith.
+	// A program that exports its own pgxpool_* metrics needs a separate registry.
 	Registerer prometheus.Registerer
 
 	embedded app.Embedded

@@ -9,10 +9,10 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/callbacks"
 )
 
-// section returns the pages on callbacks.
+// section returns the page on callbacks.
 func section(t *testing.T) string {
 	t.Helper()
-	return doctest.Read(t, "../../../docs/guides/callbacks.md", "../../../docs/internals/callbacks.md")
+	return doctest.Read(t, "../../../docs/guides/callbacks.md")
 }
 
 func TestDocsListEveryResponseCode(t *testing.T) {

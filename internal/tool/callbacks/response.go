@@ -28,7 +28,7 @@ type response struct {
 	detail string
 }
 
-// responses returns every response by its code. docs/internals/callbacks.md lists them.
+// responses returns every response by its code. docs/guides/callbacks.md lists them.
 func responses() map[string]response {
 	return map[string]response{
 		string(store.CallbackRecorded):      {status: http.StatusAccepted, detail: "kept as evidence"},

@@ -28,7 +28,7 @@ import (
 )
 
 // Kind identifies a function tool in the configuration file. An entry is needed only to set slots,
-// rate, data, card or callback.
+// rate, fleet, data, card, callback, description, input_schema, expose or repeat.
 const Kind = "func"
 
 // Func is a tool's call or query. In and Out are converted with encoding/json. The text of its
