@@ -216,5 +216,5 @@ BEGIN
   SELECT t.id, v_at, archive_digest(t.id), archive_digest_version() FROM unnest(p_tasks) AS t(id) ORDER BY t.id;
 END $$;
 
--- Functions that do not keep the count can archive until this file replaces them.
+-- Start the count here, and not in a migration: until this file is installed, older functions can archive without counting.
 UPDATE leasehold.retention_state SET archived_tasks = (SELECT count(*) FROM leasehold.archived_tasks) WHERE archived_tasks IS NULL;

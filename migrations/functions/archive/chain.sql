@@ -30,7 +30,8 @@ BEGIN
     EXIT WHEN has_continued(v_earlier);
     v_runs := v_runs || v_earlier;
   END LOOP;
-  -- Creation times are out of order if the clock was set back. A line must still stay whole.
+  -- Creation times are out of order if the clock was set back. So add the runs that each of these resumed, and remove those
+  -- that the active run resumes.
   RETURN ARRAY(SELECT a.run_id FROM unnest(v_runs) AS r(id), run_ancestry(r.id) a
                EXCEPT SELECT a.run_id FROM run_ancestry(v_last.active) a ORDER BY 1);
 END $$;

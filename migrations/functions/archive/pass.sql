@@ -141,8 +141,8 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
     p.first_send_at + coalesce((p.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond')
 $$;
 
--- open_work says what is still open about runs that have ended, or returns null. p_at is null for an
--- erasure, which neither waits for late evidence nor for a compensation that an operator has cancelled.
+-- open_work returns why finished runs must be kept, or null. p_at is null for an erasure, which waits neither for late
+-- evidence nor for a compensation that an operator has cancelled.
 CREATE OR REPLACE FUNCTION leasehold.open_work(p_runs uuid[], p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -263,7 +263,8 @@ BEGIN
   IF NOT p_dry_run THEN
     -- A reconciler may have read a task's error, and be about to announce it.
     UPDATE notification_routes r SET round = r.round + 1;
-    -- The other events of a refused summary are still announced again.
+    -- A notification can summarize several events. If its delivery has failed, the events of other tasks must be announced
+    -- again, so record that before it is deleted.
     PERFORM record_deliveries(r.tool_name) FROM notification_routes r;
   END IF;
   FOR v IN

@@ -1,4 +1,4 @@
--- The deletes of a purge, and the end of what it leaves behind.
+-- The deletes of a purge, and the later expiry of the records, intents and audit entries that it leaves.
 
 -- allow_deletes lets this transaction past the triggers that protect history. The caller has called lock_retention.
 CREATE OR REPLACE FUNCTION leasehold.allow_deletes() RETURNS void
@@ -7,8 +7,8 @@ BEGIN
   UPDATE retention_state SET purging = pg_current_xact_id();
 END $$;
 
--- keep_intents keeps the intents of operations that are inside their window, without the operations,
--- and deletes the others. A turn without an effect is kept too, because it may lead to an earlier holder.
+-- keep_intents keeps the intents of operations that are inside their once_within window, and deletes the others. It also
+-- keeps the row of a call without an effect, because that row may link to an earlier call that holds the intent.
 CREATE OR REPLACE FUNCTION leasehold.keep_intents(p_ops text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -22,9 +22,9 @@ BEGIN
   DELETE FROM operation_intents i WHERE i.operation_id = ANY (p_ops) AND i.expires_at IS NULL;
 END $$;
 
--- mark_survivors records in the tasks that outlive the runs p_runs what they can no longer read there.
--- These are the chains that lose segments, and the repeats that copied a holder's result. Without the
--- hidden values, a mask cannot find their copies, so such a task is masked whole.
+-- mark_survivors updates the tasks that depend on the runs p_runs but are not purged with them: chains that lose segments,
+-- and repeats that copied a holder's result. It saves a chain's signal keys, and sets effects_purged and hidden_purged.
+-- Masking cannot find the copies of a hidden value that is deleted, so a task with hidden_purged is masked whole.
 CREATE OR REPLACE FUNCTION leasehold.mark_survivors(p_tasks text[], p_runs uuid[], p_ops text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

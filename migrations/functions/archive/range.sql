@@ -1,10 +1,11 @@
 -- Ranges of runs that a pass need not read again. They affect cost, never what may be archived or purged.
 --
--- A range has the earliest end of its runs under each rule, so it serves any ages. That time is never later than
--- the scan, which covers live runs, and runs that appear later with a derived id. Ranges expire after a day.
+-- For each rule, a range stores the earliest finish time of its runs. A pass skips the range while that time is too recent
+-- for the rule's age, so a changed age needs no new scan. The stored time is never later than the scan itself. That covers
+-- runs that were still live, and runs that are created later with a derived id inside the range. Ranges expire after a day.
 
--- runs_to_scan returns up to 1,000 runs after p_after in id order, without the ranges in which nothing is due.
--- Runs with the same section have no such range between them, and section is the id that they follow.
+-- runs_to_scan returns up to 1,000 runs after p_after in id order, and skips the ranges in which nothing is due. section is
+-- the last id of the skipped range before the run, or p_after.
 CREATE OR REPLACE FUNCTION leasehold.runs_to_scan(p_scan bytea, p_purge boolean, p_after uuid, p_age_ms bigint[]) RETURNS TABLE (
   run_id uuid, task_id text, tenant_id text, workflow text, queue text, revision bigint, created_at timestamptz, finished_at timestamptz, section uuid
 )

@@ -19,8 +19,8 @@ BEGIN
       AND NOT EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = p_id AND e.recorded_as = p_id));
 END $$;
 
--- undoes_uncertain_id reports whether p undoes such a call. An undo's id is derived from its call's, so a query for p
--- would miss the lost undo.
+-- undoes_uncertain_id reports whether p undoes a call for which recorded_without_id is true. An undo's id is derived from
+-- its call's, so a query for p would miss the lost undo.
 CREATE OR REPLACE FUNCTION leasehold.undoes_uncertain_id(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -35,8 +35,9 @@ BEGIN
   RETURN (p.registered_incarnation < (SELECT l.incarnation FROM lost_history l) OR (has_fixed_request(p) AND NOT undoes_uncertain_id(p))) IS TRUE;
 END $$;
 
--- lost_sends_end returns from when the service shows a lost send of p. It may still have been running at the latest
--- acknowledgement. p_sender describes the caller's tool, or is null.
+-- lost_sends_end returns the time after which a lookup of p is conclusive. A request from the lost history may still have
+-- been running at the latest acknowledgement, so this adds the tool's max_request and settle. p_sender describes the
+-- caller's tool, or is null.
 CREATE OR REPLACE FUNCTION leasehold.lost_sends_end(p leasehold.tool_operations, p_sender jsonb) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

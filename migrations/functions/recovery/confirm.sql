@@ -1,7 +1,7 @@
 -- No lookup finds the signals, approvals and cancellations that a loss has discarded. An operator repeats these inputs, and
 -- confirms that. Until then "failover recover" lets runs catch up, but neither send nor succeed.
 
--- inputs_are_confirmed also counts "failover release --all".
+-- inputs_are_confirmed reports whether an operator has confirmed the lost inputs, or has run "failover release --all".
 CREATE OR REPLACE FUNCTION leasehold.inputs_are_confirmed() RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN EXISTS (SELECT FROM lost_history l WHERE l.confirmed_at IS NOT NULL OR l.released); END $$;
@@ -35,7 +35,8 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
                             cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
-  -- A task that had ended before the backup has an effect if it was retried since. Only a task in recovery is asked about.
+  -- A finished task has a lost effect if it was retried in the lost period. Add it to the recovery, so that it gets a
+  -- question.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT t.task_id, e.incarnation FROM lost_effects e JOIN lost_history l USING (incarnation) JOIN agent_tasks t ON t.task_id = e.root_task
   WHERE e.recorded_as IS NULL AND NOT inputs_are_confirmed() ON CONFLICT DO NOTHING;
@@ -49,13 +50,13 @@ CREATE OR REPLACE FUNCTION leasehold.undo_was_found(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN compensation_run_id(p_run) IN (SELECT e.run_id FROM unaccounted_effects(p_run) e); END $$;
 
--- success_delay_ms returns for how long a run is parked instead of succeeding, or null. A task may have been cancelled
--- during its last call. If the record of that call let it succeed, the cancellation could not be repeated.
--- After the confirmation, only a run whose undo was found still waits, until it is cancelled or leaves the recovery.
+-- success_delay_ms returns for how long a run is parked instead of succeeding, or null. Suppose that a task was cancelled
+-- in the lost period, during its last call. Recording that call would let the run succeed before an operator could cancel
+-- it again. So runs wait until the lost inputs are confirmed. After that, only a run whose undo was found still waits,
+-- until it is cancelled or leaves the recovery.
 --
--- A run succeeds at once if another must catch up after it: its parent, or one that waits for its concurrency key.
--- So does a run that the wait could cost its deadline.
--- The confirmation wakes the run. The delay only covers a park that commits at the same moment.
+-- A run succeeds at once if its parent, or a run that needs its concurrency key, is waiting for it. So does a run whose
+-- deadline is near. The confirmation wakes a parked run. The delay matters only if the park commits at the same moment.
 CREATE OR REPLACE FUNCTION leasehold.success_delay_ms(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -80,7 +81,8 @@ BEGIN
     ORDER BY q.run_id FOR UPDATE), clock_timestamp());
 END $$;
 
--- is_idle reports whether a family only waits, exactly as it did in the backup. One that got a lost signal looks the same.
+-- is_idle reports whether a family is waiting, and has not changed since the backup. A family whose signal was lost also
+-- looks idle, which is why the operator must repeat signals first.
 CREATE OR REPLACE FUNCTION leasehold.is_idle(p_tasks text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -33,8 +33,8 @@ BEGIN
   PERFORM hold_possible_sends(lock_open_calls(v_tasks), clock_timestamp());
 END $$;
 
--- awaits_first_approval reports whether p has waited for an approval since before the loss, and no lookup has cast doubt
--- on that. The lost history can then have sent it only after an input that the operator is asked to repeat.
+-- awaits_first_approval reports whether p has waited for an approval since before the loss, and no lookup has a finding for
+-- it. The lost history can have sent p only after an approval, which the operator is asked to repeat.
 CREATE OR REPLACE FUNCTION leasehold.awaits_first_approval(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -98,7 +98,7 @@ DECLARE
   v_run uuid := (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_root);
 BEGIN
   RETURN CASE WHEN has_lost_effects(v_run) THEN 'unrecorded effect'
-              -- If the run has undos, the first of them has carried this finding.
+              -- If the run has undos, the question about the first undo has already shown this finding.
               WHEN may_have_succeeded(v_run) AND NOT EXISTS (SELECT FROM compensation_of(v_run)) THEN 'may have succeeded' END;
 END $$;
 

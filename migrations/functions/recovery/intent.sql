@@ -1,4 +1,7 @@
 -- Effects of the lost period that still count for once_within.
+--
+-- The column operation_intents.turn numbers the calls that were allowed under one intent. "A turn" below is such a row. The
+-- newest turn normally holds the intent, which means that it stops repeats.
 
 -- lost_turn_id returns the id of a lost effect's row in operation_intents. It differs from the effect's operation id, which
 -- a run may register again.
@@ -6,8 +9,8 @@ CREATE OR REPLACE FUNCTION leasehold.lost_turn_id(p_id text, p_intent text) RETU
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT regexp_replace(p_id, '/([0-9]+)$', ':lost-' || left(encode(sha256(convert_to(p_intent, 'UTF8')), 'hex'), 8) || '/\1') $$;
 
--- turn_is_recorded reports whether p is the turn of a lost effect that an operation of the same intent
--- has recorded, or that an operator has settled. That operation's turn then counts in its place.
+-- turn_is_recorded reports whether p stands for a lost effect that now has an operation with the same intent. That
+-- operation has recorded the effect, or an operator has settled it. Callers then skip p, and use the operation's own turn.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_recorded(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -19,9 +22,10 @@ BEGIN
                      e.recorded_as, (SELECT o.operation_id FROM find_operation(e.operation_id) o WHERE o.settled_at IS NOT NULL))) = p.intent);
 END $$;
 
--- lost_successor returns the turn of a lost task that had repeated p's effect on purpose, or null. p's operation was
--- registered after the audit, so p is the newer turn although its effect is the older one. If p held the intent, a client
--- that retried the deliberate repeat would get a third effect.
+-- lost_successor returns the turn that should hold the intent instead of p, or null. Suppose that task A made a call in the
+-- lost period, and task B, which is lost entirely, repeated it on purpose. The audit restores both turns. A then registers
+-- its call again as p, which gets the newest turn although its effect is the older one. If p held the intent, a client that
+-- retried B's deliberate repeat would cause a third effect. So this returns B's turn.
 CREATE OR REPLACE FUNCTION leasehold.lost_successor(p leasehold.operation_intents) RETURNS leasehold.operation_intents
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

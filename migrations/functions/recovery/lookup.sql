@@ -1,8 +1,8 @@
 -- After a loss, a write of a surviving family is looked up before it is sent, however late it comes and whoever has
 -- released it. Until then it has the hold 'lookup'. Reconcilers make the lookups.
 --
--- One lookup is enough, because the lost history makes no further call. A reconciler can report only on a call that has
--- this hold, so it cannot invent an effect as apply_effect could.
+-- One conclusive lookup is enough, because the old database sends nothing more. A reconciler can report only on a call that
+-- has this hold, so its login cannot record arbitrary effects, as an operator's can with apply_effect.
 
 -- has_lookup reports whether reconcilers look p up.
 CREATE OR REPLACE FUNCTION leasehold.has_lookup(p leasehold.tool_operations) RETURNS boolean
@@ -122,7 +122,7 @@ BEGIN
     PERFORM return_to_recovery(v_op) WHERE p_kind IN ('succeeded','in_progress');
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
     SELECT p_id, v_op.revision, nextval('operation_evidence_seq'), 'query', v_op.status, p_evidence, clock_timestamp() WHERE v_failures = v_max_failures;
-    -- The lookup is repeated even after it has become a question, so the end of an outage answers that.
+    -- Keep repeating the lookup after it has become a question. If the service comes back, no operator needs to answer.
     UPDATE operation_holds h SET failures = v_failures, due_at = clock_timestamp() + 2 ^ least(v_failures - 1, 5) * interval '1 second'
     WHERE h.operation_id = p_id AND h.reason = 'lookup';
     PERFORM hold_for_finding(p_id, CASE p_kind WHEN 'in_progress' THEN 'in progress' ELSE 'lookup failed' END)
@@ -134,7 +134,8 @@ BEGIN
   ELSIF v_sender IS NOT NULL AND looks_elsewhere(v_op.tool_name, v_sender) THEN
     v_finding := 'other settings';
   ELSE
-    -- Absence releases no call, because a lost retry had another id. It only ends a hold that an earlier lookup has caused.
+    -- Absence does not release a call, because a task retry in the lost period would have used another id. It only lifts a
+    -- hold that an earlier lookup has caused.
     UPDATE operation_holds h SET finding = NULL WHERE h.operation_id = p_id AND h.reason = 'failover' AND h.finding IS NOT NULL;
     PERFORM lift_needless_holds(ARRAY[p_id]) WHERE FOUND;
   END IF;

@@ -2,7 +2,7 @@
 --
 -- If the effect's family has survived, the effect is kept in lost_effects. Its operation is marked succeeded, at once or
 -- when the run registers the operation again. Until then the family's other writes are held. An effect of a tool with
--- once_within also takes a turn of its intent, even if its task is lost.
+-- once_within also stops repeats (intent.sql), even if its task is lost.
 
 -- id_names_request reports whether p's step id is derived from its whole request, as TOOL:DIGEST:COUNT. A Python call
 -- without an id of its own has such an id (internal/python/apphost/naming.go). An effect under that id is then the effect

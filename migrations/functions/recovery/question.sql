@@ -34,8 +34,8 @@ BEGIN
   RETURN resend_until(p);
 END $$;
 
--- call_question returns the question about a call, if it has one. Without answers, it is too early to ask.
--- has_result says that the answer 'happened' needs no result from the operator.
+-- call_question returns the question about a call, if it has one. answers is empty while a lookup or a lost request may
+-- still be running. has_result says that the answer 'happened' needs no result from the operator.
 CREATE OR REPLACE FUNCTION leasehold.call_question(p leasehold.tool_operations)
 RETURNS TABLE (finding text, answers text[], remote_id text, has_result boolean)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -44,8 +44,8 @@ DECLARE
   h       operation_holds := (SELECT x FROM operation_holds x WHERE x.operation_id = p.operation_id AND x.reason = 'failover');
   v_found lost_effects := found_effect(p);
   v_held  boolean := (h.starts_at <= now() OR p.hold = 'failover') IS TRUE;
-  -- A call that passes on its key needs no answer. But a service may not remember a refusal under the key, so the call is
-  -- shown while the gate stops it.
+  -- A call that its idempotency key protects needs no answer. But if the service had refused the call, it may not remember
+  -- that under the key. So the call is shown until the gate opens, and the operator can answer 'refused'.
   v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
   v_lag   text;
 BEGIN
@@ -81,8 +81,8 @@ BEGIN
   RETURN NEXT;
 END $$;
 
--- has_stopped_writing reports whether tasks have been free to catch up for a minute, and have had no open write in it.
--- One that polls would otherwise count as catching up for ever.
+-- has_stopped_writing reports whether the inputs were confirmed over a minute ago, and the tasks have had no open write in
+-- the last minute. Without this test, a task that only polls would count as catching up for ever.
 CREATE OR REPLACE FUNCTION leasehold.has_stopped_writing(p_tasks text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -144,7 +144,8 @@ BEGIN
          find_operation(h.operation_id) o, call_question(o) q,
          LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = root_task(o.run_id) OFFSET 0) t
     LIMIT p_limit;
-  -- Before the confirmation, only a found effect tells a waiting family from an idle one. It may be the undo of a cancellation.
+  -- Before the confirmation, ask only about families with an unrecorded effect. That effect may be the undo of a lost
+  -- cancellation, which the operator must repeat.
   RETURN QUERY
     SELECT 'task', t.task_id, question_version(q.finding), t.task_id, t.workflow, '', q.finding, q.answers, '', false
     FROM (SELECT family_root(f.task_id) FROM failover_tasks f WHERE inputs_are_confirmed()
@@ -238,7 +239,8 @@ BEGIN
     PERFORM show_hold(p.operation_id, v_at);
   ELSIF NOT lost_in_failover(p.run_id) OR (p.status = 'unknown' AND NOT awaits_resend(p))
      OR (NOT inputs_are_confirmed() AND gate_state() = 'open') THEN
-    -- Release only the call. Its family has left, has an open attempt from before the loss, or may still get a lost input.
+    -- Release only the call, because its family has left the recovery, has an open attempt from before the loss, or may
+    -- still get a lost input.
     PERFORM release_operation(p, v_by, v_at);
     PERFORM query_doubts(ARRAY[p.operation_id], '', 1, p_actor, p_reason) WHERE p.status = 'unknown';
   ELSIF inputs_are_confirmed() THEN

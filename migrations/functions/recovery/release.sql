@@ -54,9 +54,10 @@ BEGIN
       EXCEPT SELECT j.step_id FROM all_run_journal j WHERE j.run_id = f.run_id AND j.payload ? 'child') s);
 END $$;
 
--- may_have_succeeded reports whether a run that has failed since the loss may have had better luck in the lost history.
--- Its undos could then take back what its caller was given. Even a rejected call does not exclude that after a race,
--- because the lost history may not have made that call. A plan has only one path, so only a timeout changes its outcome.
+-- may_have_succeeded reports whether a run that has failed since the loss may have succeeded in the lost history. Its undos
+-- would then reverse a result that its caller already has. After a race, that is possible even if the run has failed by a
+-- rejected call, because the lost history may not have made that call. A plan has only one path, so only a timeout changes
+-- its outcome.
 CREATE OR REPLACE FUNCTION leasehold.may_have_succeeded(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -103,8 +104,8 @@ BEGIN
       WHEN undo_was_found(p.run_id) THEN 'undone'
       WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'found'
       WHEN p_tool NOT IN ('', p.tool_name) AND p_tool IS DISTINCT FROM tool_pattern(p.tool_name) THEN 'other_tool'
-      -- An operator may not have looked up a call that is safe to send twice, so it may have happened. Only plans and
-      -- compensations wait for that reason, because other workflows may make such calls forever.
+      -- An operator may release a call with an idempotency key without checking it, so the lost history may have got past
+      -- it. Only plans and compensations are left out for that reason, because other workflows may make such calls forever.
       WHEN v_task.workflow IN ('plan','compensation') AND NOT may_duplicate(p.capabilities) THEN 'keyed'
       WHEN v_task.workflow = 'agent' AND has_unseen_calls(p.run_id) THEN 'ordered' END
     WHEN p.attention IS NOT NULL THEN 'unknown'
@@ -221,8 +222,8 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET released = l.released OR p_tool = '', defers_success = l.defers_success AND p_tool <> '',
                             released_tools = array_remove(l.released_tools, p_tool) || p_tool;
-  -- Only the first release of a tool marks families as left out. A later one must not hold a family again that the
-  -- first has covered, just because it is running now.
+  -- Only the first release of a tool marks families as left out. Otherwise a second release would hold an already released
+  -- family again, just because it is running.
   INSERT INTO failover_tasks AS t (task_id, incarnation, left_out)
   SELECT r.root, max(f.incarnation), ARRAY[p_tool] FROM failover_tasks f, family_root(f.task_id) AS r(root)
   WHERE NOT v_again AND r.root IN (SELECT unnest(p_lagging)) GROUP BY r.root

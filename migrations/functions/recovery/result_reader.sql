@@ -1,4 +1,5 @@
--- What will read an operation's result. An operator who marks it succeeded must give that much.
+-- The steps and undos that will read an operation's result. An operator who marks the operation succeeded must supply the
+-- fields that they read.
 
 -- result_readers returns a row for the operation, and for each repeat that waits to reuse its result. p_id need not
 -- be registered yet. plan is the input of a plan. undo is the request of a compensation that may still run.

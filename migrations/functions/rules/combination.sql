@@ -13,8 +13,8 @@ BEGIN
     WHERE r.subject IN (p_tool, tool_pattern(p_tool)) ORDER BY r.process_id, r.subject = p_tool DESC;
 END $$;
 
--- combined_rules returns the strictest combination of a tool's reports. Keys cannot be combined, so the one
--- of p_stored stands for as long as any report has it.
+-- combined_rules returns the strictest combination of a tool's reports. Two values of intent_key or resource_key have no
+-- strictest one, so the value in p_stored stays for as long as any report has it.
 CREATE OR REPLACE FUNCTION leasehold.combined_rules(p_tool text, p_stored jsonb) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -87,7 +87,8 @@ BEGIN
   WHERE p.process_id = n.process_id AND p.differing IS DISTINCT FROM n.subjects;
 END $$;
 
--- combine_tool stores the rules of one tool, and audits a change. p_basis is null if the tool has no report.
+-- combine_tool stores the rules of one tool, and audits a change. p_basis is a digest of the tool's reports, by which
+-- combine_reports skips unchanged tools. It is null if the tool has no report.
 CREATE OR REPLACE FUNCTION leasehold.combine_tool(p_tool text, p_basis text, p_actor text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -134,8 +135,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.rules_in_force TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
--- reported_retention returns each distinct retention that reconcilers have reported, as the arguments of a pass.
--- It binds only reconcilers, released ones too. An operator's command has its own rules.
+-- reported_retention returns each distinct set of retention rules that reconcilers have reported, in the form that
+-- archive_runs and purge_runs take. It returns nothing unless p_actor is a reconciler, because an operator's command
+-- applies its own rules.
 CREATE OR REPLACE FUNCTION leasehold.reported_retention(p_actor text)
 RETURNS TABLE (tenants text[], workflows text[], queues text[], archive_ms bigint[], purge_ms bigint[], export boolean[], forget_ms bigint)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$

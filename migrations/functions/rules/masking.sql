@@ -7,7 +7,7 @@ BEGIN
   RETURN (SELECT o.run_id FROM all_operations o WHERE o.run_id BETWEEN lineage_of(p_run) AND lineage_of(p_run, 'f') AND o.capabilities ? 'hidden' LIMIT 1);
 END $$;
 
--- lineage_is_plain reports whether no run of p_run's lineage has hidden fields, has had any, or has a stopped repeat.
+-- lineage_is_plain reports whether p_run's lineage is free of hidden fields, purged hidden fields and stopped repeats.
 CREATE OR REPLACE FUNCTION leasehold.lineage_is_plain(p_tenant text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

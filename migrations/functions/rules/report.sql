@@ -151,7 +151,8 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.awaits_dismissal(p leasehold.rule_reports) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT keeps_intents(p) AND fleet_edition() >= 2 $$;
 
--- keep_fleet_edition stores the edition with every report, so that it outlasts the processes that have reached it.
+-- keep_fleet_edition copies the fleet's edition to every process's row, so that the edition stays after the processes that
+-- raised it have stopped.
 CREATE OR REPLACE FUNCTION leasehold.keep_fleet_edition() RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   UPDATE process_reports p SET fleet_edition = (SELECT fleet_edition()) WHERE p.fleet_edition IS DISTINCT FROM (SELECT fleet_edition())

@@ -47,7 +47,8 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.reported_values TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
 -- hold_misfit holds a new operation whose request fits no schema. The schemas may have changed since the worker read them,
--- so the request is marked as unchecked. An encrypted request is not: a second check could miss its invalid value.
+-- so a reconciler checks the request again (unchecked_misfits). An encrypted request is marked as checked, because the
+-- reconciler could not see its invalid value.
 CREATE OR REPLACE FUNCTION leasehold.hold_misfit(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -2,8 +2,9 @@
 -- The first claim journals digests of it. p_sender has the members of rules.Sender, and is null for a
 -- process that reports nothing. Such a process, and what it has sent, is not checked.
 
--- compare_senders notes, for operations that a reconciler has locked, how far it can rely on their attempts.
--- If none was executed, the reconciler's contract replaces the first.
+-- compare_senders records in operation_senders whether a reconciler's settings differ from those that sent its locked
+-- operations. If they differ, the reconciler must not resend, or take absence as proof. If no attempt was executed, the
+-- reconciler's contract replaces the first sender's.
 CREATE OR REPLACE FUNCTION leasehold.compare_senders(p_ids text[], p_senders jsonb) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
