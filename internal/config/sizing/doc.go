@@ -7,5 +7,5 @@
 // requirements conflict, the error gives the shortest feasible takeover time.
 //
 // The package measures nothing. Compare the computed load with the results of `make bench` on
-// similar hardware (docs/internals/capacity.md).
+// similar hardware (docs/operations/scaling.md).
 package sizing

@@ -78,7 +78,7 @@ func (t *trial) loseHistory(late bool) {
 	}
 }
 
-// followRunbook decides calls one by one and ends with a release, as docs/internals/recovery.md allows.
+// followRunbook decides calls one by one and ends with a release, as docs/operations/restore.md allows.
 func (t *trial) followRunbook() {
 	t.recovering = true
 	if t.appliesAudit {
