@@ -41,7 +41,7 @@ func TestClaimIsRecoveredAfterLostReplyAndOutage(t *testing.T) {
 	b := setup(t)
 	ids := b.Plan("mail", unkeyed(), slices.Repeat([]string{`{}`}, 20)...)
 	st := &lostClaim{Store: b.Dispatcher, outage: make(chan struct{})}
-	ledgertest.Run(t, b.dispatcher(t, fast(), st, b.remote.Tool(t, "mail", unkeyed(), 16, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), st, b.tool(t, "mail", unkeyed(), 16, nil)))
 	b.Until("the claim", func() bool { return st.calls.Load() > 0 })
 	restore := b.CutOff()
 	close(st.outage)
@@ -60,7 +60,7 @@ func TestClaimingResumesWhenTheBacklogHasRoom(t *testing.T) {
 	b, cfg := setup(t), fast()
 	cfg.Poll, cfg.BacklogBytes = time.Hour, 1
 	ids := b.Plan("pay", keyed(), `{"n":1}`, `{"n":2}`, `{"n":3}`, `{"n":4}`, `{"n":5}`, `{"n":6}`)
-	ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.remote.Tool(t, "pay", keyed(), 1, nil)))
+	ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.tool(t, "pay", keyed(), 1, nil)))
 	for _, id := range ids {
 		b.Until("every result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
 	}

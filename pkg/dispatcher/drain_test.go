@@ -1,25 +1,26 @@
 package dispatcher_test
 
 import (
-	"net/http"
 	"testing"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestDrainFinishesCallsAndStopsClaiming(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})
-	b.remote.After(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
-		arrived <- struct{}{}
-		<-leave
-		return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Committed = func(*lab.Arrival) {
+			arrived <- struct{}{}
+			<-leave
+		}
 	})
 	ids := b.Plan("pay", keyed(), `{"amount":1}`, `{"amount":2}`)
-	stop := ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 1, nil)))
+	stop := ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 1, nil)))
 	<-arrived
 	time.AfterFunc(300*time.Millisecond, func() { close(leave) }) // during the drain
 	if err := stop(); err != nil {
@@ -38,19 +39,20 @@ func TestDrainCancelsSlowCallAndMarksItUnknown(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, cancelled := make(chan struct{}), make(chan time.Time, 1)
-	b.remote.After(func(_ http.ResponseWriter, r *http.Request, _ protocol.OperationID) bool {
-		close(arrived)
-		select {
-		case <-r.Context().Done():
-		case <-time.After(30 * time.Second):
+	b.remote.Change(func(f *lab.Tool) {
+		f.Committed = func(a *lab.Arrival) {
+			close(arrived)
+			select {
+			case <-a.Gone:
+			case <-time.After(30 * time.Second):
+			}
+			cancelled <- time.Now()
 		}
-		cancelled <- time.Now()
-		return true
 	})
 	cfg := fast()
 	cfg.DrainTimeout = 200 * time.Millisecond
 	id := b.Plan("pay", unkeyed(), `{"amount":1}`)[0]
-	stop := ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.remote.Tool(t, "pay", unkeyed(), 1, nil)))
+	stop := ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.tool(t, "pay", unkeyed(), 1, nil)))
 	<-arrived
 	began := time.Now()
 	if err := stop(); err != nil {
@@ -74,15 +76,16 @@ func TestDrainStoresResultsAsEvidenceIfGateIsClosed(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})
-	b.remote.After(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
-		close(arrived)
-		<-leave
-		return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Committed = func(*lab.Arrival) {
+			close(arrived)
+			<-leave
+		}
 	})
 	cfg := fast()
 	cfg.FlushTimeout = 300 * time.Millisecond
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	stop := ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.remote.Tool(t, "pay", keyed(), 1, nil)))
+	stop := ledgertest.Run(t, b.dispatcher(t, cfg, nil, b.tool(t, "pay", keyed(), 1, nil)))
 	<-arrived
 	b.Exec(`UPDATE leasehold.database_gate SET state = 'closed', reason = 'a drill'`)
 	close(leave)

@@ -12,7 +12,7 @@ func TestResultsShareTransactionWithNextClaim(t *testing.T) {
 	b, c := setup(t), keyed()
 	c.ResourceKey = "/account"
 	ids := b.Plan("pay", c, slices.Repeat([]string{`{"account":"a"}`}, 30)...)
-	ledgertest.Run(t, b.dispatcher(t, neverPolls(), b.Dispatcher, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, neverPolls(), b.Dispatcher, b.tool(t, "pay", keyed(), 4, nil)))
 	b.allSucceed(ids)
 	shared := b.Text(`SELECT count(*)::text FROM leasehold.operation_journal r
 		JOIN leasehold.operation_journal c ON c.xmin = r.xmin AND c.kind = 'claim' WHERE r.kind = 'result'`)

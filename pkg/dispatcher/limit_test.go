@@ -5,7 +5,6 @@ package dispatcher_test
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -15,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestCallsOnOneResourceRunBackToBack(t *testing.T) {
@@ -22,7 +22,7 @@ func TestCallsOnOneResourceRunBackToBack(t *testing.T) {
 	b, c := setup(t), keyed()
 	c.ResourceKey = "/account"
 	ids := b.Plan("pay", c, slices.Repeat([]string{`{"account":"a"}`}, 10)...)
-	ledgertest.Run(t, b.dispatcher(t, neverPolls(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, neverPolls(), nil, b.tool(t, "pay", keyed(), 4, nil)))
 	b.allSucceed(ids)
 }
 
@@ -33,7 +33,7 @@ func TestResultStoredWithoutAClaimTriggersTheNextCallOnItsResource(t *testing.T)
 	c.ResourceKey = "/account"
 	ids := b.Plan("pay", c, slices.Repeat([]string{`{"account":"a"}`}, 10)...)
 	wrapped := struct{ *store.Store }{b.Dispatcher}
-	ledgertest.Run(t, b.dispatcher(t, neverPolls(), wrapped, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, neverPolls(), wrapped, b.tool(t, "pay", keyed(), 4, nil)))
 	b.allSucceed(ids)
 }
 
@@ -60,7 +60,7 @@ func (s *countedClaims) Listen(ctx context.Context, channel string, f func(store
 func TestNotificationClaimsOnlyForItsTool(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	st, list := &countedClaims{Store: b.Dispatcher}, slices.Repeat([]tools.Tool{b.remote.Tool(t, "pay", keyed(), 4, nil)}, 1000)
+	st, list := &countedClaims{Store: b.Dispatcher}, slices.Repeat([]tools.Tool{b.tool(t, "pay", keyed(), 4, nil)}, 1000)
 	for i := range list {
 		list[i].Name = fmt.Sprint("tool", i)
 	}
@@ -75,7 +75,7 @@ func TestNotificationClaimsOnlyForItsTool(t *testing.T) {
 func TestFleetSlotsHoldAcrossDispatchersAndAreReported(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	tool := b.remote.Tool(t, "pay", keyed(), 10, nil)
+	tool := b.tool(t, "pay", keyed(), 10, nil)
 	tool.Fleet.Slots = 2
 	// Two claims of another dispatcher use up the fleet's slots.
 	ids := b.Plan("pay", keyed(), slices.Repeat([]string{`{}`}, 12)...)
@@ -86,7 +86,7 @@ func TestFleetSlotsHoldAcrossDispatchersAndAreReported(t *testing.T) {
 		t.Fatal(err)
 	}
 	var calls atomic.Int32
-	b.remote.Before(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool { return calls.Add(1) > 0 })
+	b.remote.Change(func(f *lab.Tool) { f.Arrived = func(*lab.Arrival) { calls.Add(1) } })
 	for range 3 {
 		ledgertest.Run(t, b.dispatcher(t, fast(), b.small(), tool))
 	}
@@ -111,7 +111,7 @@ func TestFleetSlotsHoldAcrossDispatchersAndAreReported(t *testing.T) {
 func TestClaimingResumesWhenFleetRateAllows(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	tool := b.remote.Tool(t, "pay", keyed(), 10, nil)
+	tool := b.tool(t, "pay", keyed(), 10, nil)
 	tool.Fleet.Rate = tools.Rate{PerSecond: 50, Burst: 1}
 	ids := b.Plan("pay", keyed(), slices.Repeat([]string{`{}`}, 8)...)
 	ledgertest.Run(t, b.dispatcher(t, neverPolls(), nil, tool))

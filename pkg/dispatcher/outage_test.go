@@ -4,7 +4,6 @@ package dispatcher_test
 
 import (
 	"context"
-	"net/http"
 	"testing"
 	"time"
 
@@ -12,19 +11,21 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestResultIsStoredAfterDatabaseOutage(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	arrived, leave := make(chan struct{}), make(chan struct{})
-	b.remote.After(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
-		close(arrived)
-		<-leave
-		return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Committed = func(*lab.Arrival) {
+			close(arrived)
+			<-leave
+		}
 	})
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil)))
 	<-arrived
 	restore := b.CutOff()
 	close(leave)
@@ -40,9 +41,9 @@ func TestResultOfLostClaimIsStoredAsTrustedEvidence(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	leave := make(chan struct{})
-	b.remote.After(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool { <-leave; return true })
+	b.remote.Change(func(f *lab.Tool) { f.Committed = func(a *lab.Arrival) { a.Wait(leave) } })
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil)))
 	// Wait for the request, not just the claim. If the claim expires before its body is read,
 	// nothing is sent.
 	b.Until("the request", func() bool { return b.remote.Arrivals(id) == 1 })
@@ -72,7 +73,7 @@ func TestOperationIsNotSentTooCloseToClaimExpiry(t *testing.T) {
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	// A request takes up to 2 s, so a pause of 100 ms already leaves too little time. The wide margin is for
 	// storing the result.
-	ledgertest.Run(t, b.dispatcher(t, cfg, slowClaims{b.Dispatcher, 200 * time.Millisecond}, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, cfg, slowClaims{b.Dispatcher, 200 * time.Millisecond}, b.tool(t, "pay", keyed(), 4, nil)))
 	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	if s := b.Text(`SELECT basis FROM leasehold.operation_journal WHERE kind = 'result'`); s != "not_sent" || b.remote.Arrivals(id) != 0 {
 		t.Errorf("basis %q, %d arrivals", s, b.remote.Arrivals(id))
@@ -92,7 +93,7 @@ func TestAdapterPanicMakesOperationUnknown(t *testing.T) {
 	bug := tools.Tool{Name: "bug", Kind: "test", Adapter: panicking{}, Capabilities: unkeyed(), Slots: 1}
 	broken := b.Plan("bug", unkeyed(), `{}`)[0]
 	fine := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, bug, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, bug, b.tool(t, "pay", keyed(), 4, nil)))
 	b.Until("the status unknown", func() bool { return b.Status(broken) == protocol.OperationUnknown })
 	b.Until("the other tool's result", func() bool { return b.Status(fine) == protocol.OperationSucceeded })
 }
@@ -105,13 +106,13 @@ func TestCallsHoldNoConnectionOrTransaction(t *testing.T) {
 	b := setup(t)
 	const calls = 20
 	leave := make(chan struct{})
-	b.remote.Before(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool { <-leave; return true })
+	b.remote.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Wait(leave) } })
 	bodies := make([]string, calls)
 	for i := range bodies {
 		bodies[i] = `{"amount":1}`
 	}
 	ids := b.Plan("pay", keyed(), bodies...)
-	ledgertest.Run(t, b.dispatcher(t, fast(), b.small(), b.remote.Tool(t, "pay", keyed(), calls, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), b.small(), b.tool(t, "pay", keyed(), calls, nil)))
 	b.Until("all calls at once", func() bool { return b.remote.Peak() == calls })
 	for range 10 {
 		open := b.Text(`SELECT count(*)::text FROM pg_stat_activity WHERE datname = current_database()

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestOperationsStayPreparedWhileToolIsUnreachable(t *testing.T) {
@@ -77,18 +78,19 @@ func throttled(t *testing.T, headers func(h http.Header)) {
 	b := setup(t)
 	var refused atomic.Bool
 	var at, back atomic.Int64
-	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		if refused.CompareAndSwap(false, true) {
-			at.Store(time.Now().UnixNano())
-			headers(w.Header())
-			w.WriteHeader(http.StatusTooManyRequests)
-			return false
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			if refused.CompareAndSwap(false, true) {
+				at.Store(time.Now().UnixNano())
+				headers(a.Header())
+				a.Respond(http.StatusTooManyRequests, "")
+				return
+			}
+			back.CompareAndSwap(0, time.Now().UnixNano())
 		}
-		back.CompareAndSwap(0, time.Now().UnixNano())
-		return true
 	})
 	ids := b.Plan("pay", keyed(), `{"amount":1}`, `{"amount":2}`, `{"amount":3}`)
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 1, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 1, nil)))
 	b.Until("the rest of the queue", func() bool {
 		done := 0
 		for _, id := range ids {
@@ -115,18 +117,19 @@ func TestOperatorPauseFinishesCurrentCallAndStartsNoOther(t *testing.T) {
 	b := setup(t)
 	there, leave := make(chan struct{}), make(chan struct{})
 	first := b.Plan("pay", keyed(), `{"amount":1}`)[0]
-	b.remote.Before(func(_ http.ResponseWriter, r *http.Request, id protocol.OperationID) bool {
-		if id == first {
-			close(there)
-			select {
-			case <-leave:
-			case <-r.Context().Done():
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			if a.Op == first {
+				close(there)
+				select {
+				case <-leave:
+				case <-a.Gone:
+				}
 			}
 		}
-		return true
 	})
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil,
-		b.remote.Tool(t, "pay", keyed(), 4, patient), b.remote.Tool(t, "ship", keyed(), 4, patient)))
+		b.tool(t, "pay", keyed(), 4, patient), b.tool(t, "ship", keyed(), 4, patient)))
 	select {
 	case <-there:
 	case <-time.After(time.Minute):
@@ -161,13 +164,14 @@ func TestForbiddenRequestsDoNotPauseTool(t *testing.T) {
 	b := setup(t)
 	b.Plan("mail", unkeyed(), slices.Repeat([]string{`{"to":"blocked"}`}, 8)...)
 	allowed := b.Plan("mail", unkeyed(), `{"to":"ann"}`)[0]
-	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
-		if id != allowed {
-			w.WriteHeader(http.StatusForbidden)
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			if a.Op != allowed {
+				a.Respond(http.StatusForbidden, "")
+			}
 		}
-		return id == allowed
 	})
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 1, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "mail", unkeyed(), 1, nil)))
 	b.Until("the allowed request", func() bool { return b.Status(allowed) == protocol.OperationSucceeded })
 	if n := b.Text(`SELECT count(*)::text FROM leasehold.tool_state`); n != "0" {
 		t.Error("the tool was paused")

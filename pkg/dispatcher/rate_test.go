@@ -1,7 +1,6 @@
 package dispatcher_test
 
 import (
-	"net/http"
 	"strconv"
 	"sync"
 	"testing"
@@ -10,6 +9,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // An operation that waited for the rate limit after its claim could outlast the claim. A prepared
@@ -20,24 +20,25 @@ func TestRateLimitedOperationsStayPrepared(t *testing.T) {
 	var mu sync.Mutex
 	var arrived []time.Time
 	most := 0 // the peak of claimed operations that had not arrived
-	b.remote.Before(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
-		now := time.Now()
-		claimed, err := strconv.Atoi(b.Text(`SELECT count(*)::text FROM leasehold.tool_operations WHERE status <> 'prepared'`))
-		if err != nil {
-			t.Error(err)
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(*lab.Arrival) {
+			now := time.Now()
+			claimed, err := strconv.Atoi(b.Text(`SELECT count(*)::text FROM leasehold.tool_operations WHERE status <> 'prepared'`))
+			if err != nil {
+				t.Error(err)
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			arrived = append(arrived, now)
+			most = max(most, claimed-len(arrived))
 		}
-		mu.Lock()
-		defer mu.Unlock()
-		arrived = append(arrived, now)
-		most = max(most, claimed-len(arrived))
-		return true
 	})
 	bodies := make([]string, 10)
 	for i := range bodies {
 		bodies[i] = `{"amount":1}`
 	}
 	ids := b.Plan("pay", unkeyed(), bodies...)
-	tool := b.remote.Tool(t, "pay", unkeyed(), 20, patient)
+	tool := b.tool(t, "pay", unkeyed(), 20, patient)
 	tool.Rate = tools.Rate{PerSecond: 4, Burst: 2}
 	began := time.Now()
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))

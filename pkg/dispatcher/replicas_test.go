@@ -15,7 +15,7 @@ func TestIdleDispatchersLeaveANotificationToOne(t *testing.T) {
 	const dispatchers, calls = 6, 10
 	for range dispatchers {
 		st := &countedClaims{Store: b.small()}
-		ledgertest.Run(t, b.dispatcher(t, neverPolls(), st, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+		ledgertest.Run(t, b.dispatcher(t, neverPolls(), st, b.tool(t, "pay", keyed(), 4, nil)))
 		b.Until("the listener", st.listening.Load)
 	}
 	pace := time.Tick(50 * time.Millisecond) // faster notifications would share their claims anyway

@@ -8,6 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // In aws-controllers-k8s/community#2062, a resource was created before the intent was recorded, and
@@ -16,14 +17,15 @@ func TestOperationIsDispatchingBeforeRequestArrives(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	seen := make(chan string, 1)
-	b.remote.Before(func(_ http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
-		seen <- string(b.Status(id)) + " " + b.Column(id, "attempts")
-		return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			seen <- string(b.Status(a.Op)) + " " + b.Column(a.Op, "attempts")
+		}
 	})
 	// The call must outlast the handler's queries, also on a busy machine.
 	patient := keyed()
 	patient.MaxRequestMS = 20_000
-	tool := b.remote.Tool(t, "pay", patient, 4, func(c *httptool.Config) { c.Timeout = patient.MaxRequest() })
+	tool := b.tool(t, "pay", patient, 4, func(c *httptool.Config) { c.Timeout = patient.MaxRequest() })
 	id := b.Plan("pay", patient, `{"amount":1}`)[0]
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))
 	b.Until("the result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
@@ -41,19 +43,12 @@ func TestOperationIsDispatchingBeforeRequestArrives(t *testing.T) {
 func TestLostResponseMakesOperationUnknownWithoutResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.remote.After(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		// The effect has happened. Drop its response.
-		conn, _, err := http.NewResponseController(w).Hijack()
-		if err == nil {
-			_ = conn.Close()
-		}
-		return false
-	})
+	b.remote.Change(func(f *lab.Tool) { f.Committed = (*lab.Arrival).Drop }) // the effect happens, and its response is lost
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	next := b.Plan("other", keyed(), `{"amount":1}`)[0]
-	other := ledgertest.NewRemote(t)
+	other := lab.NewTool(t)
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil,
-		b.remote.Tool(t, "pay", keyed(), 4, nil), other.Tool(t, "other", keyed(), 4, nil)))
+		b.tool(t, "pay", keyed(), 4, nil), ledgertest.Tool(t, other.URL, "other", keyed(), 4, nil)))
 	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	b.Until("the other tool's result", func() bool { return b.Status(next) == protocol.OperationSucceeded })
 	evidence := b.Text(`SELECT basis || ' ' || trusted || ' ' || (evidence ? 'detail') FROM leasehold.operation_journal
@@ -72,19 +67,17 @@ func TestLostResponseMakesOperationUnknownWithoutResend(t *testing.T) {
 func TestRejectionIsFinalAndKeyConflictNeedsReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
-		parts, _ := protocol.ParseOperationID(id)
-		status := http.StatusBadRequest
-		if parts.StepID == "step-1" {
-			status = http.StatusConflict
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			status := http.StatusBadRequest
+			if a.Step == "step-1" {
+				status = http.StatusConflict
+			}
+			a.Respond(status, `{"error":"no"}`)
 		}
-		w.Header().Set("Content-Type", "application/json")
-		w.WriteHeader(status)
-		_, _ = w.Write([]byte(`{"error":"no"}`))
-		return false
 	})
 	ids := b.Plan("pay", keyed(), `{"amount":1}`, `{"amount":2}`)
-	tool := b.remote.Tool(t, "pay", keyed(), 4, func(c *httptool.Config) {
+	tool := b.tool(t, "pay", keyed(), 4, func(c *httptool.Config) {
 		c.Answers = []httptool.Rule{{Status: []int{http.StatusConflict}, Means: string(tools.KeyConflict)}}
 	})
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))
@@ -101,21 +94,19 @@ func TestResultWithNULIsStoredWithItsBatch(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	const awkward = `{"id":"r","text":"a\u0000b","half":"\ud800","literal":"\\u0000","k\u0000":1}`
-	b.remote.After(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
-		parts, _ := protocol.ParseOperationID(id)
-		if parts.StepID != "step-4" {
-			return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Committed = func(a *lab.Arrival) {
+			if a.Step == "step-4" {
+				a.Respond(http.StatusOK, awkward)
+			}
 		}
-		w.Header().Set("Content-Type", "application/json")
-		_, _ = w.Write([]byte(awkward))
-		return false
 	})
 	bodies := make([]string, 10)
 	for i := range bodies {
 		bodies[i] = `{"amount":1}`
 	}
 	ids := b.Plan("pay", keyed(), bodies...)
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 10, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 10, nil)))
 	for _, id := range ids {
 		b.Until("every result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
 		if b.remote.Arrivals(id) != 1 {
@@ -139,7 +130,7 @@ func TestAlteredRequestIsNotSent(t *testing.T) {
 	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	b.Exec(`DO $$ BEGIN SET LOCAL session_replication_role = replica;
 		UPDATE leasehold.tool_operations SET request_body = '{"amount":100}'; END $$`)
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil)))
 	b.Until("the status unknown", func() bool { return b.Status(id) == protocol.OperationUnknown })
 	if attention := b.Column(id, "attention"); attention == "null" || b.remote.Arrivals(id) != 0 {
 		t.Errorf("attention %q, %d arrivals", attention, b.remote.Arrivals(id))
@@ -152,7 +143,7 @@ func TestOperationsOfUnconfiguredToolsAreNotClaimed(t *testing.T) {
 	b := setup(t)
 	known := b.Plan("pay", keyed(), `{"amount":1}`)[0]
 	foreign := b.Plan("mail", keyed(), `{"to":"a"}`)[0]
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil)))
 	b.Until("the known tool's result", func() bool { return b.Status(known) == protocol.OperationSucceeded })
 	if status, revision := b.Status(foreign), b.Column(foreign, "revision"); status != protocol.OperationPrepared || revision != "0" {
 		t.Errorf("the foreign operation is %s at revision %s", status, revision)

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
@@ -41,7 +42,7 @@ func patient(cfg *httptool.Config) {
 type bundle struct {
 	*ledgertest.Scene
 
-	remote *ledgertest.Remote
+	remote *lab.Tool
 	events *events
 }
 
@@ -58,9 +59,15 @@ func setup(t *testing.T) bundle {
 	t.Helper()
 	return bundle{
 		Scene:  ledgertest.New(t),
-		remote: ledgertest.NewRemote(t),
+		remote: lab.NewTool(t),
 		events: &events{outcomes: make(map[string]int)},
 	}
+}
+
+// tool returns an HTTP tool for b.remote. change, if not nil, adjusts its configuration.
+func (b bundle) tool(t *testing.T, name string, c tools.Capabilities, slots int, change func(*httptool.Config)) tools.Tool {
+	t.Helper()
+	return ledgertest.Tool(t, b.remote.URL, name, c, slots, change)
 }
 
 func fast() dispatcher.Config {

@@ -38,6 +38,6 @@ func TestMinimalStoreSendsOperations(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
 	c.ResourceKey = "/account" // each result frees the resource, so a claim is due with it
-	ledgertest.Run(t, b.dispatcher(t, fast(), minimalStore{b.Dispatcher}, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.dispatcher(t, fast(), minimalStore{b.Dispatcher}, b.tool(t, "pay", keyed(), 4, nil)))
 	b.allSucceed(b.Plan("pay", c, slices.Repeat([]string{`{"account":"a"}`}, 10)...))
 }

@@ -38,7 +38,7 @@ func TestOperationsStayPreparedWhileTokenEndpointIsDown(t *testing.T) {
 		bodies[i] = `{"amount":1}`
 	}
 	ids := b.Plan("pay", unkeyed(), bodies...)
-	tool := b.remote.Tool(t, "pay", unkeyed(), 2, func(c *httptool.Config) {
+	tool := b.tool(t, "pay", unkeyed(), 2, func(c *httptool.Config) {
 		c.Auth.OAuth2 = &httptool.OAuth2{TokenURL: login.URL, ClientID: "us", ClientSecretFile: secret}
 	})
 	ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))

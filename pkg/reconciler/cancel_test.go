@@ -62,7 +62,7 @@ func TestCancelledRunCancelsOperationAtTool(t *testing.T) {
 			capabilities, change := cancellable(tc.capabilities, server.URL+"/cancel")
 			id := b.unknownOperation(t, "pay", capabilities, tools.Unknown, false)
 			b.Cancel(id)
-			ledgertest.Run(t, b.reconciler(t, withShortClaims(), nil, b.remote.Tool(t, "pay", capabilities, 4, change)))
+			ledgertest.Run(t, b.reconciler(t, withShortClaims(), nil, b.tool(t, "pay", capabilities, 4, change)))
 			b.awaitStatus(id, tc.want)
 			if b.remote.Arrivals(id) != 0 {
 				t.Errorf("sent %d times", b.remote.Arrivals(id))
@@ -85,7 +85,7 @@ func TestOperationOfLiveRunIsNotCancelled(t *testing.T) {
 	t.Cleanup(server.Close)
 	capabilities, change := cancellable(unkeyed(), server.URL)
 	id := b.unknownOperation(t, "pay", capabilities, tools.Unknown, false)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", capabilities, 4, change)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", capabilities, 4, change)))
 	b.awaitReview(id)
 	if cancels.Load() != 0 || b.Status(id) != protocol.OperationUnknown {
 		t.Errorf("asked %d times, %s", cancels.Load(), b.Status(id))

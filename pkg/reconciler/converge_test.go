@@ -12,13 +12,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestQueryResolvesLostResponseWithoutResend(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", queried(), 4, nil)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by, remote := b.Column(id, "resolved_by"), b.Column(id, "remote_id"); by != "query" || remote != "r-"+string(id) {
 		t.Errorf("resolved by %q with remote id %q", by, remote)
@@ -38,11 +39,16 @@ func TestResendWithSameKeyWaitsForEarlierAttempt(t *testing.T) {
 		t.Fatal(err)
 	}
 	var at atomic.Int64
-	b.remote.Before(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
-		at.Store(time.Now().UnixNano())
-		return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Dedup = true
+		f.Arrived = func(a *lab.Arrival) {
+			at.Store(time.Now().UnixNano())
+			if a.Key == "" {
+				t.Error("the resend has no idempotency key")
+			}
+		}
 	})
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	if b.Column(id, "resolved_by") != "retry" || b.Column(id, "attempts") != "2" {
 		t.Errorf("resolved by %q after %s attempts", b.Column(id, "resolved_by"), b.Column(id, "attempts"))
@@ -62,7 +68,7 @@ func TestUnkeyedToolIsResentOnlyIfProvenUnsent(t *testing.T) {
 	b := setup(t)
 	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, false)
 	proven := b.unknownOperation(t, "mail", unkeyed(), tools.NotSent, false)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "mail", unkeyed(), 4, nil)))
 	// The operation that is proven unsent is sent once.
 	b.awaitStatus(proven, protocol.OperationSucceeded)
 	b.awaitReview(id)
@@ -86,16 +92,17 @@ func TestUnexecutedOperationIsResentUntilToolRecovers(t *testing.T) {
 			b := setup(t)
 			id := b.unknownOperation(t, "mail", c, tools.NotSent, false)
 			var refusals atomic.Int32
-			b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-				if refusals.Add(1) > 2 {
-					return true
+			b.remote.Change(func(f *lab.Tool) {
+				f.Arrived = func(a *lab.Arrival) {
+					if refusals.Add(1) > 2 {
+						return
+					}
+					a.Respond(http.StatusTooManyRequests, "")
 				}
-				w.WriteHeader(http.StatusTooManyRequests)
-				return false
 			})
 			cfg := fast()
 			cfg.ClaimTTL = time.Minute // the resend must not wait for a throttled attempt's grant to expire
-			ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", c, 4, nil)))
+			ledgertest.Run(t, b.reconciler(t, cfg, nil, b.tool(t, "mail", c, 4, nil)))
 			b.awaitStatus(id, protocol.OperationSucceeded)
 			if b.remote.Effects(id) != 1 || b.Column(id, "attempts") != "4" || b.remote.Queries(id) != 0 {
 				t.Errorf("%d effects after %s attempts and %d queries", b.remote.Effects(id), b.Column(id, "attempts"), b.remote.Queries(id))
@@ -125,14 +132,16 @@ func TestAbsenceIsProofOnlyAfterSettleWindow(t *testing.T) {
 			began := time.Now() // the window starts later, at the send
 			id := b.unknownOperation(t, "pay", settling, tools.Unknown, tc.visible)
 			var asked atomic.Int32
-			b.remote.Query(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-				if tc.visible && asked.Add(1) > 1 {
+			b.remote.Change(func(f *lab.Tool) {
+				f.Lookup = func(w http.ResponseWriter, _ protocol.OperationID) bool {
+					if tc.visible && asked.Add(1) > 1 {
+						return false
+					}
+					w.WriteHeader(http.StatusNotFound)
 					return true
 				}
-				w.WriteHeader(http.StatusNotFound)
-				return false
 			})
-			ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", settling, 4, nil)))
+			ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", settling, 4, nil)))
 			b.awaitStatus(id, tc.want)
 			took := time.Since(began)
 			// The delay between early queries reaches its cap within 15 of them.
@@ -154,7 +163,7 @@ func TestInconclusiveAbsenceIsQueriedWithBackoff(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, false)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", queried(), 4, nil)))
 	b.awaitRounds(id, "7")
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s, %d arrivals", b.Status(id), b.remote.Arrivals(id))
@@ -163,7 +172,7 @@ func TestInconclusiveAbsenceIsQueriedWithBackoff(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	asked := b.remote.Asked()[early:]
+	asked := b.remote.QueryTimes()[early:]
 	// From the fifth round on, the backoff is at its cap of 400 ms. Jitter at most halves it.
 	for i := 5; i < len(asked); i++ {
 		if gap := asked[i].Sub(asked[i-1]); gap < 200*time.Millisecond {
@@ -177,14 +186,16 @@ func TestOperationInProgressIsPolledUntilDone(t *testing.T) {
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", queried(), tools.InProgress, true)
 	var polls atomic.Int32
-	b.remote.Query(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		if polls.Add(1) > 3 {
+	b.remote.Change(func(f *lab.Tool) {
+		f.Lookup = func(w http.ResponseWriter, _ protocol.OperationID) bool {
+			if polls.Add(1) > 3 {
+				return false
+			}
+			w.WriteHeader(http.StatusAccepted)
 			return true
 		}
-		w.WriteHeader(http.StatusAccepted)
-		return false
 	})
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", queried(), 4, nil)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	if n := b.remote.Queries(id); n != 4 || b.remote.Arrivals(id) != 1 {
 		t.Errorf("%d polls, %d arrivals", n, b.remote.Arrivals(id))
@@ -200,7 +211,7 @@ func TestOperationOfCancelledRunIsNotResent(t *testing.T) {
 	b.Cancel(unsent)
 	b.Cancel(unclear)
 	ledgertest.Run(t, b.reconciler(t, fast(), nil,
-		b.remote.Tool(t, "mail", unkeyed(), 4, nil), b.remote.Tool(t, "pay", keyed(), 4, nil)))
+		b.tool(t, "mail", unkeyed(), 4, nil), b.tool(t, "pay", keyed(), 4, nil)))
 	b.awaitStatus(unsent, protocol.OperationFailedFinal)
 	b.awaitReview(unclear)
 	if b.Status(unclear) != protocol.OperationUnknown || b.remote.Arrivals(unclear) != 1 || b.remote.Arrivals(unsent) != 0 {
@@ -212,8 +223,8 @@ func TestKeyConflictNeedsManualReview(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
-	b.remote.Before(respond(http.StatusConflict))
-	tool := b.remote.Tool(t, "pay", keyed(), 4, func(c *httptool.Config) {
+	b.respondWith(http.StatusConflict)
+	tool := b.tool(t, "pay", keyed(), 4, func(c *httptool.Config) {
 		c.Answers = []httptool.Rule{{Status: []int{http.StatusConflict}, Means: string(tools.KeyConflict)}}
 	})
 	ledgertest.Run(t, b.reconciler(t, fast(), nil, tool))
@@ -231,19 +242,22 @@ func TestRejectedResendDoesNotHideEarlierSuccess(t *testing.T) {
 	asked.Query = true
 	id := b.unknownOperation(t, "pay", asked, tools.Unknown, true)
 	var sent atomic.Int32
-	b.remote.Before(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		sent.Add(1)
-		w.WriteHeader(http.StatusBadRequest)
-		return false
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			sent.Add(1)
+			a.Respond(http.StatusBadRequest, "")
+		}
 	})
-	b.remote.Query(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		if sent.Load() > 0 {
+	b.remote.Change(func(f *lab.Tool) {
+		f.Lookup = func(w http.ResponseWriter, _ protocol.OperationID) bool {
+			if sent.Load() > 0 {
+				return false
+			}
+			w.WriteHeader(http.StatusBadGateway) // inconclusive until the resend
 			return true
 		}
-		w.WriteHeader(http.StatusBadGateway) // inconclusive until the resend
-		return false
 	})
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", asked, 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", asked, 4, nil)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by := b.Column(id, "resolved_by"); by != "query" || sent.Load() != 1 {
 		t.Errorf("resolved by %q after %d repetitions", by, sent.Load())
@@ -257,10 +271,8 @@ func TestAuthorizedResendIsSentOnce(t *testing.T) {
 	b := setup(t)
 	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, true)
 	b.Cancel(id)
-	b.remote.After(func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		panic(http.ErrAbortHandler) // the second response is lost too
-	})
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	b.remote.Change(func(f *lab.Tool) { f.Committed = (*lab.Arrival).Drop }) // the second response is lost too
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "mail", unkeyed(), 4, nil)))
 	inReview := func() bool { return b.Column(id, "attention") != "null" && b.Column(id, "reconcile_owner") == "null" }
 	b.Until("manual review", inReview)
 	op, err := b.Operator.GetOperation(t.Context(), id)

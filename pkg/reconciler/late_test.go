@@ -19,7 +19,7 @@ func TestLateResponseResolvesOperationWithoutCall(t *testing.T) {
 	b := setup(t)
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
 	claim := b.claim(t, "mail", 50*time.Millisecond)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "mail", unkeyed(), 4, nil)))
 	b.awaitReview(id)
 	out, err := b.Dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: claim.Claim, Call: protocol.NewCallID(), Digest: claim.Digest, Status: protocol.OperationSucceeded,
@@ -58,7 +58,7 @@ func TestResendIsSkippedAfterGrantDeadline(t *testing.T) {
 	id := b.unknownOperation(t, "pay", keyed(), tools.Unknown, true)
 	cfg := fast()
 	cfg.ClaimTTL, cfg.Margin = 700*time.Millisecond, 200*time.Millisecond
-	ledgertest.Run(t, b.reconciler(t, cfg, slowGrants{b.Reconciler, 600 * time.Millisecond}, b.remote.Tool(t, "pay", keyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, cfg, slowGrants{b.Reconciler, 600 * time.Millisecond}, b.tool(t, "pay", keyed(), 4, nil)))
 	b.Until("a grant that was not used", func() bool {
 		return b.Text(`SELECT count(*)::text FROM leasehold.operation_journal WHERE kind = 'query' AND basis = 'not_sent'`) != "0"
 	})
@@ -73,7 +73,7 @@ func TestOperationsOfUnconfiguredToolsAreCountedButNotClaimed(t *testing.T) {
 	foreign := b.unknownOperation(t, "fax", queried(), tools.Unknown, false)
 	b.Plan("fax", queried(), `{"n":1}`, `{"n":2}`)
 	known := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", queried(), 4, nil)))
 	b.awaitStatus(known, protocol.OperationSucceeded)
 	if b.Status(foreign) != protocol.OperationUnknown || b.Column(foreign, "rounds") != "0" {
 		t.Errorf("the unconfigured tool's operation is %s after %s rounds", b.Status(foreign), b.Column(foreign, "rounds"))
@@ -95,7 +95,7 @@ func TestCallbackResolvesOperationBeforeNextPoll(t *testing.T) {
 	id := b.unknownOperation(t, "mail", unkeyed(), tools.Unknown, false)
 	cfg := fast()
 	cfg.Poll = 10 * time.Second // long, so that only Hint can explain a fast result
-	r := b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil))
+	r := b.reconciler(t, cfg, nil, b.tool(t, "mail", unkeyed(), 4, nil))
 	ledgertest.Run(t, r)
 	r.Hint()
 	b.awaitReview(id)
@@ -131,7 +131,7 @@ func TestPendingCallbackNeedsNoManualReview(t *testing.T) {
 	c := unkeyed()
 	c.CallsBack = true
 	id := b.unknownOperation(t, "mail", c, tools.InProgress, false)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", c, 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "mail", c, 4, nil)))
 	b.awaitRounds(id, "3")
 	if a := b.Column(id, "attention"); a != "null" || b.Status(id) != protocol.OperationUnknown {
 		t.Errorf("%s, attention %s", b.Status(id), a)

@@ -40,7 +40,7 @@ func (s *countedCalls) GrantLimitedResend(
 func TestPollClaimsOnlyForToolsWithDueOperations(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), keyed()
-	st, list := &countedCalls{Store: b.Reconciler}, slices.Repeat([]tools.Tool{b.remote.Tool(t, "pay", c, 4, nil)}, 1000)
+	st, list := &countedCalls{Store: b.Reconciler}, slices.Repeat([]tools.Tool{b.tool(t, "pay", c, 4, nil)}, 1000)
 	for i := range list {
 		list[i].Name = fmt.Sprint("tool", i)
 	}
@@ -58,7 +58,7 @@ func TestResendWaitsForAFleetSlot(t *testing.T) {
 	id := b.unknownOperation(t, "pay", c, tools.NotSent, false)
 	b.Plan("pay", c, `{}`)
 	held := b.claim(t, "pay", time.Hour)
-	st, tool := &countedCalls{Store: b.Reconciler}, b.remote.Tool(t, "pay", c, 4, nil)
+	st, tool := &countedCalls{Store: b.Reconciler}, b.tool(t, "pay", c, 4, nil)
 	tool.Fleet.Slots = 1
 	ledgertest.Run(t, b.reconciler(t, fast(), st, tool))
 	b.Until("two refusals", func() bool { return st.limited.Load() >= 2 })
@@ -80,7 +80,7 @@ func TestThrottledResendsNeedNoOperator(t *testing.T) {
 		b.unknownOperation(t, "pay", c, tools.Unknown, false)
 	}
 	b.Exec(`UPDATE leasehold.tool_operations SET rounds = $1`, tools.RoundsBeforePerson)
-	tool := b.remote.Tool(t, "pay", c, 4, nil)
+	tool := b.tool(t, "pay", c, 4, nil)
 	tool.Fleet.TenantRate = tools.Rate{PerSecond: 0.001}
 	ledgertest.Run(t, b.reconciler(t, fast(), b.Reconciler, tool))
 	b.Until("a refusal of each resend but the first", func() bool {

@@ -21,7 +21,7 @@ func TestPausedToolGetsQueriesButNoResends(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", keyed(), 4, nil), b.remote.Tool(t, "wire", queried(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil), b.tool(t, "wire", queried(), 4, nil)))
 	b.awaitStatus(asked, protocol.OperationSucceeded)
 	b.Until("three refused re-sends", func() bool {
 		n := 0

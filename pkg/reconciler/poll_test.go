@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // accepted creates an operation that its tool has accepted. address is the polling address from the
@@ -40,21 +41,23 @@ func TestAcceptedOperationIsPolledAtReturnedAddress(t *testing.T) {
 	c := unkeyed()
 	c.Polls = true
 	id := b.accepted(t, "render", c, b.remote.URL+"/effects")
-	b.remote.Seed(id)
-	b.remote.Query(func(w http.ResponseWriter, _ *http.Request, id protocol.OperationID) bool {
-		if b.remote.Queries(id) > 2 {
+	b.remote.AddLostResponse(id)
+	b.remote.Change(func(f *lab.Tool) {
+		f.Lookup = func(w http.ResponseWriter, id protocol.OperationID) bool {
+			if b.remote.Queries(id) > 2 {
+				return false
+			}
+			w.Header().Set("Retry-After", "1")
+			w.WriteHeader(http.StatusAccepted)
 			return true
 		}
-		w.Header().Set("Retry-After", "1")
-		w.WriteHeader(http.StatusAccepted)
-		return false
 	})
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "render", c, 4, polls)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "render", c, 4, polls)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	if by, remote := b.Column(id, "resolved_by"), b.Column(id, "remote_id"); by != "query" || remote != "r-"+string(id) {
 		t.Errorf("resolved by %q as %q", by, remote)
 	}
-	asked := b.remote.Asked()
+	asked := b.remote.QueryTimes()
 	if len(asked) != 3 || b.remote.Arrivals(id) != 1 { // Seed counts as the one arrival
 		t.Fatalf("%d queries, %d calls", len(asked), b.remote.Arrivals(id))
 	}
@@ -72,7 +75,7 @@ func TestMissingPollAddressNeedsManualReview(t *testing.T) {
 	c := unkeyed()
 	c.Polls = true
 	id := b.accepted(t, "render", c, b.remote.URL+"/effects")
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "render", c, 4, polls)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "render", c, 4, polls)))
 	b.awaitReview(id)
 	if b.Status(id) != protocol.OperationUnknown || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s after %d calls", b.Status(id), b.remote.Arrivals(id))

@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // decliner rejects every call.
@@ -56,15 +57,20 @@ func TestRejectedResendAndEmptyQueryDoNotProveAbsence(t *testing.T) {
 	b, c := setup(t), keyed()
 	c.Query = true
 	id := b.unknownOperation(t, "pay", c, tools.Unknown, true)
-	b.remote.Before(respond(http.StatusBadRequest))
-	b.remote.Query(respond(http.StatusNotFound))
+	b.respondWith(http.StatusBadRequest)
+	b.remote.Change(func(f *lab.Tool) {
+		f.Lookup = func(w http.ResponseWriter, _ protocol.OperationID) bool {
+			w.WriteHeader(http.StatusNotFound)
+			return true
+		}
+	})
 	cfg := withShortClaims()
 	cfg.RetryCap = cfg.RetryBase
-	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "pay", c, 1, nil)))
+	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.tool(t, "pay", c, 1, nil)))
 	b.finalOrFlagged(id)
 	if s := b.Status(id); s != protocol.OperationUnknown {
 		t.Fatalf("%s although the effect exists", s)
 	}
-	b.remote.Query(nil)
+	b.remote.Change(func(f *lab.Tool) { f.Lookup = nil })
 	b.awaitStatus(id, protocol.OperationSucceeded)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 // lostGrant commits the first grant, loses its reply and fails the next call.
@@ -37,7 +38,7 @@ func TestGrantIsRecoveredAfterLostReply(t *testing.T) {
 	t.Parallel()
 	b, c := setup(t), unkeyed()
 	id := b.unknownOperation(t, "mail", c, tools.NotSent, false)
-	ledgertest.Run(t, b.reconciler(t, fast(), &lostGrant{Store: b.Reconciler}, b.remote.Tool(t, "mail", c, 1, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), &lostGrant{Store: b.Reconciler}, b.tool(t, "mail", c, 1, nil)))
 	b.finalOrFlagged(id)
 	if b.Status(id) != protocol.OperationSucceeded || b.remote.Arrivals(id) != 1 {
 		t.Errorf("%s after %d requests", b.Status(id), b.remote.Arrivals(id))
@@ -49,15 +50,15 @@ func TestForbiddenRequestIsResentWithBackoffAndFlagged(t *testing.T) {
 	b, c := setup(t), unkeyed()
 	c.MaxRequestMS = time.Hour.Milliseconds()
 	id := b.unknownOperation(t, "mail", c, tools.NotExecuted, false)
-	b.remote.Before(respond(http.StatusForbidden))
+	b.respondWith(http.StatusForbidden)
 	cfg := fast()
 	cfg.RetryCap, cfg.ClaimTTL = cfg.RetryBase, time.Minute
-	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", c, 1, nil)))
+	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.tool(t, "mail", c, 1, nil)))
 	b.finalOrFlagged(id)
 	if n := b.Text(`SELECT count(*)::text FROM leasehold.tool_state`); n != "0" {
 		t.Error("one request paused the tool")
 	}
-	b.remote.Before(nil)
+	b.remote.Change(func(f *lab.Tool) { f.Arrived = nil })
 	b.awaitStatus(id, protocol.OperationSucceeded)
 }
 
@@ -66,10 +67,10 @@ func TestReadOnlyOperationIsResentWithoutWaitingForEarlierAttempts(t *testing.T)
 	b, c := setup(t), unkeyed()
 	c.ReadOnly, c.MaxRequestMS = true, time.Hour.Milliseconds()
 	id := b.unknownOperation(t, "lookup", c, tools.Unknown, false)
-	b.remote.Before(respond(http.StatusServiceUnavailable))
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "lookup", c, 1, nil)))
+	b.respondWith(http.StatusServiceUnavailable)
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "lookup", c, 1, nil)))
 	b.Until("two resends", func() bool { return atLeast(b.Column(id, "attempts"), "3") })
-	b.remote.Before(nil)
+	b.remote.Change(func(f *lab.Tool) { f.Arrived = nil })
 	b.awaitStatus(id, protocol.OperationSucceeded)
 	b.expectNoFinding(t, "resend-too-early")
 }
@@ -88,7 +89,7 @@ func TestReadOnlyOperationFailsOnceItsRunHasEnded(t *testing.T) {
 	c.ReadOnly, c.MaxRequestMS = true, time.Hour.Milliseconds()
 	id := b.unknownOperation(t, "lookup", c, tools.Unknown, false)
 	b.Cancel(id)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "lookup", c, 1, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "lookup", c, 1, nil)))
 	b.finalOrFlagged(id)
 	if b.Status(id) != protocol.OperationFailedFinal || b.remote.Arrivals(id) != 0 {
 		t.Errorf("%s after %d requests", b.Status(id), b.remote.Arrivals(id))

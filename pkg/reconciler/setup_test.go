@@ -3,7 +3,6 @@ package reconciler_test
 import (
 	"encoding/json"
 	"log/slog"
-	"net/http"
 	"sync"
 	"testing"
 	"time"
@@ -14,6 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/reconciler"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/httptool"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestMain(m *testing.M) { pgtest.Main(m) }
@@ -37,7 +38,7 @@ func unkeyed() tools.Capabilities {
 type bundle struct {
 	*ledgertest.Scene
 
-	remote *ledgertest.Remote
+	remote *lab.Tool
 	events *events
 }
 
@@ -52,7 +53,13 @@ type events struct {
 
 func setup(t *testing.T) bundle {
 	t.Helper()
-	return bundle{Scene: ledgertest.New(t), remote: ledgertest.NewRemote(t), events: &events{}}
+	return bundle{Scene: ledgertest.New(t), remote: lab.NewTool(t), events: &events{}}
+}
+
+// tool returns an HTTP tool for b.remote. change, if not nil, adjusts its configuration.
+func (b bundle) tool(t *testing.T, name string, c tools.Capabilities, slots int, change func(*httptool.Config)) tools.Tool {
+	t.Helper()
+	return ledgertest.Tool(t, b.remote.URL, name, c, slots, change)
 }
 
 func fast() reconciler.Config {
@@ -109,7 +116,7 @@ func (b bundle) unknownOperation(t *testing.T, tool string, c tools.Capabilities
 	id := b.Plan(tool, c, `{"amount":1}`)[0]
 	claim := b.claim(t, tool, time.Minute)
 	if effect {
-		b.remote.Seed(id)
+		b.remote.AddLostResponse(id)
 	}
 	out, err := b.Dispatcher.CompleteOperations(t.Context(), []store.OperationResult{{
 		Claim: claim.Claim, Call: protocol.NewCallID(), Digest: claim.Digest, Status: protocol.OperationUnknown,
@@ -159,11 +166,9 @@ func logger(t *testing.T) *slog.Logger {
 	return slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelInfo}))
 }
 
-func respond(status int) ledgertest.Handler {
-	return func(w http.ResponseWriter, _ *http.Request, _ protocol.OperationID) bool {
-		w.WriteHeader(status)
-		return false
-	}
+// respondWith makes the remote service refuse every request with this status.
+func (b bundle) respondWith(status int) {
+	b.remote.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Respond(status, "") } })
 }
 
 func (b bundle) finalOrFlagged(id protocol.OperationID) {

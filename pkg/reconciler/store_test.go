@@ -39,7 +39,7 @@ func TestMinimalStoreResolvesOperations(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
-	ledgertest.Run(t, b.reconciler(t, fast(), minimalStore{b.Reconciler}, b.remote.Tool(t, "pay", queried(), 1, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), minimalStore{b.Reconciler}, b.tool(t, "pay", queried(), 1, nil)))
 	b.awaitStatus(id, protocol.OperationSucceeded)
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestExpiredClaimMakesOperationUnknown(t *testing.T) {
@@ -18,7 +19,7 @@ func TestExpiredClaimMakesOperationUnknown(t *testing.T) {
 	b := setup(t)
 	id := b.Plan("mail", unkeyed(), `{"to":"a"}`)[0]
 	b.claim(t, "mail", 50*time.Millisecond)
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "mail", unkeyed(), 4, nil)))
 	b.awaitStatus(id, protocol.OperationUnknown)
 	if s := b.Text(`SELECT string_agg(from_status || '>' || to_status, ' ' ORDER BY revision) FROM leasehold.operation_journal
 		WHERE operation_id = $1 AND entry = 0`, string(id)); s != "prepared>dispatching dispatching>unknown" {
@@ -52,7 +53,7 @@ func TestSweepSkipsOperationWhoseResultIsBeingWritten(t *testing.T) {
 	}
 	cfg := fast()
 	cfg.StuckAfter = time.Minute // the open transaction above must not be terminated
-	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.tool(t, "mail", unkeyed(), 4, nil)))
 	for _, id := range others {
 		b.awaitStatus(id, protocol.OperationUnknown)
 	}
@@ -103,7 +104,7 @@ func TestClientStalledInTransactionIsDisconnected(t *testing.T) {
 	}
 	cfg := fast()
 	cfg.StuckAfter, cfg.WatchEvery = 300*time.Millisecond, 50*time.Millisecond
-	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, cfg, nil, b.tool(t, "mail", unkeyed(), 4, nil)))
 	b.Until("the row's release", func() bool {
 		return b.Text(`SELECT count(*)::text FROM (SELECT FROM leasehold.tool_operations
 			WHERE operation_id = $1 FOR UPDATE SKIP LOCKED) free`, string(id)) == "1"
@@ -121,12 +122,14 @@ func TestDrainStoresResultOfQueryInFlight(t *testing.T) {
 	b := setup(t)
 	id := b.unknownOperation(t, "pay", queried(), tools.Unknown, true)
 	asked, leave := make(chan struct{}), make(chan struct{})
-	b.remote.Query(func(http.ResponseWriter, *http.Request, protocol.OperationID) bool {
-		close(asked)
-		<-leave
-		return true
+	b.remote.Change(func(f *lab.Tool) {
+		f.Lookup = func(http.ResponseWriter, protocol.OperationID) bool {
+			close(asked)
+			<-leave
+			return false
+		}
 	})
-	stop := ledgertest.Run(t, b.reconciler(t, fast(), nil, b.remote.Tool(t, "pay", queried(), 4, nil)))
+	stop := ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", queried(), 4, nil)))
 	<-asked
 	time.AfterFunc(200*time.Millisecond, func() { close(leave) }) // during the drain
 	if err := stop(); err != nil {

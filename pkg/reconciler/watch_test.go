@@ -69,7 +69,7 @@ func TestIdleReconcilerPollsWithOneQuery(t *testing.T) {
 	cfg := reconciler.DefaultConfig()
 	cfg.Poll, cfg.SweepEvery = 200*time.Millisecond, 200*time.Millisecond
 	began := time.Now()
-	ledgertest.Run(t, b.reconciler(t, cfg, st, b.remote.Tool(t, "mail", unkeyed(), 4, nil)))
+	ledgertest.Run(t, b.reconciler(t, cfg, st, b.tool(t, "mail", unkeyed(), 4, nil)))
 	b.Until("polls", func() bool {
 		st.mu.Lock()
 		defer st.mu.Unlock()

@@ -29,7 +29,7 @@ type Tool struct {
 	// Lag is how long a committed effect stays invisible to queries.
 	Lag time.Duration
 	// Arrived runs before the effect. Committed runs between the effect and the response. Both are
-	// optional and may block; see [Arrival.Wait].
+	// optional, and may block ([Arrival.Wait]) or replace the response ([Arrival.Respond]).
 	Arrived   func(*Arrival)
 	Committed func(*Arrival)
 	// Reply builds the response. The default is {"id":"r-OPERATION","state":"done"}.
@@ -39,6 +39,7 @@ type Tool struct {
 
 	ops      map[protocol.OperationID]*effectLedger
 	log      []Arrival
+	queried  []time.Time
 	inFlight int
 	peak     int
 }
@@ -55,6 +56,7 @@ type Arrival struct {
 	Step   string // parsed from Op
 	Run    string
 	Client string // the process that sent it
+	Key    string // the Idempotency-Key header
 	// TraceParent is the traceparent header.
 	TraceParent string
 	Body        json.RawMessage
@@ -63,7 +65,9 @@ type Arrival struct {
 	// Gone is closed when the client disconnects or the response is sent.
 	Gone <-chan struct{}
 
-	tool *Tool
+	tool      *Tool
+	writer    http.ResponseWriter
+	responded bool
 }
 
 // NewTool starts a service that stops when the test ends.
@@ -92,6 +96,20 @@ func (f *Tool) Change(do func(f *Tool)) {
 
 // Drop closes the connection without a response.
 func (a *Arrival) Drop() { panic(http.ErrAbortHandler) }
+
+// Header returns the headers of the response.
+func (a *Arrival) Header() http.Header { return a.writer.Header() }
+
+// Respond sends this status and JSON body, which may be empty, in place of the usual response. If
+// [Tool.Arrived] calls it, the request has no effect.
+func (a *Arrival) Respond(status int, body string) {
+	a.responded = true
+	if body != "" {
+		a.Header().Set("Content-Type", "application/json")
+	}
+	a.writer.WriteHeader(status)
+	_, _ = io.WriteString(a.writer, body)
+}
 
 // Wait blocks until c is closed. Like a real service, it does not notice if the client disconnects.
 func (a *Arrival) Wait(c <-chan struct{}) {
@@ -134,8 +152,9 @@ func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	a := &Arrival{
-		Op: op, Step: string(parts.StepID), Run: r.Header.Get("X-Run-Id"),
-		Client: r.Header.Get("X-Client"), TraceParent: r.Header.Get("Traceparent"), Body: body, At: time.Now(), Gone: r.Context().Done(), tool: f,
+		Op: op, Step: string(parts.StepID), Run: r.Header.Get("X-Run-Id"), Key: r.Header.Get("Idempotency-Key"),
+		Client: r.Header.Get("X-Client"), TraceParent: r.Header.Get("Traceparent"),
+		Body: body, At: time.Now(), Gone: r.Context().Done(), tool: f, writer: w,
 	}
 	f.mu.Lock()
 	l := f.ledger(a.Op)
@@ -155,10 +174,13 @@ func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 	if arrived != nil {
 		arrived(a)
 	}
+	if a.responded {
+		return
+	}
 	f.mu.Lock()
 	reply := f.Reply
 	f.mu.Unlock()
-	response := json.RawMessage(fmt.Sprintf(`{"id":"r-%s","state":"done"}`, a.Op))
+	response := defaultResponse(a.Op)
 	if reply != nil {
 		response = reply(a)
 	}
@@ -176,8 +198,15 @@ func (f *Tool) create(w http.ResponseWriter, r *http.Request) {
 	if committed != nil {
 		committed(a)
 	}
+	if a.responded {
+		return
+	}
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(response)
+}
+
+func defaultResponse(id protocol.OperationID) json.RawMessage {
+	return json.RawMessage(fmt.Sprintf(`{"id":"r-%s","state":"done"}`, id))
 }
 
 func (f *Tool) find(w http.ResponseWriter, r *http.Request) {
@@ -185,6 +214,7 @@ func (f *Tool) find(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	l := f.ledger(id)
 	l.queries++
+	f.queried = append(f.queried, time.Now())
 	known := l.effects > 0 && time.Since(l.since) >= f.Lag
 	response, lookup := l.response, f.Lookup
 	f.mu.Unlock()
@@ -224,6 +254,13 @@ func (f *Tool) All() []Arrival {
 	return append([]Arrival(nil), f.log...)
 }
 
+// QueryTimes returns the time of every query so far.
+func (f *Tool) QueryTimes() []time.Time {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return append([]time.Time(nil), f.queried...)
+}
+
 // Peak returns the highest number of concurrent requests for effects.
 func (f *Tool) Peak() int {
 	f.mu.Lock()
@@ -237,6 +274,17 @@ func (f *Tool) AddEffect(id protocol.OperationID, response json.RawMessage) {
 	defer f.mu.Unlock()
 	l := f.ledger(id)
 	l.effects, l.response = 1, response
+}
+
+// AddLostResponse counts a request and its effect, as if the response had been lost. [Tool.All] does
+// not list that request.
+func (f *Tool) AddLostResponse(id protocol.OperationID) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	l := f.ledger(id)
+	l.arrivals++
+	l.effects++
+	l.response = defaultResponse(id)
 }
 
 // Duplicates lists the operations that have more than one effect.
