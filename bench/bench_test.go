@@ -35,7 +35,7 @@ func TestFiguresHaveUniqueNamesAndDescriptions(t *testing.T) {
 	}
 }
 
-func TestVerdictDependsOnTheRangeOfTheTurns(t *testing.T) {
+func TestVerdictDependsOnTheRangeOfTheRepetitions(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name             string
@@ -43,14 +43,14 @@ func TestVerdictDependsOnTheRangeOfTheTurns(t *testing.T) {
 		values, baseline []float64
 		want             string
 	}{
-		{"every turn meets it", valueAtMost(2), []float64{1, 2, 1}, nil, "met"},
-		{"no turn meets it", valueAtMost(2), []float64{3, 4, 3}, nil, "**missed**"},
+		{"every repetition meets it", valueAtMost(2), []float64{1, 2, 1}, nil, "met"},
+		{"no repetition meets it", valueAtMost(2), []float64{3, 4, 3}, nil, "**missed**"},
 		{"only the median meets it", valueAtMost(2), []float64{1, 3, 1}, nil, "borderline"},
-		{"only one turn meets it", valueAtLeast(2), []float64{1, 3, 1}, nil, "borderline"},
+		{"only one repetition meets it", valueAtLeast(2), []float64{1, 3, 1}, nil, "borderline"},
 		{"both sides slow down together", ratioAtLeast(2), []float64{20, 4, 20}, []float64{10, 2, 10}, "met"},
 		{"one ratio misses it", ratioAtLeast(2), []float64{20, 20, 20}, []float64{10, 11, 9}, "borderline"},
 		{"not a number", valueAtMost(2), []float64{math.NaN()}, nil, "error: not measured"},
-		{"no turn", valueAtMost(2), nil, nil, "error: not measured"},
+		{"no repetition", valueAtMost(2), nil, nil, "error: not measured"},
 		{"no goal", goal{}, []float64{1}, nil, ""},
 	} {
 		r := newRecorder(&experiment{Figures: []figure{{Name: "f", Goal: c.goal}}})

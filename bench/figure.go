@@ -65,9 +65,9 @@ type experiment struct {
 	Name string
 	// Row is the experiment's title.
 	Row string
-	// Loops is set if the sides start instantly, which allows more and shorter turns.
+	// Loops is set if the sides start instantly, which allows more and shorter repetitions.
 	Loops bool
-	// Once is set if the figures are counts, sizes or waits for timers, for which one turn is enough.
+	// Once is set if the figures are counts, sizes or waits for timers, for which one repetition is enough.
 	Once bool
 	// Programs is set if it runs the built programs.
 	Programs bool
@@ -128,7 +128,7 @@ func (e experiment) has(name string) bool {
 	return slices.ContainsFunc(e.Figures, func(f figure) bool { return f.Name == name })
 }
 
-// result is the JSON of one figure. Value and BaselineValue are medians over the turns, and Ratio
+// result is the JSON of one figure. Value and BaselineValue are medians over the repetitions, and Ratio
 // is their quotient.
 type result struct {
 	Name          string   `json:"name"`
@@ -141,34 +141,34 @@ type result struct {
 	// Setting names the peer's fastest setting, if several were tried.
 	Setting string   `json:"setting,omitempty"`
 	Ratio   *float64 `json:"ratio"`
-	// RatioRange covers the ratios of the individual turns.
+	// RatioRange covers the ratios of the individual repetitions.
 	RatioRange *span  `json:"ratio_range"`
 	Goal       string `json:"goal"`
 	// Met is judged by the medians, and is nil without a goal.
 	Met *bool `json:"met"`
-	// Borderline is set if some turns met the goal and others did not.
+	// Borderline is set if some repetitions met the goal and others did not.
 	Borderline bool   `json:"borderline"`
 	Experiment string `json:"experiment"`
 	// Error says why there is no value.
 	Error string `json:"error,omitempty"`
 }
 
-// span is the lowest and the highest value of the turns.
+// span is the lowest and the highest value of the repetitions.
 type span [2]float64
 
-// spanOf returns nil if there is no turn, or if one has no finite value.
-func spanOf(turns []float64) *span {
-	if len(turns) == 0 {
+// spanOf returns nil if there is no repetition, or if one has no finite value.
+func spanOf(repetitions []float64) *span {
+	if len(repetitions) == 0 {
 		return nil
 	}
-	low, high := finite(slices.Min(turns)), finite(slices.Max(turns))
+	low, high := finite(slices.Min(repetitions)), finite(slices.Max(repetitions))
 	if low == nil || high == nil {
 		return nil
 	}
 	return &span{*low, *high}
 }
 
-// recorder collects the figures of one experiment. Each argument has one number per turn.
+// recorder collects the figures of one experiment. Each argument has one number per repetition.
 type recorder struct {
 	exp     *experiment
 	results map[string]result

@@ -123,7 +123,7 @@ type side struct {
 	run  func(ctx context.Context) (sample, error)
 }
 
-// inNewDatabase returns a side that gets a new migrated database for each turn.
+// inNewDatabase returns a side that gets a new migrated database for each repetition.
 func (b *bench) inNewDatabase(name string, measure func(context.Context, *database) (sample, error)) side {
 	return side{name, func(ctx context.Context) (sample, error) {
 		d, err := b.server.migrated(ctx)
@@ -135,10 +135,10 @@ func (b *bench) inNewDatabase(name string, measure func(context.Context, *databa
 	}}
 }
 
-// turns are a side's samples, one for each turn.
-type turns []sample
+// repetitions are a side's samples, one for each repetition.
+type repetitions []sample
 
-func (t turns) each(f func(sample) float64) []float64 {
+func (t repetitions) each(f func(sample) float64) []float64 {
 	out := make([]float64, len(t))
 	for i, s := range t {
 		out[i] = f(s)
@@ -146,14 +146,14 @@ func (t turns) each(f func(sample) float64) []float64 {
 	return out
 }
 
-func (t turns) rates() []float64 { return t.each(sample.rate) }
+func (t repetitions) rates() []float64 { return t.each(sample.rate) }
 
-// latency returns each turn's quantile q in milliseconds.
-func (t turns) latency(q float64) []float64 {
+// latency returns each repetition's quantile q in milliseconds.
+func (t repetitions) latency(q float64) []float64 {
 	return t.each(func(s sample) float64 { return ms(s.quantile(q)) })
 }
 
-func (t turns) extra(name string) []float64 {
+func (t repetitions) extra(name string) []float64 {
 	return t.each(func(s sample) float64 { return s.Extra[name] })
 }
 
@@ -171,9 +171,9 @@ func median(all []float64) float64 {
 // compare runs the sides alternately (A B A B …), so that other load on the machine affects them
 // equally. A side that fails is dropped and its figures have no value. The zero side is skipped.
 // compare returns an error only if ctx ends or its only side fails.
-func (b *bench) compare(ctx context.Context, sides ...side) ([]turns, error) {
-	out, failed := make([]turns, len(sides)), make([]bool, len(sides))
-	for turn := range b.opts.turns() {
+func (b *bench) compare(ctx context.Context, sides ...side) ([]repetitions, error) {
+	out, failed := make([]repetitions, len(sides)), make([]bool, len(sides))
+	for repetition := range b.opts.repetitions() {
 		for i, s := range sides {
 			if failed[i] || s.run == nil {
 				continue
@@ -190,10 +190,10 @@ func (b *bench) compare(ctx context.Context, sides ...side) ([]turns, error) {
 			}
 			out[i] = append(out[i], got)
 			if got.Elapsed == 0 {
-				b.note("  %-34s turn %d  %v", s.name, turn+1, got.Extra)
+				b.note("  %-34s turn %d  %v", s.name, repetition+1, got.Extra)
 				continue
 			}
-			b.note("  %-34s turn %d  %10.0f/s  p50 %8.3f ms  p99 %8.3f ms", s.name, turn+1,
+			b.note("  %-34s turn %d  %10.0f/s  p50 %8.3f ms  p99 %8.3f ms", s.name, repetition+1,
 				got.rate(), ms(got.quantile(0.5)), ms(got.quantile(0.99)))
 		}
 	}

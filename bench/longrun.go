@@ -38,13 +38,13 @@ func grow(ctx context.Context, st *store.Store, r *heldRun, steps int) error {
 }
 
 func runLongRun(ctx context.Context, b *bench, r *recorder) error {
-	perTurn, replaySteps := b.opts.size(200, 5), b.opts.size(1000, 20)
+	perRepetition, replaySteps := b.opts.size(200, 5), b.opts.size(1000, 20)
 	d, err := b.server.migrated(ctx)
 	if err != nil {
 		return err
 	}
 	defer d.close()
-	runs, err := holdRuns(ctx, d, 3+perTurn*b.opts.turns())
+	runs, err := holdRuns(ctx, d, 3+perRepetition*b.opts.repetitions())
 	if err != nil {
 		return err
 	}
@@ -60,7 +60,7 @@ func runLongRun(ctx context.Context, b *bench, r *recorder) error {
 	// steps times the step that follows a run's first `after` steps, for each run that next returns.
 	steps := func(name string, after int, next func() *heldRun) side {
 		return side{name, func(ctx context.Context) (s sample, _ error) {
-			for range perTurn {
+			for range perRepetition {
 				run := next()
 				if err := grow(ctx, st, run, after); err != nil {
 					return s, err

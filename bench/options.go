@@ -16,7 +16,7 @@ type options struct {
 	all   bool
 	// loops and once are the current experiment's Loops and Once.
 	loops, once bool
-	// repeats replaces the number of turns, unless it is 0.
+	// repeats, the flag -turns, replaces the number of repetitions, unless it is 0.
 	repeats uint
 	only    string
 	report  string
@@ -49,9 +49,9 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	return o, flags.Parse(args)
 }
 
-// turns returns how often the sides of a comparison alternate. A shared machine can be a third
-// slower for several seconds, and more turns reduce that effect.
-func (o options) turns() int {
+// repetitions returns how often the sides of a comparison alternate. A shared machine can be a third
+// slower for several seconds, and more repetitions reduce that effect.
+func (o options) repetitions() int {
 	switch {
 	case o.short, o.once:
 		return 1

@@ -59,11 +59,11 @@ func buildReleases(ctx context.Context, script string) (string, error) {
 	return dir, nil
 }
 
-// measures maps the names of figures to their values in one turn.
+// measures maps the names of figures to their values in one repetition.
 type measures map[string]float64
 
-// withPrograms completes an experiment on the built programs. Each turn has a new fleet. The previous release
-// takes turns too if it is the baseline.
+// withPrograms completes an experiment on the built programs. Each repetition has a new fleet.
+// The previous release is measured too if it is the baseline.
 func withPrograms(e experiment, measure func(context.Context, *fleet) (measures, error)) experiment {
 	e.Programs = true
 	e.Run = func(ctx context.Context, b *bench, r *recorder) error {
@@ -83,7 +83,7 @@ func withPrograms(e experiment, measure func(context.Context, *fleet) (measures,
 	return e
 }
 
-// programSide measures a new fleet of a release in each turn.
+// programSide measures a new fleet of a release in each repetition.
 func (b *bench) programSide(release string, more moreSettings, measure func(context.Context, *fleet) (measures, error)) side {
 	return side{release, func(ctx context.Context) (sample, error) {
 		if b.releasesErr != nil {

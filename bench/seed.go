@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// leaseTTL outlasts an experiment, so that a side keeps its leases between turns.
+	// leaseTTL outlasts an experiment, so that a side keeps its leases between repetitions.
 	leaseTTL  = 30 * time.Minute
 	benchFlow = "bench"
 	// heldFlow is the workflow of runs whose leases this program holds directly. No worker takes

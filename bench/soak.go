@@ -29,7 +29,7 @@ func soakExperiment() experiment {
 	}
 }
 
-// runSoak takes one turn, because the load needs minutes to level off.
+// runSoak runs one repetition, because the load needs minutes to level off.
 func runSoak(ctx context.Context, b *bench, r *recorder) error {
 	load := &soakLoad{clients: b.opts.size(8, 2), purgeAfter: b.opts.time(12*time.Second, 7*time.Second)}
 	var middle, last soakPeriod

@@ -9,7 +9,7 @@ import (
 	"strconv"
 )
 
-// sampleOf runs a program that takes one turn in an empty database, and prints its items and nanoseconds.
+// sampleOf runs a program that makes one repetition in an empty database, and prints its items and nanoseconds.
 func (b *bench) sampleOf(ctx context.Context, cmd *exec.Cmd) (sample, error) {
 	d, err := b.server.empty(ctx)
 	if err != nil {

@@ -54,8 +54,8 @@ func runSustained(ctx context.Context, b *bench, r *recorder) error {
 	return nil
 }
 
-// compareWithAutovacuum runs the turns of one side under withFastAutovacuum.
-func (b *bench) compareWithAutovacuum(ctx context.Context, s side) (got turns, err error) {
+// compareWithAutovacuum runs the repetitions of one side under withFastAutovacuum.
+func (b *bench) compareWithAutovacuum(ctx context.Context, s side) (got repetitions, err error) {
 	err = b.withFastAutovacuum(ctx, func() error {
 		all, err := b.compare(ctx, s)
 		if err == nil {

@@ -50,7 +50,7 @@ func causeLink(r store.RunView, allTenants bool) *tab {
 	return nil
 }
 
-// causeTone returns the colour of a cause: bad if something is broken, none if the run waits for its turn, and
+// causeTone returns the colour of a cause: bad if something is broken, none if the run is only queued, and
 // warn for any other wait.
 func causeTone(kind store.CauseKind) string {
 	switch kind { //nolint:exhaustive // the other kinds are faults

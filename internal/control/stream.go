@@ -17,7 +17,7 @@ import (
 const (
 	// failedPoll is a stream's pause after an error.
 	failedPoll = 2 * time.Second
-	// streamReadTimeout limits a read together with the wait for its turn.
+	// streamReadTimeout limits a read together with the wait for its slot.
 	streamReadTimeout = 30 * time.Second
 )
 
@@ -61,8 +61,8 @@ func (s *Service) openStream(ctx context.Context, id protocol.TaskID, cursor str
 		return nil, err
 	}
 	st := &Stream{service: s, task: id, kind: kind, at: at}
-	// Opening takes a turn too, because all clients open their streams at once after a restart.
-	if err := s.readInTurn(ctx, st.open); err != nil {
+	// Opening takes a slot too, because all clients open their streams at once after a restart.
+	if err := s.readInSlot(ctx, st.open); err != nil {
 		return nil, err
 	}
 	if st.at.Ended && len(st.events) == 0 {
@@ -96,7 +96,7 @@ func (st *Stream) Polls(ctx context.Context) iter.Seq2[[]store.TaskEvent, error]
 			st.events = nil
 			if u.Status == "" || u.watchState != st.seen || st.stepsAreDue() {
 				st.seen = u.watchState
-				err = st.pollInTurn(ctx)
+				err = st.pollInSlot(ctx)
 			}
 			if err == nil {
 				st.addCause(u)
@@ -117,19 +117,19 @@ func (st *Stream) drain(ctx context.Context, err error, yield func([]store.TaskE
 		} else if !st.more {
 			return true
 		}
-		err = st.pollInTurn(ctx)
+		err = st.pollInSlot(ctx)
 	}
 	return false
 }
 
-func (st *Stream) pollInTurn(ctx context.Context) error {
+func (st *Stream) pollInSlot(ctx context.Context) error {
 	st.events = nil
-	return st.service.readInTurn(unlimited(ctx), st.poll)
+	return st.service.readInSlot(unlimited(ctx), st.poll)
 }
 
-// readInTurn calls read when fewer than cap(s.streamReads) others are reading. read must use one
-// connection at a time, and must not take another turn.
-func (s *Service) readInTurn(ctx context.Context, read func(context.Context) error) error {
+// readInSlot calls read when fewer than cap(s.streamReads) others are reading. read must use one
+// connection at a time, and must not take another slot.
+func (s *Service) readInSlot(ctx context.Context, read func(context.Context) error) error {
 	ctx, stop := context.WithTimeout(ctx, streamReadTimeout)
 	defer stop()
 	select {

@@ -22,13 +22,13 @@ func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after
 	for u := range s.watcher.follow(ctx, subject{watchValue, string(id)}, until) {
 		if found.Status == "" {
 			admit := func(ctx context.Context) error { return s.admitWatched(ctx, id, u.watchState) }
-			if err := s.readInTurn(ctx, admit); err != nil {
+			if err := s.readInSlot(ctx, admit); err != nil {
 				return store.TaskValue{}, err
 			}
 		}
 		if u.Status == "" || u.watchState != seen {
 			seen = u.watchState
-			err := s.readInTurn(unlimited(ctx), func(ctx context.Context) (err error) {
+			err := s.readInSlot(unlimited(ctx), func(ctx context.Context) (err error) {
 				found, err = dbquery.FindValue(ctx, s.store.Pool(), id, name, found)
 				return err
 			})
@@ -49,7 +49,7 @@ func (s *Service) maskValue(ctx context.Context, id protocol.TaskID, found dbque
 	if e == nil {
 		return out, nil
 	}
-	err := s.readInTurn(ctx, func(ctx context.Context) error {
+	err := s.readInSlot(ctx, func(ctx context.Context) error {
 		private, err := s.hiddenTasks(unlimited(ctx), []protocol.TaskID{id})
 		if err != nil {
 			return err

@@ -18,7 +18,7 @@ const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effe
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
 
 // ClaimOperations claims at most r.Slots[tool] operations of each tool, and 100 in total. Lower
-// priority values go first, the tenants of one priority take turns, and each tenant's oldest
+// priority values go first, the tenants of one priority are served round robin, and each tenant's oldest
 // operation goes first.
 //
 // The claim is committed before large bodies are read, so the read holds no lock. After

@@ -98,8 +98,8 @@ func (b *bundle) backlog(tenant string, priority, n int, capabilities string) []
 	return ids
 }
 
-// turns makes one claim of each size and returns the tenants served, sorted within a claim.
-func (b *bundle) turns(sizes ...int) string {
+// claimTenants makes one claim of each size and returns the tenants served, sorted within a claim.
+func (b *bundle) claimTenants(sizes ...int) string {
 	b.t.Helper()
 	var claims []string
 	for _, n := range sizes {

@@ -8,15 +8,15 @@ import (
 )
 
 // laneMarks remembers the lanes (see operation/lane.sql) that each tool was last served from.
-// This lets tenants take turns across claims, and lets a claim skip dead index entries.
+// This serves tenants round robin across claims, and lets a claim skip dead index entries.
 //
 // A commit can become visible after newer operations were claimed. So a bound keeps
 // some slack, and periodic sweeps use a wider bound or none. A commit that took longer
 // than the slack delays its operations until the next sweep.
 type laneMarks struct {
-	mu    sync.Mutex // guards tools and turn
-	tools map[string]*toolMarks
-	turn  uint64
+	mu     sync.Mutex // guards tools and serial
+	tools  map[string]*toolMarks
+	serial uint64 // counts the calls of served
 }
 
 type toolMarks struct {
@@ -25,10 +25,10 @@ type toolMarks struct {
 }
 
 type laneMark struct {
-	name string
-	head time.Time // of the oldest operation that was still prepared, by the database's clock
-	turn uint64    // when the lane was last served
-	last bool      // no lane of its priority was served later
+	name       string
+	head       time.Time // of the oldest operation that was still prepared, by the database's clock
+	lastServed uint64    // the serial at which the lane was last served
+	last       bool      // no lane of its priority was served later
 }
 
 const (
@@ -85,7 +85,7 @@ func (t *toolMarks) nextSlack(now time.Time) time.Duration {
 	return slack
 }
 
-// served records a lane's turn. The head moves back if a sweep found older operations.
+// served records that a lane was served. The head moves back if a sweep found older operations.
 func (l *laneMarks) served(tool, lane string, head time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -103,8 +103,8 @@ func (l *laneMarks) served(tool, lane string, head time.Time) {
 	if !found {
 		t.lanes = slices.Insert(t.lanes, i, laneMark{})
 	}
-	l.turn++
-	t.lanes[i] = laneMark{name: lane, head: head, turn: l.turn, last: true}
+	l.serial++
+	t.lanes[i] = laneMark{name: lane, head: head, lastServed: l.serial, last: true}
 	if len(t.lanes) > maxLanes {
 		t.evict()
 	}
@@ -115,7 +115,7 @@ func (l *laneMarks) served(tool, lane string, head time.Time) {
 func (t *toolMarks) evict() {
 	victim := 0
 	for i, m := range t.lanes {
-		if v := t.lanes[victim]; m.last == v.last && m.turn < v.turn || v.last && !m.last {
+		if v := t.lanes[victim]; m.last == v.last && m.lastServed < v.lastServed || v.last && !m.last {
 			victim = i
 		}
 	}

@@ -29,23 +29,23 @@ func TestClaimsFollowPriority(t *testing.T) {
 			b := setup(t)
 			b.backlog("a", 1<<31-1, 2, capabilities)
 			b.backlog("b", 0, 3, capabilities)
-			b.turns(1)
+			b.claimTenants(1)
 			b.backlog("c", -1, 1, capabilities)
 			b.backlog("d", -1<<31, 1, capabilities)
-			if got, want := b.turns(1, 2, 5), "d bc aab"; got != want {
+			if got, want := b.claimTenants(1, 2, 5), "d bc aab"; got != want {
 				t.Errorf("served %q, want %q", got, want)
 			}
 		})
 	}
 }
 
-func TestTenantsTakeTurns(t *testing.T) {
+func TestOperationsAreClaimedRoundRobinByTenant(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.backlog("a", 0, 30, keyed)
 	b.backlog("b", 0, 30, keyed)
 	b.backlog("c", 0, 3, keyed)
-	if got, want := b.turns(1, 1, 1, 1, 2, 9, 3, 3), "b c a b ac aaaabbbbc abb aab"; got != want {
+	if got, want := b.claimTenants(1, 1, 1, 1, 2, 9, 3, 3), "b c a b ac aaaabbbbc abb aab"; got != want {
 		t.Errorf("served %q, want %q", got, want)
 	}
 }
@@ -60,7 +60,7 @@ func TestUrgentOperationsDoNotResetTheRotation(t *testing.T) {
 	var served string
 	for range tenants {
 		b.backlog("z", -1, 1, keyed)
-		served += strings.TrimPrefix(b.turns(1, 1), "z ")
+		served += strings.TrimPrefix(b.claimTenants(1, 1), "z ")
 	}
 	if want := "bcdefghijka"; served != want {
 		t.Errorf("served %q, want %q", served, want)
@@ -73,7 +73,7 @@ func TestOperationsRegisteredBeforeLanesAreClaimed(t *testing.T) {
 	b.backlog("a", 0, 3, keyed)
 	b.plant(spot{}, `UPDATE leasehold.tool_operations SET lane = DEFAULT`)
 	b.backlog("b", 0, 1, keyed)
-	if got, want := b.turns(2, 1, 5), "ab a a"; got != want {
+	if got, want := b.claimTenants(2, 1, 5), "ab a a"; got != want {
 		t.Errorf("served %q, want %q", got, want)
 	}
 }
@@ -85,7 +85,7 @@ func TestClaimBoundDoesNotPassLockedOperations(t *testing.T) {
 	b.aged("1 hour", old...)
 	b.backlog("a", 0, 5, keyed)
 	unlock := b.lockRows(old...)
-	b.turns(1, 1, 1) // the second claim uses up the sweep without a bound
+	b.claimTenants(1, 1, 1) // the second claim uses up the sweep without a bound
 	unlock()
 	got := b.claim("pay", 2, ttl)
 	if len(got) != 2 || !slices.Contains(old, got[0].Claim.OperationID) || !slices.Contains(old, got[1].Claim.OperationID) {
@@ -112,7 +112,7 @@ func skipsDeadEntries(t *testing.T, tenants ...string) {
 	lanes, last := []string{}, make([]bool, len(tenants))
 	for _, tenant := range tenants {
 		b.backlog(tenant, 0, 100, keyed)
-		b.turns(100)
+		b.claimTenants(100)
 		lanes = append(lanes, "80000000"+tenant)
 	}
 	since := b.text(`SELECT clock_timestamp()::text`)
@@ -157,7 +157,7 @@ func TestOldestOperationOnAResourceGoesFirst(t *testing.T) {
 	old := b.backlog("a", 5, 2, oneByAccount)
 	b.backlog("b", -5, 1, oneByAccount)
 	unlock := b.lockRows(old[0])
-	if got := b.turns(5); got != "" {
+	if got := b.claimTenants(5); got != "" {
 		t.Errorf("tenant %q overtook a locked operation", got)
 	}
 	unlock()

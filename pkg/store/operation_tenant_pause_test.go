@@ -60,7 +60,7 @@ func TestHealthyTenantProbesAToolBeforeUrgentFailingOnes(t *testing.T) {
 		t.Fatalf("tenant %s probes the tool", got)
 	}
 	b.asSuperuser(`UPDATE leasehold.tool_state SET paused_until = now() - interval '1 minute'`)
-	if got := b.turns(6); got != "xy" {
+	if got := b.claimTenants(6); got != "xy" {
 		t.Errorf("later probes: %q", got)
 	}
 }

@@ -41,9 +41,9 @@ type offeredRun struct {
 func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, error) {
 	s.warmRenewalPools()
 	owners := mapSlice(r.Owners, protocol.Owner.String)
-	turns := s.turns.of(r)
+	lastTenants := s.lastServed.of(r)
 	args := func(repeat bool, mark string) []any {
-		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition, turns, mark, r.SkipLarge}
+		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition, lastTenants, mark, r.SkipLarge}
 	}
 	acquire := s.shrinking(retried("acquire runs", acquireRunsSQL, args(false, s.marks.of(r))...))
 	acquire.RetryArgs = args(true, noMark)
@@ -58,7 +58,7 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		o.TTL, o.Keyed, o.Edition = r.TTL, keyed, edition
 		return o, err
 	})
-	s.turns.record(r, list)
+	s.lastServed.record(r, list)
 	s.marks.record(r, list)
 	out := make([]Acquired, 0, len(list))
 	for _, o := range list {

@@ -25,7 +25,7 @@ func newQueueMarks() *queueMarks { return &queueMarks{last: map[string]string{}}
 func (m *queueMarks) of(r AcquireRequest) string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return cmp.Or(m.last[turnKey(r)], noMark)
+	return cmp.Or(m.last[acquireKey(r)], noMark)
 }
 
 // record keeps the mark among the rows of an acquisition. If there is none, it forgets the last one.
@@ -39,5 +39,5 @@ func (m *queueMarks) record(r AcquireRequest, rows []offeredRun) {
 	if len(m.last) >= maxQueueMarks {
 		clear(m.last)
 	}
-	m.last[turnKey(r)] = mark
+	m.last[acquireKey(r)] = mark
 }

@@ -55,7 +55,7 @@ type Store struct {
 	channels      *channelStatus
 	pingInterval  time.Duration // how often an idle listener is pinged
 	lanes         *laneMarks
-	turns         *runTurns
+	lastServed    *lastServed
 	marks         *queueMarks
 	batches       *dbcall.Batches
 	swept         sweepCursor
@@ -82,7 +82,7 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 	if cfg.MaxConns <= 0 {
 		cfg.MaxConns = 8
 	}
-	s := &Store{logger: cfg.Logger, pingInterval: listenProbe, lanes: newLaneMarks(), turns: newRunTurns(), incarnations: newIncarnationGuard()}
+	s := &Store{logger: cfg.Logger, pingInterval: listenProbe, lanes: newLaneMarks(), lastServed: newLastServed(), incarnations: newIncarnationGuard()}
 	s.marks = newQueueMarks()
 	s.batches = dbcall.NewBatches(callTimeout)
 	s.monitor = dbconn.NewMonitor(func(ctx context.Context) (*pgx.ConnConfig, error) { return s.currentSettings(ctx, cfg, cfg.AppName) })

@@ -22,7 +22,7 @@ const (
 	CauseLostResponse CauseKind = "lost_response" // the reconciler is resolving an unknown operation
 	CauseRetrying     CauseKind = "retrying"      // an attempt or a step has failed and will be retried
 	CausePaused       CauseKind = "paused"        // an operator has paused the queue, the tool or the gate
-	CauseLimit        CauseKind = "limit"         // the run waits for its turn
+	CauseLimit        CauseKind = "limit"         // the run is queued behind a limit
 	CauseChild        CauseKind = "child"         // a descendant that it waits for has another cause
 	CauseNoReconciler CauseKind = "no_reconciler" // no reconciler checks an operation that is due
 	CauseNoProgress   CauseKind = "no_progress"   // a step, a remote job or a wait may never end

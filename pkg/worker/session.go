@@ -20,7 +20,7 @@ var errParked = errors.New("run is parked")
 
 // session is a worker's ownership of one run, from the acquisition of a lease to its end.
 //
-// The workflow's goroutine and the session's own take turns: the former writes while the code
+// The workflow's goroutine and the session's own alternate: the former writes while the code
 // runs, and the latter before and afterwards. The heartbeat runs beside both. It uses only fields
 // that are constant or synchronized.
 type session struct {

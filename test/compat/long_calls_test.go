@@ -56,7 +56,7 @@ func testReleasedProcessesWorkBesideLongCallsAndAttempts(t *testing.T, release *
 	misbehave(s.tool, sides)
 	allTools := []string{"old-old", "old-new", "new-old", "new-new"}
 
-	// The workers take turns, because a call stores the settings of the one that registers it.
+	// The workers run one after the other, because a call stores the settings of the one that registers it.
 	calls := map[protocol.OperationID]route{}
 	for _, side := range sides {
 		worker := side.startWithTools("worker", s.tool, allTools...)

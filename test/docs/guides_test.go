@@ -24,7 +24,7 @@ func TestGuideCommandsDoWhatTheGuidesSay(t *testing.T) {
 		t.Fatal(err)
 	}
 	environ := startGuideSite(t)
-	// The scenarios take turns, because they pause tools, route queues and select runs by filter.
+	// The scenarios run one at a time, because they pause tools, route queues and select runs by filter.
 	for _, file := range files {
 		name := strings.TrimSuffix(file.Name(), ".sh")
 		t.Run(name, func(t *testing.T) {

@@ -76,7 +76,7 @@ func (g *Group) PID(name string) int {
 }
 
 // Drain stops each child once its callers have exited. It does not wait. Children without callers drain
-// together, so that none starts a long call while it waits for its turn.
+// together, so that none starts a long call while it waits to be stopped.
 func (g *Group) Drain() {
 	for _, p := range g.children {
 		_, _ = p.stopWriter.Write([]byte{0}) // it fails only if the child has been stopped already

@@ -19,11 +19,11 @@ func TestLentDetectsTransactionAndStatementPooling(t *testing.T) {
 		settings []string
 		want     bool
 	}{
-		"by the transaction":             {want: true},
-		"by the transaction, one server": {settings: []string{"default_pool_size = 1"}, want: true},
-		"by the transaction, in turns":   {settings: []string{"server_round_robin = 1"}, want: true},
-		"by the statement":               {settings: []string{"pool_mode = statement"}, want: true},
-		"by the session":                 {settings: []string{"pool_mode = session"}, want: false},
+		"by the transaction":              {want: true},
+		"by the transaction, one server":  {settings: []string{"default_pool_size = 1"}, want: true},
+		"by the transaction, round robin": {settings: []string{"server_round_robin = 1"}, want: true},
+		"by the statement":                {settings: []string{"pool_mode = statement"}, want: true},
+		"by the session":                  {settings: []string{"pool_mode = session"}, want: false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -52,8 +52,9 @@ type attempt struct {
 // maxPrefetchPause is the longest backoff for which a run.all keeps its worker's slot. A longer one parks the run.
 const maxPrefetchPause = 30 * time.Second
 
-// prefetchFunction runs a function before its turn, and returns its last error. In a run.all it also makes the retries,
-// with the pauses of workflow.Policy. The pauses of all the steps would otherwise add up.
+// prefetchFunction runs a function before the sequence reaches its step, and returns its last error.
+// In a run.all it also makes the retries, with the pauses of workflow.Policy.
+// The pauses of all the steps would otherwise add up.
 func (e *execution) prefetchFunction(ctx context.Context, r *doRequest) error {
 	first := r.Retry.Backoff.duration()
 	for pause := first; ; pause = min(2*pause, 100*first) {

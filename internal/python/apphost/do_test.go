@@ -15,7 +15,7 @@ func TestLateResultDoesNotAnswerTheNextAttempt(t *testing.T) {
 		< {"op":"reply","ref":1,"id":"load","value":"fresh"}`)
 }
 
-func TestPauseOfAnOverlappingRetryIsNotRepeatedInItsTurn(t *testing.T) {
+func TestPauseOfAnOverlappingRetryIsNotRepeatedWhenItsStepIsReached(t *testing.T) {
 	s := setup(t)
 	s.overlapping().play(`
 		> {"op":"do","ref":1,"id":"a","group":"a","retry":{"attempts":2,"backoff_ms":50}}

@@ -117,7 +117,7 @@ type header struct {
 	// Alone says that the execution has no other task, so no request can follow before the reply.
 	Alone bool `json:"alone"`
 
-	// prefetch is set if the work of this local step has started before its turn.
+	// prefetch is set if the work of this local step has started before the sequence reached it.
 	prefetch *prefetch
 	// warning goes with the reply.
 	warning string
@@ -154,7 +154,7 @@ type doRequest struct {
 	attempts int
 	// permanent is set once the function has raised an error that no retry follows.
 	permanent bool
-	// prefetched has the attempts that ran before the step's turn, and that the engine has yet to get.
+	// prefetched has the attempts that ran before the sequence reached the step, and that the engine has yet to get.
 	prefetched []attempt
 }
 

@@ -36,7 +36,7 @@ type stopOrder struct {
 	Ref int `json:"ref"`
 }
 
-// reactOrder asks for a resultMessage once the code has had its turn to react to the last reply.
+// reactOrder asks for a resultMessage once the code has had a chance to react to the last reply.
 type reactOrder struct {
 	// Ref is 0, which no request has.
 	Ref int `json:"ref"`

@@ -30,7 +30,7 @@ const (
 	held
 )
 
-// prefetch is the work of a local step that has started before its turn.
+// prefetch is the work of a local step that has started before the sequence reached it.
 type prefetch struct {
 	cancel context.CancelFunc
 	// state leaves running after the fields below are set.
@@ -54,9 +54,9 @@ func isPrefetched(m message) bool { return prefetchOf(m) != nil }
 
 func isHeld(m message) bool { return isPrefetched(m) && prefetchOf(m).state.Load() == held }
 
-// newTurn starts what may overlap, once no recorded step is expected. It returns the index of the waiting message whose
-// turn it is, or -1.
-func (s *sequence) newTurn() int {
+// nextPosition starts what may overlap, once no recorded step is expected. It returns the position of the waiting
+// message that goes next, or -1.
+func (s *sequence) nextPosition() int {
 	var started []protocol.StepID
 	active := 0
 	hasFunction := false
@@ -71,7 +71,7 @@ func (s *sequence) newTurn() int {
 		function, isFunction := r.(*doRequest)
 		if !isPrefetched(r) {
 			if isFunction && hasFunction && function.Group == "" {
-				continue // under asyncio.gather, functions may share a database session, so they take turns
+				continue // under asyncio.gather, functions may share a database session, so they run one at a time
 			}
 			// The second step with one id must meet the check of execution.reply.
 			if active == maxPrefetches || !mayOverlap(r) || slices.Contains(started, r.head().ID) || !s.startPrefetch(r) {
@@ -135,7 +135,7 @@ func mayOverlap(r request) bool {
 	return false
 }
 
-// startPrefetch starts the work of a local step. It returns false if that must wait for the step's turn.
+// startPrefetch starts the work of a local step. It returns false if that must wait until the sequence reaches the step.
 func (e *execution) startPrefetch(root context.Context, r request) bool {
 	if !e.app.Overlaps {
 		return false

@@ -17,7 +17,7 @@ const patience = 10 * time.Second
 type sequence struct {
 	engine hosting.Engine
 	naming naming
-	// startPrefetch starts the work of a local step before its turn, if that is allowed.
+	// startPrefetch starts the work of a local step before the sequence reaches it, if that is allowed.
 	startPrefetch func(request) bool
 	// checkListedCall runs on arrival, so that the calls of one reply keep their order.
 	checkListedCall func(*listedCallRequest) message
@@ -69,7 +69,7 @@ func (s *sequence) endsWith(r message) bool {
 	return len(s.expected) == 0 || len(s.expected) == 1 && slices.Contains(r.steps(), s.expected[0])
 }
 
-// next waits for the request whose turn it is.
+// next waits for the next request in order.
 func (s *sequence) next(ctx context.Context, arrivals *inbox) (message, error) {
 	var expiry <-chan time.Time
 	for expired := false; ctx.Err() == nil; {
@@ -159,19 +159,19 @@ func (s *sequence) drop(match func(message) bool) {
 	})
 }
 
-// take removes the request whose turn it is, or returns nil. It stops expecting steps that can no longer arrive in time.
+// take removes the next request in order, or returns nil. It stops expecting steps that can no longer arrive in time.
 func (s *sequence) take(expired bool) message {
 	if len(s.waiting) == 0 {
 		return nil
 	}
 	last := s.waiting[len(s.waiting)-1]
-	turn := 0
+	position := 0
 	for ; len(s.expected) > 0; s.expected = s.expected[1:] {
 		if s.engine.Reached(s.expected[0]) {
 			continue
 		}
 		if i := slices.IndexFunc(s.waiting, s.mayGo); i >= 0 {
-			turn = i
+			position = i
 			break
 		}
 		if r, ok := last.(request); ok && r.head().Alone {
@@ -182,13 +182,13 @@ func (s *sequence) take(expired bool) message {
 		}
 	}
 	if len(s.expected) == 0 {
-		turn = s.newTurn()
-		if turn < 0 {
+		position = s.nextPosition()
+		if position < 0 {
 			return nil
 		}
 	}
-	r := s.waiting[turn]
-	s.waiting = slices.Delete(s.waiting, turn, turn+1)
+	r := s.waiting[position]
+	s.waiting = slices.Delete(s.waiting, position, position+1)
 	return r
 }
 

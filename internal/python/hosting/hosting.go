@@ -88,7 +88,8 @@ type Engine interface {
 	// Flush journals the errors of steps as handled, so that no retry repeats those steps.
 	Flush(ctx context.Context) error
 
-	// Ahead returns the context for the work of a new local step that starts before its turn, on another goroutine.
+	// Ahead returns the context for the work of a new local step that starts before the workflow reaches it,
+	// on another goroutine.
 	// It returns false if the run might not execute that step.
 	Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool)
 	// Unseen says that the code has yet to get the error of a local step. So no step until now is a reaction to it.

@@ -26,7 +26,8 @@ import (
 const Concurrency = 4
 
 const (
-	// A replay may take baseTimeout, and entryTimeout for each journal entry. An app's request can spend 10 s waiting for its turn.
+	// A replay may take baseTimeout, and entryTimeout for each journal entry.
+	// An app's request can spend 10 s waiting for an earlier step.
 	baseTimeout  = 30 * time.Second
 	entryTimeout = 5 * time.Millisecond
 	// maxBreakdowns is how often a workflow may hang or end its app before its other runs are given up.

@@ -99,23 +99,23 @@ var errClosed = verdict.OwnError("the tool was closed")
 // one.
 func (s *shared) get(ctx context.Context, sl *slot) (*session, error) {
 	select {
-	case sl.turn <- struct{}{}:
+	case sl.lock <- struct{}{}:
 	case <-ctx.Done():
 		return nil, fmt.Errorf("wait for a session: %w", ctx.Err())
 	}
 	if sl.closed {
-		<-sl.turn
+		<-sl.lock
 		return nil, errClosed
 	}
 	if it := sl.session; it != nil && it.usable() {
-		<-sl.turn
+		<-sl.lock
 		return it, nil
 	}
 	// The goroutine takes over the lock, so that no second session is opened meanwhile. It can
 	// outlive ctx if the server neither responds nor exits.
 	made := make(chan result, 1)
 	s.ending.Go(func() {
-		defer func() { <-sl.turn }()
+		defer func() { <-sl.lock }()
 		it, err := s.connect(ctx)
 		sl.session = it
 		made <- result{it, err}

@@ -71,7 +71,7 @@ func (c *command) Connect(context.Context) (mcp.Connection, error) {
 	// A grandchild that keeps stderr open must not hold up Wait.
 	cmd.WaitDelay = time.Second
 
-	p := &process{in: inWrite, out: outRead, stderr: c.stderr, exited: make(chan struct{}), turn: make(chan struct{}, 1), replied: &c.replied}
+	p := &process{in: inWrite, out: outRead, stderr: c.stderr, exited: make(chan struct{}), writeLock: make(chan struct{}, 1), replied: &c.replied}
 	p.lines = bufio.NewScanner(outRead)
 	p.lines.Buffer(make([]byte, 0, min(64<<10, c.server.MaxAnswer)), c.server.MaxAnswer)
 	started := make(chan error)
@@ -103,8 +103,8 @@ type process struct {
 	lines  *bufio.Scanner
 	exited chan struct{}
 
-	turn    chan struct{} // the write lock, so that lines do not interleave
-	closing sync.Once
+	writeLock chan struct{} // keeps lines from interleaving
+	closing   sync.Once
 
 	pending pendingReplies
 	replied *atomic.Bool
@@ -126,15 +126,15 @@ func (p *process) Write(ctx context.Context, msg jsonrpc.Message) error {
 	// A server that does not read blocks the current writer. Writers that wait for the lock must
 	// still return at their own deadlines.
 	select {
-	case p.turn <- struct{}{}:
+	case p.writeLock <- struct{}{}:
 	case <-ctx.Done():
 		return fmt.Errorf("write to the server: blocked by another write: %w", ctx.Err())
 	}
-	defer func() { <-p.turn }()
+	defer func() { <-p.writeLock }()
 	return p.write(ctx, msg, append(data, '\n'))
 }
 
-// write writes one line. The caller holds turn.
+// write writes one line. The caller holds writeLock.
 func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) error {
 	if err := ctx.Err(); err != nil {
 		return err // the deadline passed while waiting for the lock

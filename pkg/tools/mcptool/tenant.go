@@ -31,9 +31,9 @@ type slot struct {
 	busyUntil time.Time // guarded by shared.mu; see keepUntil
 	retired   bool      // guarded by shared.mu; a secret was rotated, so new calls get another slot
 
-	turn    chan struct{} // a lock for session that can be awaited with a context
-	session *session      // guarded by turn
-	closed  bool          // guarded by turn
+	lock    chan struct{} // guards session, and can be awaited with a context
+	session *session      // guarded by lock
+	closed  bool          // guarded by lock
 }
 
 // separatesTenants reports whether each tenant gets its own session.
@@ -82,7 +82,7 @@ func (s *shared) enter(tenant string) (*slot, error) {
 }
 
 func (s *shared) newSlot(tenant string) *slot {
-	sl := &slot{tenant: tenant, turn: make(chan struct{}, 1)}
+	sl := &slot{tenant: tenant, lock: make(chan struct{}, 1)}
 	for _, p := range s.server.Env {
 		if p.ValueFile != "" {
 			sl.secrets.AddCurrent(p.ValueFile)
@@ -140,11 +140,11 @@ func (sl *slot) countsTowardLimit() bool { return sl.tenant != defaultTenant && 
 
 // close ends the slot's session, after any handshake in progress.
 func (sl *slot) close() {
-	sl.turn <- struct{}{}
+	sl.lock <- struct{}{}
 	it := sl.session
 	sl.session = nil
 	sl.closed = true
-	<-sl.turn
+	<-sl.lock
 	if it != nil {
 		_ = it.Close()
 	}

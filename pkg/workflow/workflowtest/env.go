@@ -56,8 +56,8 @@ type Env struct {
 	requests map[string]json.RawMessage
 	// compensations are the unfinished ones.
 	compensations []*compensation
-	// turns has the holders of each once_within intent, oldest first. repeats are waiting for theirs.
-	turns   map[string][]*operation
+	// holders has the calls that hold each once_within intent, oldest first. repeats wait for an intent.
+	holders map[string][]*operation
 	repeats []*operation
 	// inStub is set while a stub or a tool runs.
 	inStub bool
@@ -85,7 +85,7 @@ func New(t testing.TB, children ...workflow.Workflow) *Env {
 	t.Helper()
 	e := &Env{
 		Context: t.Context(), t: t, start: time.Unix(0, 0), now: time.Unix(0, 0), workflows: map[string]workflow.Workflow{},
-		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, turns: map[string][]*operation{}, lostFields: new(lostfield.Warner),
+		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, holders: map[string][]*operation{}, lostFields: new(lostfield.Warner),
 		requests: map[string]json.RawMessage{},
 	}
 	for _, wf := range children {

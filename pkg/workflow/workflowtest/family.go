@@ -89,7 +89,7 @@ func (t *task) effectsLeft() (left []protocol.Effect) {
 
 // reusesFromOutside reports whether op was stopped as a repeat of an effect that stands outside t's family.
 func (t *task) reusesFromOutside(op *operation) bool {
-	return slices.ContainsFunc(t.env.turns[op.intent], func(holder *operation) bool {
+	return slices.ContainsFunc(t.env.holders[op.intent], func(holder *operation) bool {
 		return holder.ID == op.Repeats && holder.stands() && !slices.Contains(t.family(), holder.line.task)
 	})
 }

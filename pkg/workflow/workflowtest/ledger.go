@@ -88,7 +88,7 @@ func (l *line) register(in workflow.Intent, call callRecord) {
 	op.intent, _ = e.intentOf(in)
 	if op.intent == "" { // Commit has checked it
 		e.release(op)
-	} else if len(e.turns[op.intent]) > 0 || !e.decideRepeat(op) {
+	} else if len(e.holders[op.intent]) > 0 || !e.decideRepeat(op) {
 		e.repeats = append(e.repeats, op)
 	}
 }

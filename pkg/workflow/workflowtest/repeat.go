@@ -32,8 +32,8 @@ func (e *Env) isOverwritten(holder *operation) bool {
 		later := !op.Status.Final() || op.Status == protocol.OperationSucceeded && op.UpdatedAt.After(holder.UpdatedAt)
 		return later && op.Tool == holder.Tool && other == resource
 	}
-	for intent, turns := range e.turns {
-		if intent != holder.intent && slices.ContainsFunc(turns, changes) {
+	for intent, holders := range e.holders {
+		if intent != holder.intent && slices.ContainsFunc(holders, changes) {
 			return true
 		}
 	}
@@ -69,7 +69,7 @@ func (e *Env) decideRepeat(op *operation) bool {
 		}
 		op.line.task.wake()
 	default:
-		e.turns[op.intent] = append(e.turns[op.intent], op)
+		e.holders[op.intent] = append(e.holders[op.intent], op)
 		e.release(op)
 	}
 	return true
@@ -77,7 +77,7 @@ func (e *Env) decideRepeat(op *operation) bool {
 
 // holderOf returns the operation that keeps op from its intent, or nil.
 func (e *Env) holderOf(op *operation) *operation {
-	for _, h := range slices.Backward(e.turns[op.intent]) {
+	for _, h := range slices.Backward(e.holders[op.intent]) {
 		if !h.Status.Final() || h.stands() && e.now.Sub(h.UpdatedAt) < e.tool(op.Tool).onceWithin {
 			return h
 		}

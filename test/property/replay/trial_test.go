@@ -95,21 +95,21 @@ type trial struct {
 	mu      sync.Mutex // guards the fields below
 	release int
 	writes  int
-	// turns counts how often a run of a mixed trial has changed its release. blocks counts the
+	// switches counts how often a run of a mixed trial has changed its release. blocks counts the
 	// releases that it has been blocked by since its last write.
-	turns, blocks map[protocol.RunID]int
-	used          map[string]bool
-	cured         map[string]bool
-	toCure        map[protocol.RunID][]string
-	declined      map[string]bool
-	effects       []request
+	switches, blocks map[protocol.RunID]int
+	used             map[string]bool
+	cured            map[string]bool
+	toCure           map[protocol.RunID][]string
+	declined         map[string]bool
+	effects          []request
 }
 
 func newTrial(p program, name string, m mode, edition int, unit time.Duration) *trial {
 	t := &trial{
 		program: p, name: name, mode: m, unit: unit, release: 2, edition: edition,
 		used: map[string]bool{}, cured: map[string]bool{}, toCure: map[protocol.RunID][]string{}, declined: map[string]bool{},
-		turns: map[protocol.RunID]int{}, blocks: map[protocol.RunID]int{},
+		switches: map[protocol.RunID]int{}, blocks: map[protocol.RunID]int{},
 	}
 	if m == deployed {
 		t.release = 1
@@ -137,8 +137,8 @@ func (t *trial) begin(run protocol.RunID) (release int) {
 	t.locked(func() {
 		release = t.release
 		if t.mode == mixed {
-			t.turns[run] = cmp.Or(t.turns[run], 1+t.choice(len(t.turns)+100))
-			release = 1 + t.turns[run]%2
+			t.switches[run] = cmp.Or(t.switches[run], 1+t.choice(len(t.switches)+100))
+			release = 1 + t.switches[run]%2
 		}
 	})
 	return release

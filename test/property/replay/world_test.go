@@ -169,7 +169,7 @@ func (w *world) Commit(ctx context.Context, write store.Write) store.WriteResult
 		w.exec(`UPDATE leasehold.worker_leases SET expires_at = now() WHERE run_id = $1`, run.String())
 	case t.mode == replayed, t.mode == archived, t.mode == purged,
 		t.mode == deployed && writes == 1+len(t.String())%7 && t.deploy(), t.mode == mixed && t.choice(writes)%3 == 0:
-		t.locked(func() { t.turns[run]++; delete(t.blocks, run) })
+		t.locked(func() { t.switches[run]++; delete(t.blocks, run) })
 		parked := w.Store.Commit(ctx, store.Write{
 			Lease: write.Lease, Expected: res.Revision, Call: protocol.NewCallID(), TTL: write.TTL,
 			Kind: store.WritePark, Wait: store.Wait{Timeout: time.Millisecond},
@@ -190,7 +190,7 @@ func (t *trial) passOn(write store.Write) (ok bool) {
 	run := write.Lease.RunID
 	t.locked(func() {
 		if write.Kind == store.WritePark && bytes.Contains(write.Payload, []byte(`"blocked"`)) {
-			t.turns[run]++
+			t.switches[run]++
 			t.blocks[run]++
 			ok = t.mode == mixed && t.blocks[run] < 2
 		} else if write.Kind != store.WriteCheckpoint { // a replay repeats those

@@ -55,7 +55,7 @@ def test_calls_that_arrive_together_wake_the_other_loop_once() -> None:
 
     async def arrive() -> None:
         for number in range(20):
-            mailbox.put_after_turn(functools.partial(ran.append, number))
+            mailbox.put_after_iteration(functools.partial(ran.append, number))
         await asyncio.sleep(0)
 
     asyncio.run(arrive())

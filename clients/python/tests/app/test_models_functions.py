@@ -79,7 +79,7 @@ def test_conversation_can_have_any_name(env: Env, model: Server) -> None:
 
 
 @pytest.mark.parametrize("order", [1, -1])
-def test_call_and_question_of_one_reply_take_turns(env: Env, model: Server, order: int) -> None:
+def test_call_and_question_of_one_reply_run_one_at_a_time(env: Env, model: Server, order: int) -> None:
     async def agent(run: Run) -> list[str]:
         async def ask() -> str:
             return await run.signal("answer", "answer", str)

@@ -76,9 +76,9 @@ def test_no_call_overtakes_a_guardrail(env: Env, model: Server, first: str, guar
 
 def test_agent_can_be_cancelled_at_any_moment_of_sending(env: Env, model: Server) -> None:
     # On a replay a guardrail answers at once, so its agent may be connecting, writing or waiting.
-    async def cancels(turns: int, run: Run) -> str:
+    async def cancels(iterations: int, run: Run) -> str:
         work = asyncio.create_task(post(run.model_url("agent", "main"), user="agent"))
-        for _ in range(turns):
+        for _ in range(iterations):
             await asyncio.sleep(0)
         work.cancel()
         await run.sleep("later", 0)
@@ -87,8 +87,8 @@ def test_agent_can_be_cancelled_at_any_moment_of_sending(env: Env, model: Server
     over = threading.Event()
     model.by_user = {"agent": lambda: says(str(over.wait(60)))}
     try:
-        for turns in range(30):
-            assert start(env, functools.partial(cancels, turns)).result() == "done"
+        for iterations in range(30):
+            assert start(env, functools.partial(cancels, iterations)).result() == "done"
     finally:
         over.set()
 
@@ -140,7 +140,7 @@ def test_retries_of_all_overlap(env: Env) -> None:
     assert task.result() == list("abc")
 
 
-def test_functions_under_gather_take_turns(env: Env) -> None:
+def test_functions_under_gather_run_one_at_a_time(env: Env) -> None:
     session = asyncio.Lock()
 
     async def read() -> bool:

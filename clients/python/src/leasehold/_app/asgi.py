@@ -118,11 +118,11 @@ async def _finish_accepting(listeners: list[socket.socket]) -> None:
     with selectors.DefaultSelector() as waiting:
         for listener in listeners:
             waiting.register(listener, selectors.EVENT_READ)
-        # asyncio takes up to three turns of its loop to set a connection up.
-        quiet_turns = 0
-        while quiet_turns <= 3 and time.monotonic() < deadline:
+        # asyncio takes up to three iterations of its loop to set a connection up.
+        quiet_iterations = 0
+        while quiet_iterations <= 3 and time.monotonic() < deadline:
             await asyncio.sleep(0)
-            quiet_turns = 0 if waiting.select(0) else quiet_turns + 1
+            quiet_iterations = 0 if waiting.select(0) else quiet_iterations + 1
 
 
 class _Server(uvicorn.Server):

@@ -334,7 +334,7 @@ class Execution:
             self.drain()
 
     async def _react(self, ref: int) -> None:
-        """End the worker's pause, once the code has had its turn to raise or to cancel other requests."""
+        """End the worker's pause, once the code has had a chance to raise or to cancel other requests."""
         if self._paused_after and self._paused_after.client:
             await self._paused_after.client.wait_until_read()
         await self._settle()

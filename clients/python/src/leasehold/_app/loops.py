@@ -30,17 +30,18 @@ class Mailbox:
         self._calls.append(call)
         self._wake()
 
-    def put_after_turn(self, call: Callable[[], object]) -> None:
-        """Like put, but wake the other loop only after this turn of the network's loop, which must be the caller's.
+    def put_after_iteration(self, call: Callable[[], object]) -> None:
+        """Like put, but wake the other loop only after this iteration of the network's loop.
 
-        The other thread would otherwise take the GIL for each message of a burst.
+        Call it on the network's loop.
+        The delay keeps the other thread from taking the GIL for each message of a burst.
         """
         self._calls.append(call)
         if not self._wake_is_due:
             self._wake_is_due = True
-            asyncio.get_running_loop().call_soon(self._wake_after_turn)
+            asyncio.get_running_loop().call_soon(self._wake_after_iteration)
 
-    def _wake_after_turn(self) -> None:
+    def _wake_after_iteration(self) -> None:
         self._wake_is_due = False
         self._wake()
 

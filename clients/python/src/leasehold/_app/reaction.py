@@ -3,13 +3,13 @@
 import asyncio
 from collections.abc import Callable
 
-# An exception or a cancellation takes about three turns of the loop to pass a gather or a TaskGroup.
-_TURNS = 50
+# An exception or a cancellation takes about three iterations of the loop to pass a gather or a TaskGroup.
+_ITERATIONS = 50
 
 
 async def let_code_run() -> None:
-    """Yield to the other tasks. It counts turns of the loop instead of time, so a busy machine changes nothing."""
-    for _ in range(_TURNS):
+    """Yield to the other tasks. It counts iterations of the loop instead of time, so a busy machine changes nothing."""
+    for _ in range(_ITERATIONS):
         await asyncio.sleep(0)
 
 

@@ -15,7 +15,8 @@ _WARN_AFTER = 0.5
 _WARN_EVERY = 10
 _STALLED_AFTER = 10
 
-# A tick takes at least two turns of the loop. A request takes up to six from the listener's backlog to its handler.
+# A tick takes at least two iterations of the loop.
+# A request takes up to six from the listener's backlog to its handler.
 _CATCH_UP_TICKS = 5
 
 _log = logging.getLogger("leasehold")

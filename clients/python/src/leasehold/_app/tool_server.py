@@ -105,7 +105,7 @@ class ToolServer:
             self._running.add(operation)
             attempt.when_stopped(lambda: self._running.discard(operation))
         prepare = functools.partial(self._prepare, name, lookup, headers, body)
-        self._loops.code.put_after_turn(functools.partial(self._start, call, attempt, prepare))
+        self._loops.code.put_after_iteration(functools.partial(self._start, call, attempt, prepare))
         response = await attempt.response(self._loops.network)
         if call.tenant_was_read:
             response.headers["Leasehold-Per-Tenant"] = "1"

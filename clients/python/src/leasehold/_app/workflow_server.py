@@ -144,7 +144,7 @@ class _Connection(SharedBufferProtocol):
                 self._partial.clear()
 
     def hand_back(self) -> None:
-        """Have the worker park the run at once. This needs no turn of the code's loop."""
+        """Have the worker park the run at once. This needs no iteration of the code's loop."""
         self._write(wire.encode({"op": "shutdown", "stalled": self._server.loops.stalls.stalled}))
         self._ended = True
 
@@ -154,7 +154,7 @@ class _Connection(SharedBufferProtocol):
     def _receive(self, line: bytearray) -> None:
         if self._execution and (order := wire.decode_order(line)) is not None:
             receive = functools.partial(self._server.received, self._execution, self._workflow, order)
-            self._server.loops.code.put_after_turn(receive)
+            self._server.loops.code.put_after_iteration(receive)
         elif not self._execution and (hello := wire.decode_hello(line)):
             self._greet(hello)
         else:

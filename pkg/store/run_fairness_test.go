@@ -23,8 +23,8 @@ func (b *bundle) queueFor(tenant, workflow string, priority, n int) {
 		n, tenant, workflow, priority))
 }
 
-// takeTurns makes one acquisition of each size under edition 2, and returns the sorted tenants of each.
-func (b *bundle) takeTurns(sizes ...int) string {
+// acquireTenants makes one acquisition of each size under edition 2, and returns the sorted tenants of each.
+func (b *bundle) acquireTenants(sizes ...int) string {
 	b.t.Helper()
 	var batches []string
 	for _, n := range sizes {
@@ -44,7 +44,7 @@ func (b *bundle) takeTurns(sizes ...int) string {
 	return strings.Join(batches, " ")
 }
 
-func TestTenantsTakeTurnsOnceTheFleetHasEdition2(t *testing.T) {
+func TestRunsAreAcquiredRoundRobinOnceTheFleetHasEdition2(t *testing.T) {
 	t.Parallel()
 	for edition, want := range map[int]string{1: "bu b b b bb bbbbbb bbbbbb", 2: "au b c a bc abbbcc bbbbbb"} {
 		b := setup(t)
@@ -54,13 +54,13 @@ func TestTenantsTakeTurnsOnceTheFleetHasEdition2(t *testing.T) {
 		b.queueFor("a", "wf", 0, 3)
 		b.queueFor("u", "wf", -1, 1)
 		b.queueFor("l", "wf", 1, 1)
-		if got := b.takeTurns(2, 1, 1, 1, 2, 6, 6); got != want {
+		if got := b.acquireTenants(2, 1, 1, 1, 2, 6, 6); got != want {
 			t.Errorf("edition %d: took %q, want %q", edition, got, want)
 		}
 	}
 }
 
-func TestUrgentRunsDoNotResetTheTurnsOfOthers(t *testing.T) {
+func TestUrgentRunsDoNotResetTheRoundRobinOfOthers(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.reportAs("other", rules.Report{Edition: 2})
@@ -68,13 +68,13 @@ func TestUrgentRunsDoNotResetTheTurnsOfOthers(t *testing.T) {
 	b.queueFor("b", "wf", 0, 5)
 	for _, want := range []string{"z a", "z b", "z a"} {
 		b.queueFor("z", "wf", -1, 1)
-		if got := b.takeTurns(1, 1); got != want {
+		if got := b.acquireTenants(1, 1); got != want {
 			t.Fatalf("took %q, want %q", got, want)
 		}
 	}
 }
 
-func TestSmallRunsTakeTurnsPastLargeOnes(t *testing.T) {
+func TestSmallRunsGoRoundRobinPastLargeOnes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.reportAs("other", rules.Report{Edition: 2})
@@ -95,12 +95,12 @@ func TestSmallRunsTakeTurnsPastLargeOnes(t *testing.T) {
 			tenants += a.Tenant
 		}
 	}
-	if large := b.takeTurns(20); tenants != "bcb" || large != "aaaaabbbbb" {
+	if large := b.acquireTenants(20); tenants != "bcb" || large != "aaaaabbbbb" {
 		t.Errorf("took the small runs of %q, and then the large runs of %q", tenants, large)
 	}
 }
 
-func TestTurnsReadNeitherAllRunsNorAllTenants(t *testing.T) {
+func TestRoundRobinReadsNeitherAllRunsNorAllTenants(t *testing.T) {
 	t.Parallel()
 	pgtest.UseFresh(t)
 	b := setup(t)
@@ -111,12 +111,12 @@ func TestTurnsReadNeitherAllRunsNorAllTenants(t *testing.T) {
 	}
 	defer conn.Release()
 	const entries = `SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid))::bigint FROM pg_index WHERE indrelid = 'leasehold.run_queue'::regclass`
-	take := func(turns string) (read int) {
+	take := func(lastTenants string) (read int) {
 		var before int
 		batch := &pgx.Batch{}
 		batch.Queue(entries).QueryRow(func(r pgx.Row) error { return r.Scan(&before) })
 		batch.Queue(`SELECT FROM leasehold.acquire_runs_v3(ARRAY[gen_random_uuid(), gen_random_uuid()]::text[], '{wf}', '{default}', 60000, 'w', false, 4, 2,
-		  nullif($1, '')::jsonb)`, turns)
+		  nullif($1, '')::jsonb)`, lastTenants)
 		batch.Queue(entries).QueryRow(func(r pgx.Row) error { return r.Scan(&read) })
 		if err := conn.SendBatch(b.ctx, batch).Close(); err != nil {
 			t.Fatal(err)
@@ -128,9 +128,9 @@ func TestTurnsReadNeitherAllRunsNorAllTenants(t *testing.T) {
 	take("{}")
 	for _, tenant := range []string{"a", "t#"} {
 		b.queueFor(tenant, "wf", 0, 600)
-		for _, turns := range []string{"", "{}", `{"0":"t5"}`} {
-			if read := take(turns); read > 50 {
-				t.Errorf("after queuing for %s, turns %q read %d index entries", tenant, turns, read)
+		for _, lastTenants := range []string{"", "{}", `{"0":"t5"}`} {
+			if read := take(lastTenants); read > 50 {
+				t.Errorf("after queuing for %s, last tenants %q read %d index entries", tenant, lastTenants, read)
 			}
 		}
 	}

@@ -1,0 +1,58 @@
+package store
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// maxServedPriorities bounds what is remembered for a worker. A forgotten priority starts again at its first tenant.
+const maxServedPriorities = 100
+
+// lastServed remembers whose run each worker has acquired last, so that tenants are served round robin
+// (order/run_fairness.sql).
+type lastServed struct {
+	mu sync.Mutex // guards last
+	// last has a tenant for each set of workflows and queues, and each priority.
+	last map[string]map[int]string
+}
+
+func newLastServed() *lastServed { return &lastServed{last: map[string]map[int]string{}} }
+
+// acquireKey includes SkipLarge, so that small runs do not reset the round robin of the large runs that they pass.
+func acquireKey(r AcquireRequest) string {
+	return strings.Join(slices.Concat(r.Workflows, r.Queues, []string{strconv.FormatBool(r.SkipLarge)}), " ")
+}
+
+// of returns the last tenants by priority as a JSON object, or nil before edition 2.
+func (s *lastServed) of(r AcquireRequest) json.RawMessage {
+	if r.Edition < 2 {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	text, _ := json.Marshal(s.last[acquireKey(r)]) // a map of strings always encodes
+	return text
+}
+
+// record notes the last run of an acquisition. Owners are used in round-robin order.
+func (s *lastServed) record(r AcquireRequest, runs []offeredRun) {
+	if r.Edition < 2 || len(runs) == 0 {
+		return
+	}
+	final := slices.MaxFunc(runs, func(a, b offeredRun) int {
+		return slices.Index(r.Owners, a.Lease.Owner) - slices.Index(r.Owners, b.Lease.Owner)
+	})
+	if final.outcome != "ok" {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	key := acquireKey(r)
+	if s.last[key] == nil || len(s.last[key]) >= maxServedPriorities {
+		s.last[key] = map[int]string{}
+	}
+	s.last[key][final.priority] = final.Tenant
+}
