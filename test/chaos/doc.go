@@ -7,6 +7,10 @@
 // that need manual review. Finished work is archived, purged and erased throughout, and then
 // submitted again.
 //
+// Triggers copy every row that leaves the live tables. The test runs doctor on the purged database,
+// and restores those rows for the comparison. It ignores latencies and findings that depend on
+// timestamps around a jump of the clock.
+//
 // The report lists the faults, their results and the verdict. The test fails on a duplicate, lost
 // or falsely failed effect, on an illegal state, or if it exercised too little. After a failure,
 // the output folder has the journals and logs. A seed reproduces the schedule and the plans, but

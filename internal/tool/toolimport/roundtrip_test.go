@@ -52,6 +52,12 @@ const (
 )
 
 // LEASEHOLD_TEST_OPENAPI names a folder of other documents, of whose operations 95 % must work.
+// Each operation gets three calls, from the required fields to all, and kin-openapi validates them.
+// The test itself decodes JSON in form fields, which that validator cannot. Results:
+//
+//   - paypal/paypal-rest-api-specifications at ec4d8f3: 154 of 162 operations are valid. Six with a multipart body
+//     are refused. Two are not fully checked: one has a lookahead pattern, and one an optional field that no value fits.
+//   - twilio/twilio-oai at d50069b: all 1,447 are valid. 55 of them need that decoder.
 func TestGeneratedCallsFitTheirDocuments(t *testing.T) {
 	t.Parallel()
 	folder, percent := os.Getenv("LEASEHOLD_TEST_OPENAPI"), 95

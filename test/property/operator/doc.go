@@ -1,8 +1,19 @@
 // Package operator tests Leasehold with generated work and generated operators, who also restore
-// backups and follow the recovery runbook. test/README.md describes it.
+// backups and follow the recovery runbook. test/README.md has its command and variables.
 //
 // A trial is judged by its history: what the remote service saw, what the operator allowed, and what
-// callers were told. The judge never reads the ledger.
+// callers were told. The judge never reads the ledger. judge_test.go lists its rules. A failure is
+// shrunk, and printed as a file for testdata.
 //
-// It does not test the detection of a failover, which test/e2e/failover does with real servers.
+// A seed gives 60 jobs and one kind of operator, which ONLY can select:
+//
+//   - By default, the operator uses every command, and restores a backup twice. It remembers its lost
+//     decisions, and can read the service's log. One seed in five has a rollout in place of the restores.
+//   - "advice" does only what refusals, forms and the recovery's questions say. These seeds have no
+//     timeouts, cancellations or amendments.
+//   - "idle" only acknowledges a restore. "paste" runs each command that the guide or the product shows.
+//   - "changes" rolls out changes of the tools' settings, while the service rejects nothing.
+//
+// A restore reloads the tables from a snapshot. So the suite does not test the detection of a failover,
+// which test/e2e/failover does with real servers. test/docs restores real dumps.
 package operator

@@ -25,17 +25,19 @@ const (
 type measure string
 
 const (
-	submitted           measure = "tasks"
+	submitted measure = "tasks"
+	// The response was ambiguous, and no resend or query can resolve the call.
 	unavoidableDecision measure = "unavoidable decisions"
-	unavoidableFailure  measure = "unavoidable failures"
+	// A good call met an outage, a query proved that it had no effect, and its tool has no attempts.
+	unavoidableFailure measure = "unavoidable failures"
 
 	// Any of these fails the test.
-	duplicate        measure = "duplicates"
-	falseVerdict     measure = "false verdicts"
-	needlessDecision measure = "needless decisions"
-	needlessFailure  measure = "needless failures"
-	staleSend        measure = "stale sends"
-	unfinished       measure = "unfinished"
+	duplicate        measure = "duplicates"         // a record had a second effect
+	falseVerdict     measure = "false verdicts"     // the log does not support a success or failure
+	needlessDecision measure = "needless decisions" // any other call is in the inbox
+	needlessFailure  measure = "needless failures"  // any other run failed or skipped its work, without a fault of its own
+	staleSend        measure = "stale sends"        // a write used a closed connection, or a refused token was used again
+	unfinished       measure = "unfinished"         // a task other than a bad record still waits after recoveryLimit
 )
 
 var violations = []measure{duplicate, falseVerdict, needlessDecision, needlessFailure, staleSend, unfinished}
