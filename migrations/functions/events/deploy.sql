@@ -45,7 +45,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.is_last_attempt TO leasehold_worker;
 
--- journaled_shape returns the fields of the newest shape with one of the names, in a run or those that it resumes.
+-- journaled_shape returns a shape, the list of a type's JSON fields, from the journal of a run or of the runs that it
+-- resumes. It takes the newest shape under the first of p_names that has one.
 CREATE OR REPLACE FUNCTION leasehold.journaled_shape(p_run uuid, p_names text[]) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

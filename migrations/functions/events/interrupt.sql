@@ -1,6 +1,6 @@
 -- Interrupts of a conversation. An interrupt is a message with "interrupt": true. While one is unread, the
 -- send fence stops the calls of the conversation and its sub-agents. The agent withdraws those calls before
--- it reads the message, so no gap lets one leave.
+-- it reads the message, so none of them can be sent in between.
 
 -- is_interrupt reports whether a signal interrupts run p_run. Go decodes an input's keys in any case.
 CREATE OR REPLACE FUNCTION leasehold.is_interrupt(p_run uuid, p_name text, p_data jsonb) RETURNS boolean
@@ -42,8 +42,8 @@ BEGIN
                WHERE o.status IN ('dispatching','unknown'));
 END $$;
 
--- cancel_is_deferred reports whether a child update would cancel an interrupted sub-agent whose calls have left.
--- Their resends need a live run, and the parent's model needs their outcomes.
+-- cancel_is_deferred reports whether a child update would cancel an interrupted sub-agent that has sent calls without
+-- an outcome. The cancellation must wait: resending those calls needs a live run, and the parent's model needs their outcomes.
 CREATE OR REPLACE FUNCTION leasehold.cancel_is_deferred(p_kind text, p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -80,8 +80,9 @@ BEGIN
       AND (SELECT bool_and(is_extended(w.journal_format)) FROM worker_reports w WHERE w.name = j.worker AND w.expires_at > now()) IS NOT TRUE);
 END $$;
 
--- raise_interrupt follows the arrival of an interrupt. It keeps the run from released workers, and ends
--- its wait, which one of them may have begun. The caller has locked the run.
+-- raise_interrupt is called when an interrupt arrives. It raises the run's journal format, so that no worker without
+-- support for interrupts takes the run. It also ends the run's wait, because such a worker may have parked the run
+-- without waiting for an interrupt. The caller has locked the run.
 CREATE OR REPLACE FUNCTION leasehold.raise_interrupt(p_run uuid) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -36,8 +36,9 @@ END $$;
 
 -- read_events_v3 returns the oldest unreceived event of each name, under the run's live lease. For a
 -- child, data is its result or its failure, and effects are those of its family unless it succeeded.
--- The event 'compensated/<child>' is not stored: it exists while child_compensated holds. It has the child's status and effects_left.
--- Nor is 'interrupt/', which exists while has_interrupt holds.
+--
+-- Two events are computed instead of stored. 'compensated/<child>' exists while child_compensated is true, and has the
+-- child's status and effects_left. 'interrupt/' exists while has_interrupt is true.
 CREATE OR REPLACE FUNCTION leasehold.read_events_v3(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
 RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb, from_submitter boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

@@ -1,8 +1,8 @@
 -- What the end of a run starts elsewhere.
 
--- Every end of a run deletes its lease, so this trigger sees them all. It refuses the lease of a live
--- run, and fills the outboxes of child.sql and order/concurrency.sql. An 'ended' update with an
--- ended_run_id announces the end of that compensation run in the child's family.
+-- Every end of a run deletes its lease, so this trigger sees them all. It refuses to delete the lease of a live run.
+-- It fills the outboxes child_updates (child.sql) and slot_updates (order/concurrency.sql). An 'ended' update that has
+-- an ended_run_id does not report the child's own end: it says that this compensation run in the child's family has succeeded.
 CREATE OR REPLACE FUNCTION leasehold.on_lease_end() RETURNS trigger
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

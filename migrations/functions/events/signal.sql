@@ -1,5 +1,5 @@
--- Signals. A sender locks the run's row, as a park does. The park therefore either sees the signal,
--- or has committed the wait that the sender ends.
+-- Signals. Sending a signal and parking a run both lock the run's row. If the signal commits first, the park sees it.
+-- If the park commits first, the sender finds the wait and ends it. So no wake-up is lost.
 
 CREATE OR REPLACE FUNCTION leasehold.signal_digest(p_data jsonb) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_data::pg_catalog.text, 'UTF8')) $$;

@@ -2,9 +2,10 @@
 -- request is a new operation. The step's earlier operations must be final, or are cancelled unsent
 -- in the same commit.
 
--- is_turned_away reports whether a function tool has executed no attempt of an unknown operation that its run still wants.
--- A tool of another release may never accept the request, so it can be amended like an unsent one. A resend that is
--- in flight has no result yet, and one that is not yet granted finds the operation final.
+-- is_turned_away reports whether a function tool has declined every attempt of an unknown operation without executing
+-- it, and the run still wants the call. A tool of another release may never accept the request, so an operator may amend
+-- it like an unsent one. That cannot race with a resend. While a resend is in flight, its attempt is not proven unexecuted.
+-- A later resend is not granted, because the amendment has made the operation final.
 CREATE OR REPLACE FUNCTION leasehold.is_turned_away(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT p.status = 'unknown' AND p.capabilities ? 'signature' AND p.settled_at IS NULL
@@ -12,7 +13,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND run_wants(r, p))
 $$;
 
--- supersede_unexecuted is supersede for such an operation. An unknown one cannot become cancelled, so it fails.
+-- supersede_unexecuted is supersede for an operation that is turned away. An unknown operation cannot become cancelled,
+-- so it becomes failed_final.
 CREATE OR REPLACE FUNCTION leasehold.supersede_unexecuted(p_id text, p_version integer, p_why jsonb, p_at timestamptz) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   WITH gone AS (
@@ -71,8 +73,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.amend_operation TO leasehold_operator;
 
--- was_amended reports whether an operator amended a step in a run that p_run resumes. The workflow
--- knows only the request that the operator replaced, so that needs approval.
+-- was_amended reports whether an operator amended a step in a run that p_run resumes. The retry would send the
+-- workflow's original request, which the operator had replaced, so the new operation needs approval.
 CREATE OR REPLACE FUNCTION leasehold.was_amended(p_run uuid, p_step text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -39,8 +39,9 @@ BEGIN
 
   IF p_approve THEN
     v_until := v_at + p_valid_ms * interval '1 millisecond';
-    -- An approver who repeats a lost approval does not know whether the call was sent. So only the approval of a call that
-    -- needs none says that it was not. A hold that has not started was not shown to the operator.
+    -- After a loss of commits, an approver may be repeating an approval that was lost, and cannot know whether the call was
+    -- sent. So an approval lifts the hold 'failover' only from a call that has never needed an approval. holds_of leaves
+    -- out a hold that has not started, which the operator has not seen.
     IF holds_of(p_id) && '{approval,intent}' OR v_op.approved_until IS NOT NULL THEN
       PERFORM lift_holds(p_id, '{approval,intent}', v_at);
     ELSIF 'failover' = ANY (holds_of(p_id)) THEN

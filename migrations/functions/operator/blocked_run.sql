@@ -37,8 +37,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.continue_run_v2 TO leasehold_operator;
 
--- hasten_runs ends the pause of each run that new code may let go on: it is blocked, its worker lacked something, or
--- its attempt has failed. It allows no mismatch. A run keeps the pause before its last attempt, which could fail it.
+-- hasten_runs requeues each run that new code may free: it is blocked, its worker lacked something, or its attempt has
+-- failed. A run that still does not fit blocks again. A run with one attempt left keeps its backoff, because that attempt could fail it.
 -- It reads the whole queue, so it is meant for the database of `leasehold dev`.
 CREATE OR REPLACE FUNCTION leasehold.hasten_runs(p_actor text, p_reason text) RETURNS integer
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

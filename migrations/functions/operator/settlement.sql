@@ -1,8 +1,8 @@
 -- A settlement is an operator's record that an effect was undone in another way, or that its undo is given up. The
 -- operation keeps its status. undo/effect.sql reads the journal entry.
 
--- lock_undoable_effect keeps any undo of a succeeded operation from starting, and returns its state. A retry locks the
--- same tasks. is_live reports that a run may already be about to undo it, or to build on it.
+-- lock_undoable_effect locks the tasks that could undo a succeeded operation, and returns the state of its effect. A retry
+-- locks the same tasks, so it cannot start meanwhile. is_live reports that a live run may undo the effect or build on it.
 CREATE OR REPLACE FUNCTION leasehold.lock_undoable_effect(p leasehold.tool_operations, OUT state text, OUT taken_by uuid, OUT is_live boolean)
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -17,8 +17,8 @@ BEGIN
       FROM agent_tasks t WHERE t.task_id = c.task_id);
 END $$;
 
--- own_undos lists the effects that the code of p_run's line has had undone, with the step that made each
--- and the position of the undo.
+-- own_undos lists the effects that the workflow's own code has undone in p_run's line. step_id is the step that made
+-- the effect, and place is the position of its undo (history.sql).
 CREATE OR REPLACE FUNCTION leasehold.own_undos(p_run uuid) RETURNS TABLE (step_id text, operation_id text, place bigint)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

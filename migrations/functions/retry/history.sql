@@ -1,7 +1,8 @@
--- What the journal of a line says about each step. plan.sql builds on this.
+-- What the journal of a line (a run with the retries that resume it) says about each step. plan.sql builds on this.
 --
--- The rules are those of replay (pkg/workflow/journal.go). A failure stays if the run went on after it, unless a
--- retry note names its step. A run's last note also lists the unclear steps, which an operator should choose from.
+-- The rules are those of replay (pkg/workflow/journal.go). If the run went on after a step's failure, a retry replays
+-- that failure, unless a retry note in the journal names the step. A run's last note also lists the unclear steps.
+-- An operator chooses which of those to repeat.
 
 -- unclear_note returns the revision of a run's last entry, if that is a note with unclear steps.
 CREATE OR REPLACE FUNCTION leasehold.unclear_note(p_run uuid) RETURNS bigint
@@ -11,7 +12,7 @@ BEGIN
           WHERE (j.payload -> 'note' ?| '{skipped,allowed}') IS NOT TRUE ORDER BY j.revision DESC LIMIT 1);
 END $$;
 
--- line_entries numbers the entries of p_run's line. That number is the position of an entry in this file.
+-- line_entries numbers the journal entries of p_run's line. In this file, "place" and "position" mean that number.
 --   ends_run  it is the last entry of its run
 --   goes_on   it shows that the code has gone past the steps before it
 CREATE OR REPLACE FUNCTION leasehold.line_entries(p_run uuid) RETURNS TABLE (
@@ -62,7 +63,7 @@ END $$;
 --   cancel           the code cancelled it
 --   compensate       the code asked for its compensation
 --   retry, restart   its failure, or its cancellation, was withdrawn
---   returned         the final note of p_run repeats it, or its last one if that has unclear steps
+--   returned         the final note of p_run marks it for a retry, or the last note does if that has unclear steps
 --   unclear          the last note of p_run leaves it to an operator
 CREATE OR REPLACE FUNCTION leasehold.step_facts(p_run uuid) RETURNS TABLE (place bigint, step_id text, fact text, child text)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -86,7 +87,8 @@ BEGIN
     WHERE m.step_id <> '';
 END $$;
 
--- step_histories sums up the facts of each step. place is its first position, and the other numbers are the last ones.
+-- step_histories sums up the facts of each step. place is the position of its first fact. failed, rejected, retried and
+-- compensated are the positions of its last fact of that kind.
 CREATE OR REPLACE FUNCTION leasehold.step_histories(p_run uuid) RETURNS TABLE (
   step_id text, place bigint, child text, returned boolean, unclear boolean, expired boolean,
   failed bigint, rejected bigint, retried bigint, compensated bigint, cancelled boolean

@@ -1,8 +1,8 @@
 -- When a task cannot be retried.
 
--- outcome_handled reports whether a line of p_parent has acted on the failure or cancellation of
--- its child p_child. The workflow withdraws a journaled error by naming its step in a retry note,
--- which counts only if it has registered no effect since the first error.
+-- outcome_handled reports whether a line of p_parent has acted on the failure or cancellation of its child p_child.
+-- Receiving the child's error counts as acting, unless a later retry note withdraws that error. The note does not help
+-- if the parent has started a call, a child or an undo since it first received the error.
 CREATE OR REPLACE FUNCTION leasehold.outcome_handled(p_parent text, p_line uuid, p_child text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -24,8 +24,8 @@ BEGIN
       WHERE r.line = p_line AND (j.kind IN ('plan','note','event') OR j.step_id = v_step || '/compensate')) e);
 END $$;
 
--- parent_refusal says why retrying a failed or cancelled task may repeat what an ancestor did in
--- its place, and names that ancestor. It returns no row if none has acted or can.
+-- parent_refusal says why a failed or cancelled child must not be retried alone, and names the ancestor concerned. That
+-- ancestor may have done the child's work in another way, or may still do so. It returns no row if the retry is safe.
 -- outcome: parent_live | parent_acted | parent_restarted | parent_compensated.
 CREATE OR REPLACE FUNCTION leasehold.parent_refusal(p_task text) RETURNS TABLE (outcome text, parent text)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -70,8 +70,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     WHERE f.status NOT IN ('pending','running') AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100)
 $$;
 
--- undo_refusal returns why the retry of p_run would build on an effect that is undone, or null. The code knows only
--- of its own undos, and of those of its descendants. A fresh run builds on the earlier runs of its chain.
+-- undo_refusal returns why the retry of p_run would build on an effect that is undone, or null. Undos by the workflow's
+-- own code or by its descendants do not count, because the replayed code knows of them. A fresh retry builds only on the
+-- runs before the last continue-as-new.
 -- outcome: compensating | compensated | chain_compensated.
 CREATE OR REPLACE FUNCTION leasehold.undo_refusal(p_run uuid, p_fresh boolean) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -148,8 +149,8 @@ BEGIN
     outcome := 'archived';  -- or purged; replay and the checks below read only the live tables
   ELSIF (SELECT r.status FROM agent_runs r WHERE r.run_id = p_run) NOT IN ('succeeded','failed','cancelled') THEN
     outcome := 'run_live';
-  -- Before the next check: a descendant that is cancelled after it could leave a call in flight,
-  -- and would then not be resumed. No run is named, because the task's own run has ended.
+  -- This must come before the check for open operations. A descendant that is cancelled after that check could leave a
+  -- call in flight, and would then not be resumed. No run is named, because the task's own run has ended.
   ELSIF cancel_pending(p_task) THEN
     outcome := 'run_live';
     run_id := NULL;

@@ -33,14 +33,16 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.enter_gate_as_application() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  -- The marker comes before the gate is read, so that a drain finds every admitted transaction.
+  -- This advisory lock marks the transaction as an open submission. It is taken before the gate is read, so that whoever
+  -- closes the gate can find every transaction that was admitted.
   PERFORM pg_advisory_xact_lock_shared(1818784610, 1);
   IF current_setting('transaction_isolation') = 'read committed' THEN
     PERFORM enter_gate(false);
   ELSE
     PERFORM enter_gate_with_snapshot();
   END IF;
-  -- Leasehold gives the logins of its other roles this timeout. An application's own stays in force.
+  -- Leasehold sets this timeout on the logins of its runtime roles, so turn it off for such a login. A timeout that an
+  -- application has set on its own login stays in force.
   IF current_setting('idle_in_transaction_session_timeout') <> '0' THEN
     PERFORM set_config('idle_in_transaction_session_timeout', '0', true) FROM runtime_roles(quote_ident(session_user)::regrole, '');
   END IF;

@@ -18,7 +18,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE (e.timing ->> 'until')::timestamptz > p.handled_until
 $$;
 
--- overlapping_task returns the unfinished task because of which the overlap policy forbids another.
+-- overlapping_task returns the schedule's unfinished task, if the overlap policy forbids a second one.
 -- It is one statement, because a task can replace its active run. An archived or purged run has finished.
 CREATE OR REPLACE FUNCTION leasehold.overlapping_task(p leasehold.schedules) RETURNS text
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -141,7 +141,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.next_schedule_due TO leasehold_reconciler;
 
--- due_schedules shows a schedule as it was at its update, while a replaced expression has due ticks.
+-- due_schedules lists up to 100 schedules that are due. If an update has replaced an expression that still has due ticks,
+-- the row has that old expression, and at is the time of the update.
 CREATE OR REPLACE FUNCTION leasehold.due_schedules() RETURNS TABLE (
   schedule_id uuid, name text, cron text, time_zone text, catch_up text, handled_until timestamptz, at timestamptz
 )

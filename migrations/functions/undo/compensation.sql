@@ -18,9 +18,9 @@ BEGIN
     WHERE t.compensates = p_run;
 END $$;
 
--- open_compensations lists the effects, existing or possible, whose compensation nothing has made or
--- taken on: those of p_run's line (own), of the lines that led to it by continue-as-new, and of the
--- descendants that p_through selects.
+-- open_compensations lists the effects, existing or possible, that have a declared undo and are not yet undone, given up
+-- or part of a compensation task. It searches p_run's line (own is then true), the lines that led to it by
+-- continue-as-new, and the descendants that p_through selects.
 CREATE OR REPLACE FUNCTION leasehold.open_compensations(p_run uuid, p_through text) RETURNS TABLE (
   task_id text, own boolean, operation_id text, step_id text, tool text, status text, call jsonb, undone_by text[], place bigint
 )
@@ -36,9 +36,9 @@ BEGIN
     WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up');
 END $$;
 
--- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and below it
--- that lack their declared compensation. The run's own never should. The others are standing, unless
--- a retry has resumed the run or their undo is about to start.
+-- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants whose
+-- declared undo nothing will send. The run's own effects should never be among them. standing is true for all others,
+-- unless a retry has resumed the run, or their undo is about to start.
 CREATE OR REPLACE FUNCTION leasehold.uncompensated_effects(p_run uuid)
 RETURNS TABLE (task_id text, operation_id text, tool text, status text, standing boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -146,11 +146,12 @@ CREATE OR REPLACE FUNCTION leasehold.compensate_runs(p_runs uuid[], p_at timesta
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN PERFORM start_compensations(p_runs, NULL, p_at); END $$;
 
--- start_compensations creates the compensation runs of ended runs. A run that has succeeded is undone in full,
--- as its parent has asked. With p_ended_parent, only its inherited undos are made (late_child.sql).
--- The caller holds their locks, so no run is compensated twice, and has cancelled their prepared
--- operations. No operation is locked: the new run polls the originals until they are final, so it
--- misses no result. A compensation run is not compensated.
+-- start_compensations creates the compensation runs of ended runs. A run that has succeeded is passed only if its
+-- parent wants it undone, and then gets all its undos. With p_ended_parent, it gets only the inherited ones (late_child.sql).
+--
+-- The caller holds the locks of the runs, so no run is compensated twice. It has also cancelled their prepared
+-- operations. No operation is locked: the new run polls each operation until it is final, so it misses no result.
+-- A compensation run is not compensated.
 CREATE OR REPLACE FUNCTION leasehold.start_compensations(p_runs uuid[], p_ended_parent uuid, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -49,8 +49,8 @@ BEGIN
   state := (SELECT state_after_undos(o.operation_id, o.status, undos) FROM find_operation(v_id) o);
 END $$;
 
--- taken_effects lists the effects that the compensation of p_run has taken on: those of p_ids, or all if that is
--- null. If the compensation has stopped, the first effect that is left has failed, and the others stand.
+-- taken_effects lists the effects that the compensation task of p_run is responsible for: those in p_ids, or all if
+-- that is null. If the task has failed or was cancelled, its first remaining effect is undo_failed, and the rest are standing.
 CREATE OR REPLACE FUNCTION leasehold.taken_effects(p_run uuid, p_ids text[]) RETURNS TABLE (operation_id text, state text, undos text[])
 LANGUAGE plpgsql STABLE ROWS 3 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -199,8 +199,8 @@ BEGIN
     WHERE e.operation_id = p.operation_id;
 END $$;
 
--- effect_state returns the state of a succeeded operation's effect. A caller that knows it to have no compensation
--- saves a read of the run's journal.
+-- effect_state returns the state of a succeeded operation's effect. If the operation is known to have no undo, pass
+-- false as p_compensable, which saves a read of the run's journal.
 CREATE OR REPLACE FUNCTION leasehold.effect_state(p leasehold.tool_operations, p_compensable boolean) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -219,8 +219,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.unsent_calls TO leasehold_operator, leasehold_auditor;
 
--- task_effects returns the members of store.TaskEffects, or no row if there is no such task. A compensation
--- has those of the task that it undoes. If there are too many, those that need attention and the newest are kept.
+-- task_effects returns the members of store.TaskEffects, or no row if there is no such task. For a compensation task,
+-- it returns the effects of the task that is undone. Of over 1,000 effects, it prefers those that need attention, and then the newest.
 CREATE OR REPLACE FUNCTION leasehold.task_effects(p_task text) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -242,9 +242,11 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.task_effects TO leasehold_operator, leasehold_auditor;
 
--- has_undos_at_stake reports whether a run's failure could start the undo of an operation other than p_except. It can fail each
--- ancestor, and a run that fails cancels its live descendants. So every open undo of the family counts, except one that ended
--- with its run's success. A call that is still unsent counts too, because it may be sent before the failure is stored.
+-- has_undos_at_stake reports whether a run's failure could start the undo of an operation other than p_except.
+--
+-- The failure can spread to every ancestor, and a failed run cancels its live descendants. So the open undos of every
+-- live run of the family count, and so do all inherited ones. The undo of an unsent call counts too, because the call may
+-- be sent before the failure is stored.
 CREATE OR REPLACE FUNCTION leasehold.has_undos_at_stake(p_run uuid, p_except text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

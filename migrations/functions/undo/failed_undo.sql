@@ -1,5 +1,5 @@
--- Finding failed undos without reading history. stopped_compensations has the runs to look at: those whose
--- compensation has stopped, and those in which an undo of the code's own has failed. effect.sql gives the state.
+-- Finding failed undos without scanning history. stopped_compensations lists the runs to examine: those whose compensation
+-- task has failed or was cancelled, and those in which the workflow's own Compensate has failed. effect.sql gives the state.
 
 -- own_failed_undos lists the effects that the code of p_run's line has failed to undo, unless a compensation has taken them on.
 CREATE OR REPLACE FUNCTION leasehold.own_failed_undos(p_run uuid) RETURNS SETOF text

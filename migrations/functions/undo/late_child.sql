@@ -41,8 +41,8 @@ END $$;
 
 -- undo_late_children applies the missed cancellations among p_ids, and returns how many it has deleted.
 --
--- The lock on the parent's task keeps its own parent from resuming it meanwhile. The relay holds leases, which
--- other calls lock after tasks, so it must not wait for that lock.
+-- It locks the parent's task, so that the grandparent's retry cannot resume the parent meanwhile. It must not wait for
+-- that lock: the relay already holds leases, and other calls lock tasks before leases.
 CREATE OR REPLACE FUNCTION leasehold.undo_late_children(p_ids bigint[]) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

@@ -1,7 +1,7 @@
 -- A bug in a tool must not start an undo.
 
--- read_tool_bug returns a dbquery.ToolBug. Under edition 2 a tool's bug must not start an undo. A model's call
--- fails all the same, because the model reads the error and its run goes on.
+-- read_tool_bug returns a dbquery.ToolBug. Under edition 2, waits is true if failing the call could start an undo.
+-- It is false for a call that a model made, because the model reads the error and its run goes on.
 CREATE OR REPLACE FUNCTION leasehold.read_tool_bug(p_id text) RETURNS TABLE (recorded boolean, waits boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

@@ -13,7 +13,8 @@ LANGUAGE sql STABLE AS $$
   ORDER BY j.revision DESC
 $$;
 
--- recent_errors finds two kinds of retry, both of which look like a sleep. It is inlined.
+-- recent_errors returns the error of a step or a model call that is waiting for its retry. Without this, the backoff
+-- would look like an ordinary sleep. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.recent_errors(p_run uuid, p_workflow text) RETURNS TABLE (step_error jsonb, model_error jsonb)
 LANGUAGE sql STABLE AS $$
   SELECT CASE WHEN l.is_backoff THEN l.error END, CASE WHEN (l.is_backoff OR p_workflow = 'agent') AND l.reply ? 'retry_ms' THEN l.reply END
@@ -45,7 +46,8 @@ BEGIN
   RETURN v_since;
 END $$;
 
--- other_signal describes the newest unreceived signal of a run that waits for another. Only the names of signals have no slash.
+-- other_signal describes the newest unreceived signal of a run that waits for a signal of another name. Among the keys
+-- of a wait, the names of signals are those without a slash.
 CREATE OR REPLACE FUNCTION leasehold.other_signal(p_run uuid, p_awaited text[], p_parked timestamptz) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -33,8 +33,8 @@ BEGIN
     ORDER BY j.revision DESC LIMIT 1);
 END $$;
 
--- old_reply returns the journal entry with the reply to a request, or null. A busy chat can continue many times before
--- the sender looks. So this searches 20 runs from the one that has received the request, until that run is archived.
+-- old_reply returns the journal entry with the reply to a request, or null. A busy chat can continue as new many times
+-- before the sender polls. So this searches 20 runs from the one that has received the request, until that run is archived.
 CREATE OR REPLACE FUNCTION leasehold.old_reply(p_task text, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

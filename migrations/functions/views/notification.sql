@@ -59,8 +59,8 @@ BEGIN
     LIMIT batch_size(10000);
 END $$;
 
--- is_under_way reports whether a notification from before p_since has yet to be delivered, and needs no operator
--- for that. One on another queue does not count, because the route's queue may have been corrected.
+-- is_under_way reports whether a notification from before p_since is still being delivered, and waits for no operator.
+-- A notification on another queue does not count, because the route's queue may have been corrected since.
 CREATE OR REPLACE FUNCTION leasehold.is_under_way(p_run uuid, p_queue text, p_since timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -181,8 +181,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.announce_events TO leasehold_reconciler;
 
--- failed_after is where a route looks for failed runs. It overlaps the last search by a minute, because
--- a run gets its time before its commit. It never goes back more than a day, or to before the route.
+-- failed_after returns the time after which a route searches for failed runs. It overlaps the last search by a minute,
+-- because a run's finished_at precedes its commit. It is never more than a day ago, nor before the route was created.
 CREATE OR REPLACE FUNCTION leasehold.failed_after(p leasehold.notification_routes) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT greatest(p.failed_through - interval '1 minute', coalesce(p.created_at, now()), now() - interval '1 day') $$;

@@ -37,9 +37,10 @@ END $$;
 --   value     a published value. Then progress changes.
 --   call      the end of a call of read_call, whose status it then returns
 --
--- The status is empty if there is no such task or call. The last two columns save the client its own reads, and are
--- empty if it must make them. call is from read_call. result is the plain_result of a succeeded task, or of a call's
--- own unamended operation, for the first 100 ids. p_tools is that of hidden_tasks, or null for no results.
+-- The status is empty if there is no such task or call. The columns call and result save the client a query of its own,
+-- and are empty if it must still make one. call is from read_call. result is the plain_result of a succeeded task, or of
+-- a call's own unamended operation, and is filled only for the first 100 ids. p_tools is passed to hidden_tasks. If it is
+-- null, no results are returned.
 CREATE OR REPLACE FUNCTION leasehold.watch_tasks_v2(p_ids text[], p_kinds text[], p_tools text[])
 RETURNS TABLE (run_id uuid, tenant text, workflow text, status text, version text, progress text, executing boolean, call text, result text)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

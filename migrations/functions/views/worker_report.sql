@@ -1,5 +1,5 @@
 -- Workers report what they serve, so that an operator learns when no worker can take a run.
--- A report gives no right, and a missing one takes none away.
+-- Reports do not decide which worker may acquire a run.
 
 -- report_worker_v2 creates or extends a worker's report, and deletes some expired ones.
 CREATE OR REPLACE FUNCTION leasehold.report_worker_v2(
@@ -32,10 +32,10 @@ GRANT EXECUTE ON FUNCTION leasehold.withdraw_worker TO leasehold_worker;
 
 -- live_workers returns the current reports, and whether there may be further workers.
 --
--- A worker without a report shows in two ways. Its connections have a program name that no report
--- has, or it holds a lease under a name that no report has. A pooler keeps connections after their
--- client has gone, so only recently active ones count. last_active is null if the server hides it.
--- A login with several roles appears as a worker whatever its program is, and so does a probe.
+-- A worker that sends no report is detected in two ways. Its connections have a program name that no report has, or it
+-- holds a lease under a name that no report has. A pooler keeps connections after their client has gone, so only recently
+-- active ones count. last_active is null if the server hides it. fleet_sessions lists a probe, and any login with several
+-- roles, as a worker, so the program name is checked too.
 CREATE OR REPLACE FUNCTION leasehold.live_workers(OUT reports jsonb, OUT incomplete boolean)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   WITH live AS MATERIALIZED (
