@@ -30,7 +30,7 @@ func TestGuideCommandsDoWhatTheGuidesSay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			page := doctest.Read(t, "../../docs/guides/"+name+".md")
 			if name == "failures" {
-				page += doctest.Read(t, "../../docs/internals/retries.md")
+				page += doctest.Read(t, "../../docs/reference/retries.md")
 			}
 			var text strings.Builder
 			for i, command := range shellCommands(page) {

@@ -60,7 +60,7 @@ prints charge
 omits 'reuse|repeats an effect'
 reaches order-1 cancelled
 
-# The remaining commands are in docs/internals/retries.md.
+# The remaining commands are in docs/reference/retries.md.
 printf '%s\n' unclear-1 unclear-2 >tasks.txt
 for task in $(<tasks.txt); do
 	submit "$task" order true
