@@ -41,7 +41,7 @@ func (q RecoveryQuestion) Title() string {
 
 const lookForRefusals = "A refused call leaves no effect, so also look for its fallback, and for undos of the task's earlier calls."
 
-// findingAdvice has the findings of cluster/lost_question.sql.
+// findingAdvice has the findings of recovery/question.sql.
 var findingAdvice = map[string]string{
 	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,

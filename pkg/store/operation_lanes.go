@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// laneMarks remembers the lanes (see operation/lane.sql) that each tool was last served from.
+// laneMarks remembers the lanes (see order/lane.sql) that each tool was last served from.
 // This serves tenants round robin across claims, and lets a claim skip dead index entries.
 //
 // A commit can become visible after newer operations were claimed. So a bound keeps

@@ -12,7 +12,7 @@ const (
 	maxQueueMarks = 100
 )
 
-// queueMarks remembers how far acquisitions have read the queue (run/queue_mark.sql). An older mark
+// queueMarks remembers how far acquisitions have read the queue (order/queue_mark.sql). An older mark
 // is as correct as a newer one, so concurrent calls may record theirs in any order.
 type queueMarks struct {
 	mu sync.Mutex // guards last

@@ -19,7 +19,7 @@ const (
 	largeRun = 256 << 10
 	// For shortageMemory after a refusal, a worker asks only for as many runs as would fit.
 	shortageMemory = 10 * time.Second
-	// suspectAttempt is the first attempt of a run that is tried apart, as in run/suspect.sql.
+	// suspectAttempt is the first attempt of a run that is tried apart, as in order/suspect_run.sql.
 	suspectAttempt = 3
 )
 

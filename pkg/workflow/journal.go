@@ -18,7 +18,7 @@ import (
 // that this one resumes. 0 means no entry, and a position above length belongs to this execution.
 //
 // It is built once for an execution. Later writes are not read back, so a field changes after that
-// only where its comment says so. task/retry_history.sql reads the same entries for a dry run.
+// only where its comment says so. retry/history.sql reads the same entries for a dry run.
 type journal struct {
 	run    protocol.RunID
 	length int

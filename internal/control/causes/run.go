@@ -115,7 +115,7 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 	return nil
 }
 
-// suspectAttempts is how many leases a run loses before it is tried apart, as in run/suspect.sql.
+// suspectAttempts is how many leases a run loses before it is tried apart, as in order/suspect_run.sql.
 const suspectAttempts = 2
 
 // crashCause covers a run that keeps losing its worker.

@@ -157,7 +157,7 @@ func (d Recovery) RecordLists(ctx context.Context, listed, cleared []string) err
 // Lag is a task family that is still catching up with the lost history.
 type Lag struct {
 	Task protocol.TaskID `json:"task_id"`
-	// Reason is one of those in cluster/lost_release.sql.
+	// Reason is one of those in recovery/release.sql.
 	Reason    string               `json:"reason"`
 	Operation protocol.OperationID `json:"operation_id,omitempty"`
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Lookups has a reconciler's calls after a loss of commits (cluster/lost_reconcile.sql).
+// Lookups has a reconciler's calls after a loss of commits (recovery/lookup.sql).
 type Lookups struct {
 	Pool *pgxpool.Pool
 	// Describer may be nil.

@@ -18,7 +18,7 @@ const (
 	SubjectInputs = "inputs"
 )
 
-// Subject is something that a recovery asks an operator about (cluster/lost_question.sql).
+// Subject is something that a recovery asks an operator about (recovery/question.sql).
 type Subject struct {
 	Kind string `json:"kind"`
 	// ID is that of the operation or task, or the tool's name.

@@ -1,6 +1,6 @@
 package spec
 
-// leases models one run and two workers, after fence.sql, lease.sql and acquire.sql.
+// leases models one run and two workers, after run_fence.sql, lease.sql and acquire.sql.
 // A request to the database can be delayed for any time, also after it has passed the fence.
 type leases struct{}
 
