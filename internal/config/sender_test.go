@@ -21,7 +21,7 @@ const (
 	// reportedRules go into rules.Tool.
 	reportedRules = `formerly input_schema expose repeat data capabilities.approval capabilities.separate_approver capabilities.second_person
 		capabilities.once_within capabilities.intent_key capabilities.resource_key capabilities.sets_state`
-	// operation/sender.sql compares contractCapabilities with an operation's.
+	// rules/sender.sql compares contractCapabilities with an operation's.
 	contractCapabilities = `kind trust_annotations capabilities.class capabilities.read_only capabilities.retention capabilities.max_request
 		capabilities.settle capabilities.absence_is_proof capabilities.key_checked_first capabilities.attempts`
 )

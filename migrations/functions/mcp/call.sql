@@ -186,6 +186,42 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_call TO leasehold_operator;
 
+-- next_success returns the first operation of p's intent that has succeeded after p, or null.
+CREATE OR REPLACE FUNCTION leasehold.next_success(p leasehold.operation_intents) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT h.operation_id FROM operation_intents h
+    WHERE h.tenant_id = p.tenant_id AND h.tool_name = p.tool_name AND h.intent = p.intent AND h.turn > p.turn
+      AND turn_succeeded_at(h) IS NOT NULL
+    ORDER BY h.turn LIMIT 1);
+END $$;
+
+-- last_admitted returns the newest operation of an intent that once_within has let through, or null.
+CREATE OR REPLACE FUNCTION leasehold.last_admitted(p_key leasehold.operation_intents) RETURNS text
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT h.operation_id FROM operation_intents h
+    WHERE h.tenant_id = p_key.tenant_id AND h.tool_name = p_key.tool_name AND h.intent = p_key.intent AND h.turn IS NOT NULL
+    ORDER BY h.turn DESC LIMIT 1);
+END $$;
+
+-- purged_call_was_amended reports whether a purged call from p_first to p_last has succeeded, but under another intent than
+-- p_key. An operator had then amended it. A new request may be the one that was replaced, and nothing is left to compare it with.
+CREATE OR REPLACE FUNCTION leasehold.purged_call_was_amended(p_key leasehold.operation_intents, p_first text, p_last text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN EXISTS (
+    SELECT FROM (SELECT x.active_run_id, x.purged_status FROM agent_tasks x
+                 WHERE x.task_id BETWEEN p_first AND p_last ORDER BY x.task_id DESC LIMIT 1000) t
+    WHERE t.purged_status = 'succeeded' AND (
+      SELECT bool_and(i.succeeded_at IS NULL OR i.intent <> p_key.intent) FILTER (WHERE i.expires_at > now()) FROM operation_intents i
+      -- These are the operations of that run, because '0' follows '/'.
+      WHERE i.operation_id > p_key.tenant_id || '/' || t.active_run_id || '/'
+        AND i.operation_id < p_key.tenant_id || '/' || t.active_run_id || '0'));
+END $$;
+
 -- find_call_v2 decides how to handle a request for a tool with once_within. If an earlier call answers the request,
 -- it sets existing. Otherwise next_task is the task to create, follows is the operation that it deliberately repeats, and
 -- approval says whether it needs an approval. All are null if p_receipt is not of this intent, or repeat is 'never'.
@@ -204,6 +240,7 @@ DECLARE
   v_own      jsonb;  -- the newest call with this prefix
   v_held     jsonb;  -- the call of the holder
   v_last     jsonb;  -- the call of the last admitted operation
+  v_follows_refusal boolean;
   v_sets     boolean := sets_state(p_tool, p_capabilities);
   -- Read the repeat setting from the rules in force, because the caller's may be less strict.
   v_repeat   text := (SELECT r.rules ->> 'repeat' FROM rules_of(p_tool) r WHERE p_receipt <> '');
@@ -213,6 +250,8 @@ BEGIN
   v_key.tenant_id := p_tenant;
   v_key.tool_name := p_tool;
   v_key.intent := coalesce(value_at_pointer(p_capabilities ->> 'intent_key', p_body), p_digest);
+
+  -- A receipt asks to repeat the operation that it names. Each operation is repeated only once.
   IF p_receipt <> '' THEN
     SELECT * INTO v_followed FROM operation_intents h
     WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent
@@ -220,16 +259,13 @@ BEGIN
     IF turn_receipt(v_followed) IS DISTINCT FROM p_receipt OR v_repeat = 'never' THEN
       RETURN;
     END IF;
-    existing := (SELECT with_comparison(read_call(call_of(s.operation_id)), p_digest, p_body) FROM (
-      SELECT h.operation_id FROM operation_intents h
-      WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent AND h.turn > v_followed.turn
-        AND turn_succeeded_at(h) IS NOT NULL
-      ORDER BY h.turn LIMIT 1) s);
+    existing := (SELECT with_comparison(read_call(call_of(s.id)), p_digest, p_body) FROM next_success(v_followed) AS s(id) WHERE s.id IS NOT NULL);
     IF existing IS NOT NULL THEN
       RETURN;
     END IF;
   END IF;
 
+  -- Read the three calls that may answer the request.
   v_prefix := 'mcp-call/' || left(encode(sha256(convert_to(p_tenant || ' ' || p_tool || ' ' || v_key.intent, 'UTF8')), 'hex'), 32) || '/';
   SELECT t.task_id INTO v_task FROM agent_tasks t
   WHERE t.task_id BETWEEN v_prefix || '000000001' AND v_prefix || '999999999' AND t.task_id ~ '/[0-9]{9}$' ORDER BY t.task_id DESC LIMIT 1;
@@ -240,45 +276,39 @@ BEGIN
   END IF;
   SELECT * INTO v_holder FROM intent_holder(v_key, p_capabilities, now());
   v_held := read_call(call_of(v_holder.operation_id));
-  v_last := read_call(call_of((
-    SELECT h.operation_id FROM operation_intents h
-    WHERE h.tenant_id = p_tenant AND h.tool_name = p_tool AND h.intent = v_key.intent AND h.turn IS NOT NULL ORDER BY h.turn DESC LIMIT 1)));
+  v_last := read_call(call_of(last_admitted(v_key)));
 
   existing := CASE
     WHEN v_own ->> 'status' IN ('pending','awaiting_approval','unknown') THEN v_own
     -- The call has succeeded, but is not this intent's holder: it was amended, or its worker lacked once_within.
     WHEN v_own ->> 'status' = 'succeeded' AND v_own ->> 'intent' IS DISTINCT FROM v_key.intent
       AND (v_own ->> 'updated_at')::timestamptz + capability_ms(p_capabilities, 'once_within_ms') > now() THEN v_own
-    -- A withdrawn call holds its intent until a reconciler has closed it. The new call waits for that.
+    -- The holder is open. If it was withdrawn, a new call is made, and waits until a reconciler has closed the holder.
     WHEN v_holder.state <> 'done' AND v_held ->> 'status' NOT IN ('cancelled','expired') THEN v_held
+    -- The holder has succeeded. No operator, receipt or later change of the same state allows another call.
     WHEN v_holder.state = 'done' AND NOT v_holder.repeat_allowed AND v_holder.operation_id IS DISTINCT FROM v_followed.operation_id
       AND NOT (v_sets AND v_held ? 'changed_by') THEN v_held END;
   existing := with_comparison(existing, p_digest, p_body);
-  IF existing IS NULL THEN
-    -- For an hour, return the call that an operator has denied or marked compensated. Skip a refused deliberate
-    -- repeat if this request has no receipt and an operator has allowed a repeat.
-    existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
-                 WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
-                   AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);
-    -- After a refusal, a different request with the same intent needs approval, even if a withdrawn call came in between.
-    v_key.created_at := now() - interval '1 hour';
-    IF existing ->> 'request' <> 'same' OR (existing IS NULL AND v_holder.state IS NULL AND waited_for_denial(v_key)) THEN
-      existing := NULL;
-      approval := true;
-    END IF;
+  IF existing IS NOT NULL THEN
+    RETURN;
   END IF;
-  IF existing IS NULL THEN
-    next_task := v_prefix || lpad((coalesce(right(v_task, 9)::integer, 0) + 1)::text, 9, '0');
-    follows := v_followed.operation_id;
-    -- A purged call that succeeded, but had no effect under this intent, was amended to another intent.
-    -- This request may be the one that the operator replaced, and nothing is left to compare it with.
-    approval := (approval OR v_repeat = 'approve') IS TRUE OR EXISTS (
-      SELECT FROM (SELECT x.active_run_id, x.purged_status FROM agent_tasks x
-                   WHERE x.task_id BETWEEN v_prefix || '000000001' AND v_task ORDER BY x.task_id DESC LIMIT 1000) t
-      WHERE t.purged_status = 'succeeded' AND (
-        SELECT bool_and(i.succeeded_at IS NULL OR i.intent <> v_key.intent) FILTER (WHERE i.expires_at > now()) FROM operation_intents i
-        WHERE i.operation_id > p_tenant || '/' || t.active_run_id || '/' AND i.operation_id < p_tenant || '/' || t.active_run_id || '0'));
+
+  -- For an hour, return the call that an operator has denied or marked compensated. Skip a refused deliberate
+  -- repeat if this request has no receipt and an operator has allowed a repeat.
+  existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
+               WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
+                 AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);
+  -- After a refusal, a different request with the same intent needs approval, even if a withdrawn call came in between.
+  v_key.created_at := now() - interval '1 hour';
+  v_follows_refusal := (existing ->> 'request' <> 'same' OR (existing IS NULL AND v_holder.state IS NULL AND waited_for_denial(v_key))) IS TRUE;
+  IF existing IS NOT NULL AND NOT v_follows_refusal THEN
+    RETURN;
   END IF;
+
+  existing := NULL;
+  next_task := v_prefix || lpad((coalesce(right(v_task, 9)::integer, 0) + 1)::text, 9, '0');
+  follows := v_followed.operation_id;
+  approval := v_follows_refusal OR (v_repeat = 'approve') IS TRUE OR purged_call_was_amended(v_key, v_prefix || '000000001', v_task);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.find_call_v2 TO leasehold_operator;
 

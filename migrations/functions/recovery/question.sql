@@ -49,19 +49,24 @@ DECLARE
   v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
   v_lag   text;
 BEGIN
-  IF (p.status IN ('prepared','unknown') AND (v_held OR v_keyed)) IS NOT TRUE OR p.settled_at IS NOT NULL
-     OR p.hold = 'repeat' OR h.answer ->> 'answer' = 'stopped' OR (NOT inputs_are_confirmed() AND awaits_first_approval(p)) THEN
+  IF (CASE
+    WHEN (p.status IN ('prepared','unknown') AND (v_held OR v_keyed)) IS NOT TRUE THEN 'it is not held'
+    WHEN p.settled_at IS NOT NULL OR h.answer ->> 'answer' = 'stopped' THEN 'an operator has dealt with it'
+    WHEN p.hold = 'repeat' THEN 'the holder of its intent may still stop it'
+    WHEN NOT inputs_are_confirmed() AND awaits_first_approval(p) THEN 'the operator may still repeat its lost approval'
+  END) IS NOT NULL THEN
     RETURN;
   END IF;
   v_lag := (call_lag(p, '')).reason;
+  -- Evidence about the call comes first. The findings from 'other effect' on only say where the operator should look.
   finding := CASE
     WHEN h.finding IS NULL AND has_hold(p.operation_id, 'lookup') THEN 'pending'
     WHEN v_lag = 'undone' THEN 'undone'
     WHEN v_found.operation_id IS NOT NULL THEN CASE WHEN is_same_call(p, v_found) THEN 'found' ELSE 'id found' END
-    WHEN lost_sends_end(p, NULL) > now() THEN 'pending'
+    WHEN lost_sends_end(p, NULL) > now() THEN 'pending'  -- a lost request may still take effect
     WHEN v_keyed THEN 'has a key'
     WHEN v_lag = 'timed_out' THEN 'may have succeeded'
-    WHEN h.finding <> 'no result' THEN h.finding
+    WHEN h.finding <> 'no result' THEN h.finding  -- what a lookup has stored
     WHEN seen_accepted(p.operation_id) THEN 'accepted'
     WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'other effect'
     WHEN p.capabilities ? 'once_within_ms' AND NOT lost_in_failover(p.run_id) THEN 'may be a repeat'

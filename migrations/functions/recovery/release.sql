@@ -154,15 +154,19 @@ BEGIN
         WHERE x.run_id = r.run_id AND x.status NOT IN ('succeeded','failed_final','cancelled') AND x.settled_at IS NULL OFFSET 0) o,
         call_lag(o.whole, p_tool) l
     ), own(root, reason, operation_id, keeps_holds) AS MATERIALIZED (
+      -- The lost history may have got past an open call. p_despite_audit waives the reasons that an audit would settle.
       SELECT c.root, c.reason, c.operation_id, c.keeps_holds FROM call c WHERE c.reason IS NOT NULL
         AND NOT (p_despite_audit AND c.reason IN ('found','undone','timed_out','keyed','ordered'))
       UNION ALL
+      -- A live run may still make steps that it had made in the lost period.
       SELECT r.root, l.reason, NULL, l.reason <> 'timer'
       FROM run r, run_lag(r.whole, r.run_id IN (SELECT c.run_id FROM call c)) AS l(reason) WHERE r.live AND l.reason IS NOT NULL
       UNION ALL
+      -- The service has an undo of a run that is live again, so that run had failed or was cancelled.
       SELECT r.root, 'undone', NULL, false FROM run r, lost_history l
       WHERE r.live AND NOT p_despite_audit AND l.last_survivor IS NOT NULL AND undo_was_found(r.run_id)
       UNION ALL
+      -- The end or cancellation of a child has yet to be relayed.
       SELECT r.root, 'runnable', NULL, true FROM run r WHERE r.root IN (
         SELECT family_root(u.task_id) FROM child_updates u WHERE NOT cancel_is_deferred(u.kind, u.task_id))
       UNION ALL
@@ -176,8 +180,10 @@ BEGIN
     ), lag AS (
       SELECT * FROM own
       UNION ALL
+      -- A run may be about to get its concurrency key.
       SELECT s.root, 'runnable', NULL, true FROM slot s WHERE s.concurrency_key IN (SELECT u.concurrency_key FROM slot_updates u WHERE u.due_at <= now())
       UNION ALL
+      -- A run waits for the key of a lagging family, and may have had that key in the lost period.
       SELECT s.root, 'concurrency', NULL, false FROM slot s
       WHERE s.state = 'waiting' AND s.concurrency_key IN (SELECT x.concurrency_key FROM slot x JOIN own USING (root))
     )

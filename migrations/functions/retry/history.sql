@@ -74,16 +74,23 @@ BEGIN
     SELECT e.place, m.* FROM (
       SELECT x.*, x.payload -> 'note' AS note, x.payload -> 'child' AS child, x.payload -> 'cancel' AS cancel FROM line_entries(p_run) x OFFSET 0
     ) e, LATERAL (
+      -- A note or a child's entry has these facts as members.
       SELECT e.step_id, k.key, e.child ->> 'task_id' FROM unnest('{error,rejected,expired,task_id,resume}'::text[]) AS k(key)
       WHERE coalesce(e.note, e.child) ? k.key
-      UNION ALL SELECT split_part(e.step_id, '/', 1), 'compensate', NULL WHERE split_part(e.step_id, '/', 2) = 'compensate' AND e.goes_on
-      UNION ALL SELECT e.step_id, 'cancel', NULL WHERE e.cancel -> 'steps' ? e.step_id AND NOT e.cancel ? 'timed_out'
       UNION ALL
-      SELECT s.id, CASE WHEN k.key <> 'unclear' AND e.run_id = p_run AND (e.note ? 'final' OR (e.ends_run AND e.note ? 'unclear'))
-                        THEN 'returned' ELSE k.key END, NULL
-      FROM unnest('{retry,restart,unclear}'::text[]) AS k(key), jsonb_array_elements_text(e.note -> k.key) AS s(id)
-      WHERE CASE k.key WHEN 'unclear' THEN e.ends_run AND e.run_id = p_run ELSE e.ends_run OR NOT e.note ? 'final' END
-      UNION ALL SELECT e.step_id, 'expired', NULL WHERE e.note ? 'overdue') m(step_id, fact, child)
+      SELECT e.step_id, 'expired', NULL WHERE e.note ? 'overdue'
+      UNION ALL
+      SELECT split_part(e.step_id, '/', 1), 'compensate', NULL WHERE split_part(e.step_id, '/', 2) = 'compensate' AND e.goes_on
+      UNION ALL
+      SELECT e.step_id, 'cancel', NULL WHERE e.cancel -> 'steps' ? e.step_id AND NOT e.cancel ? 'timed_out'
+      UNION ALL
+      -- A note lists steps to retry or restart. A final note counts only if its run has really ended there.
+      SELECT s.id, CASE WHEN e.run_id = p_run AND (e.note ? 'final' OR (e.ends_run AND e.note ? 'unclear')) THEN 'returned' ELSE k.key END, NULL
+      FROM unnest('{retry,restart}'::text[]) AS k(key), jsonb_array_elements_text(e.note -> k.key) AS s(id)
+      WHERE e.ends_run OR NOT e.note ? 'final'
+      UNION ALL
+      SELECT s.id, 'unclear', NULL FROM jsonb_array_elements_text(e.note -> 'unclear') AS s(id) WHERE e.ends_run AND e.run_id = p_run
+    ) m(step_id, fact, child)
     WHERE m.step_id <> '';
 END $$;
 
@@ -124,14 +131,23 @@ BEGIN
              (s.unclear OR k.acted_on) IS TRUE AS unclear, s.expired IS TRUE
       FROM recorded_calls(p_run) c FULL JOIN step_histories(p_run) s USING (step_id), LATERAL (
         -- IS TRUE skips the lookups after it. AND would evaluate them after a null.
-        SELECT s.failed > s.retried AS keeps_error,
-               (s.child IS NOT NULL AND s.cancelled)
-                 OR ((s.compensated > s.retried) IS TRUE AND EXISTS (SELECT FROM task_runs(s.child) r WHERE r.task_status IN ('failed','cancelled'))) AS keeps_child,
-               (c.status <> 'succeeded' AND (s.rejected > c.place OR c.went_on) AND coalesce(s.retried, 0) < greatest(c.place, s.rejected)) IS TRUE
-                 AND replayed_status(c.operation_id) = c.status AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '') AS keeps_rejection,
-               -- A released worker lists no unclear steps.
-               s.returned AND greatest(s.failed, s.rejected) BETWEEN s.retried
-                 AND (SELECT max(e.place) FROM line_entries(p_run) e WHERE e.kind = 'plan' OR NOT e.payload -> 'child' ? 'adopt') AS acted_on) k) x
+        SELECT
+          -- The code got the step's error, and no retry has withdrawn it since.
+          s.failed > s.retried AS keeps_error,
+          -- The code cancelled the child, or asked for the undos of a child that did not succeed.
+          (s.child IS NOT NULL AND s.cancelled)
+            OR ((s.compensated > s.retried) IS TRUE
+                AND EXISTS (SELECT FROM task_runs(s.child) r WHERE r.task_status IN ('failed','cancelled'))) AS keeps_child,
+          -- The call did not succeed, the code went on after that, and no retry has withdrawn it since.
+          (c.status <> 'succeeded' AND (s.rejected > c.place OR c.went_on) AND coalesce(s.retried, 0) < greatest(c.place, s.rejected)) IS TRUE
+            -- A call that was cancelled only because its run ended is made again.
+            AND replayed_status(c.operation_id) = c.status
+            AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '') AS keeps_rejection,
+          -- The code returned the failure, but had made a call or started a child after it. A released worker does not list
+          -- such a step as unclear.
+          s.returned AND greatest(s.failed, s.rejected) BETWEEN s.retried
+            AND (SELECT max(e.place) FROM line_entries(p_run) e WHERE e.kind = 'plan' OR NOT e.payload -> 'child' ? 'adopt') AS acted_on
+      ) k) x
     WHERE coalesce(x.operation_id, x.child) IS NOT NULL OR x.has_failure OR x.returned OR x.unclear;
 END $$;
 

@@ -30,7 +30,9 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
   v_step  record;
   v_child record;
+  -- A fresh retry starts the run's own steps again. Inherited children have the place 0, and are kept.
   v_anew  boolean;
+  v_cancelled_by_operator boolean;
 BEGIN
   FOR v_step IN
     WITH recorded AS MATERIALIZED (SELECT * FROM recorded_steps(p_run))
@@ -48,11 +50,19 @@ BEGIN
                      WHERE v_child.status = 'cancelled' AND a.run_id = v_child.run_id AND a.action = 'cancel'
                        AND NOT is_automatic(a.automatic, a.action, a.actor) LIMIT 1);
     v_anew := p_fresh AND v_step.place > 0;
-    unclear := NOT p_fresh AND (v_step.unclear OR (cancelled_by IS NOT NULL AND (v_step.returned OR NOT v_step.has_failure))
-                                OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run) IS NOT FALSE));
+    v_cancelled_by_operator := cancelled_by IS NOT NULL;
+    -- An operator must say whether an unclear step is repeated.
+    unclear := NOT p_fresh AND (
+      v_step.unclear
+      -- The retry would start a child again that an operator has cancelled.
+      OR (v_cancelled_by_operator AND (v_step.returned OR NOT v_step.has_failure))
+      -- The retry would keep the failure of a repeat, although the effect that stopped it has been undone.
+      OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run) IS NOT FALSE));
     repeated := CASE WHEN p_named IS NULL THEN v_step.returned ELSE path = ANY (p_named) OR (v_step.returned AND NOT unclear) END;
     action := CASE
-      WHEN NOT v_anew AND NOT repeated AND (v_step.has_failure OR (unclear AND cancelled_by IS NOT NULL AND p_named IS NOT NULL)) THEN 'keep_failure'
+      WHEN NOT v_anew AND NOT repeated AND v_step.has_failure THEN 'keep_failure'
+      -- The operator has named other steps, and so leaves this child cancelled.
+      WHEN NOT repeated AND unclear AND v_cancelled_by_operator AND p_named IS NOT NULL THEN 'keep_failure'
       WHEN NOT v_anew AND (v_step.succeeded OR v_child.status NOT IN ('failed','cancelled')) THEN 'reuse'
       WHEN child IS NOT NULL THEN 'restart'
       WHEN operation_id IS NOT NULL THEN 'send_again'

@@ -41,6 +41,16 @@ BEGIN
       OR (p_role = 'dispatcher' AND v_leader -> 'sender' = p_sender -> 'contract' AND v_leader -> 'paths' <> p_sender -> 'paths');
 END $$;
 
+-- differing_settings lists the settings in which a report differs from p_other. Some settings are reported only by
+-- some roles, so those count only if both have them.
+CREATE OR REPLACE FUNCTION leasehold.differing_settings(p_rules jsonb, p_other jsonb) RETURNS text[]
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT m.name FROM unnest(differing_members(p_rules, p_other)) AS m(name)
+    WHERE m.name NOT IN ('sender','paths','mapping','repeat','intent_sealing','checks_input') OR (p_rules ? m.name AND p_other ? m.name));
+END $$;
+
 -- report_differences lists the reports that need an operator's attention. A live process is compared with
 -- the rules in force, and a stopped one with the newest live report of its subject.
 CREATE OR REPLACE FUNCTION leasehold.report_differences() RETURNS TABLE (subject text, process_id uuid, settings text[])
@@ -49,26 +59,28 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET ena
 BEGIN
   RETURN QUERY
     WITH variant AS MATERIALIZED (
+      -- Equal reports are compared only once.
       SELECT r.subject, p.role, r.rules, p.expires_at > now() AS live, max(p.started_at) AS started_at, array_agg(p.process_id) AS processes
       FROM rule_reports r JOIN process_reports p USING (process_id) GROUP BY 1, 2, 3, 4
+    ), vote AS (
+      -- These three settings are not part of the combined rules. votes counts the live processes that have the same value.
+      SELECT x.*, k.name, sum(cardinality(x.processes)) OVER (PARTITION BY x.subject, k.name, x.rules -> k.name) AS votes
+      FROM variant x, unnest('{sender,paths,input_schema}'::text[]) AS k(name) WHERE x.live
     ), fleet AS MATERIALIZED (
-      -- jsonb_object_agg keeps the last value of a key. So by_role has each role's newest report, and in_force has the most
-      -- common sender, paths and input_schema, which are not part of the combined rules.
-      SELECT v.subject, jsonb_object_agg(v.role, v.rules ORDER BY v.started_at) AS by_role, (array_agg(v.rules ORDER BY v.started_at DESC))[1] AS newest,
-             (SELECT t.rules FROM tool_rules t WHERE t.tool_name = v.subject)
-               || coalesce(jsonb_object_agg(v.name, v.rules -> v.name ORDER BY v.shared, v.started_at) FILTER (WHERE v.rules ? v.name), '{}') AS in_force
-      FROM (SELECT x.*, k.name, sum(cardinality(x.processes)) OVER (PARTITION BY x.subject, k.name, x.rules -> k.name) AS shared
-            FROM variant x, unnest('{sender,paths,input_schema}'::text[]) AS k(name) WHERE x.live) v GROUP BY 1
+      -- jsonb_object_agg keeps the last value of a key: the newest report of a role, and the value with most votes.
+      SELECT v.subject,
+             jsonb_object_agg(v.role, v.rules ORDER BY v.started_at) AS newest_by_role,
+             (array_agg(v.rules ORDER BY v.started_at DESC))[1] AS newest,
+             (SELECT t.rules FROM tool_rules t WHERE t.tool_name = v.subject) || coalesce(
+               jsonb_object_agg(v.name, v.rules -> v.name ORDER BY v.votes, v.started_at) FILTER (WHERE v.rules ? v.name), '{}') AS in_force
+      FROM vote v GROUP BY 1
     )
     SELECT v.subject, unnest(v.processes), d.settings FROM variant v JOIN fleet f USING (subject)
-    CROSS JOIN LATERAL (SELECT coalesce(f.by_role -> v.role, f.newest)) peer(rules)
-    CROSS JOIN LATERAL (SELECT CASE WHEN v.live THEN f.in_force ELSE peer.rules - '{sender,paths,mapping}'::text[] END) other(rules)
+    CROSS JOIN LATERAL (SELECT coalesce(f.newest_by_role -> v.role, f.newest)) peer(rules)
     CROSS JOIN LATERAL (
       SELECT CASE WHEN v.subject = '(retention)' THEN CASE WHEN v.rules <> peer.rules THEN ARRAY['retention'] END
-                  -- Not every role reports these.
-                  ELSE ARRAY(SELECT m.name FROM unnest(differing_members(v.rules, other.rules)) AS m(name)
-                             WHERE m.name NOT IN ('sender','paths','mapping','repeat','intent_sealing','checks_input')
-                                OR (v.rules ? m.name AND other.rules ? m.name)) END
+                  WHEN v.live THEN differing_settings(v.rules, f.in_force)
+                  ELSE differing_settings(v.rules, peer.rules - '{sender,paths,mapping}'::text[]) END
       OFFSET 0) d(settings)
     WHERE d.settings <> '{}';
 END $$;

@@ -163,6 +163,7 @@ BEGIN
     ), called AS (
       SELECT c.* FROM registered c
       UNION ALL
+      -- With p_all, also each write that neither declares an undo nor is one.
       SELECT f.task_id, f.line, o.operation_id, NULL, NULL, NULL FROM family_runs(p_task, p_lines, p_through) f
       CROSS JOIN LATERAL (SELECT * FROM stored_operations(ARRAY[f.run_id]) OFFSET 0) o
       WHERE p_all AND NOT o.capabilities @> '{"read_only":true}' AND o.operation_id NOT IN (SELECT unnest(c.undone_by || c.operation_id) FROM registered c)
@@ -177,6 +178,7 @@ BEGIN
     SELECT c.task_id, c.line, o.operation_id, o.step_id, o.tool_name, o.status, o.created_at,
            -- After a retry, the workflow can still undo what was given up.
            coalesce(nullif(t.state, 'given_up'), state_after_undos(o.operation_id, o.status, c.undone_by)), c.call, c.place,
+           -- The undos of the compensation, and then those of the workflow's own code.
            nullif(t.undos || ARRAY(SELECT u.id FROM unnest(c.undone_by) AS u(id) WHERE (u.id = ANY (t.undos)) IS NOT TRUE), '{}'), t.run_id
     FROM called c LEFT JOIN taken t ON t.operation_id = c.operation_id CROSS JOIN LATERAL find_operation(c.operation_id) o
     WHERE o.status IN ('succeeded','dispatching','unknown');
