@@ -80,7 +80,7 @@ func (rd round) concluded(f tools.Facts, s tools.Step, reply sending.Verdict, le
 		if c.Result == nil {
 			c.Result = jsonObject("reason", s.Reason)
 		}
-	default:
+	case protocol.OperationUnknown:
 		c.RemoteID = reply.RemoteID
 		record.EarlyQuery, record.AnsweredPoll = isEarlyQuery(f), isAnsweredPoll(f)
 		if !d.Parks {
@@ -89,6 +89,7 @@ func (rd round) concluded(f tools.Facts, s tools.Step, reply sending.Verdict, le
 		if reply.Accepted && rd.op.SinceSend > longestJob {
 			c.Attention = attentionEndlessJob
 		}
+	case protocol.OperationPrepared, protocol.OperationDispatching, protocol.OperationCancelled: // an unknown operation never becomes these
 	}
 	c.Evidence = record.encode()
 	return c

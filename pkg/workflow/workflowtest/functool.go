@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net/http"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/engine"
@@ -67,6 +66,9 @@ func newRequest(id protocol.OperationID, tool string, body json.RawMessage) tool
 	return tools.Request{OperationID: id, RunID: parts.RunID, StepID: parts.StepID, Tool: tool, Body: body, Digest: digest, Attempt: 1}
 }
 
+// statusLocked is the HTTP status in the evidence of a call whose resource is busy.
+const statusLocked = 423
+
 // callLinked does what a dispatcher and a reconciler do with a call. It returns what a stub with the same outcome would.
 // If the service has accepted the call before, it begins with a poll.
 func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (json.RawMessage, error) {
@@ -80,7 +82,7 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (jso
 	if o.Kind == tools.NotExecuted {
 		var evidence struct{ Status int }
 		_ = json.Unmarshal(o.Answer, &evidence) // not every refusal has a status
-		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter, Busy: evidence.Status == http.StatusLocked}
+		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter, Busy: evidence.Status == statusLocked}
 	}
 	f := tools.Facts{Basis: o.Kind, CoversAll: true, RunLive: true, RetentionLeft: c.Retention(), Delivered: 1}
 	for {

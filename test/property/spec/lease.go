@@ -4,10 +4,11 @@ package spec
 // A request to the database can be delayed for any time, also after it has passed the fence.
 type leases struct{}
 
+const leaseTTL timer = 2
+
 const (
-	leaseTTL    timer = 2
-	maxEpoch          = 3
-	maxRevision       = 2
+	maxEpoch    = 3
+	maxRevision = 2
 )
 
 type run struct {
