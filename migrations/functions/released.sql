@@ -176,8 +176,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;
 
--- retry_task_v2 is retry_task_v3 without chosen steps. Its callers read an outcome that they do not know as
--- effects_exist, so they get the nearest one that they know.
+-- retry_task_v2 is retry_task_v3 without an operator's choice of steps. Its callers would misread any newer outcome as
+-- effects_exist, so each newer outcome is mapped to the closest one that they know.
 CREATE OR REPLACE FUNCTION leasehold.retry_task_v2(
   p_task text, p_fresh boolean, p_repeat_effects boolean, p_keep_signals boolean, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, run_id uuid, effects text[])
@@ -206,7 +206,7 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.retry_task TO leasehold_operator;
 
--- The doctor of protocol 2 expects these names. on_lease_end does their work.
+-- In protocol 2, leasehold doctor checks that triggers with these names exist. on_lease_end now does their original work.
 CREATE OR REPLACE TRIGGER worker_leases_children BEFORE TRUNCATE ON leasehold.worker_leases
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER worker_leases_slots BEFORE TRUNCATE ON leasehold.worker_leases
@@ -276,7 +276,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;
 
--- A released reconciler writes no messages, so each has only its event and its link.
+-- A released reconciler supplies no message texts, so each notification's text is only its event and its link.
 CREATE OR REPLACE FUNCTION leasehold.send_notifications(p_tool text, p_events text[], p_queue text, p_console text, p_brief boolean)
 RETURNS integer
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

@@ -1,12 +1,12 @@
 -- Archiving moves finished work to the archive tables, which keeps the live tables small.
 --
--- A task moves in one transaction with its compensation tasks, because no other rows refer to theirs.
--- The segments of a chain can move earlier (chain.sql). The task's own row stays, so that a repeated
+-- A task moves in one transaction with its compensation tasks, and no other task's rows refer to theirs. Parts of a
+-- continue-as-new chain, called segments, can move earlier (chain.sql). The task's own row stays, so that a repeated
 -- creation finds it, and so does the audit log. Rows move unchanged. Each is in exactly one place at
 -- any time, and a late response finds its operation in either.
 
--- archive_members returns what moves with a task, or with the segment that p_segment ends: its runs,
--- and their compensation tasks with those runs. tasks has p_task only if it moves.
+-- archive_members returns the tasks and runs that are archived together. Without p_segment, those are p_task, its compensation
+-- tasks and all their runs. With p_segment, they are the segment that ends with that run, and its compensation tasks with their runs.
 CREATE OR REPLACE FUNCTION leasehold.archive_members(p_task text, p_segment uuid, OUT tasks text[], OUT runs uuid[])
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -205,7 +205,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_at timestamptz;
 BEGIN
-  -- An export follows archived_at, so it must not go back.
+  -- Exports use archived_at as their cursor, so it must increase even if the clock is set back.
   UPDATE retention_state s
   SET archived_through = greatest(clock_timestamp(), s.archived_through + interval '1 microsecond'),
       archived_tasks = s.archived_tasks + cardinality(p_tasks)
@@ -216,5 +216,6 @@ BEGIN
   SELECT t.id, v_at, archive_digest(t.id), archive_digest_version() FROM unnest(p_tasks) AS t(id) ORDER BY t.id;
 END $$;
 
--- Start the count here, and not in a migration: until this file is installed, older functions can archive without counting.
+-- Initialize the counter archived_tasks here, and not in a migration. Until this file is installed, older functions can archive
+-- tasks without counting them.
 UPDATE leasehold.retention_state SET archived_tasks = (SELECT count(*) FROM leasehold.archived_tasks) WHERE archived_tasks IS NULL;

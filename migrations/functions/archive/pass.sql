@@ -70,7 +70,8 @@ DECLARE
 BEGIN
   runs := '{}';
   FOR v_run IN SELECT * FROM runs_to_scan(v_scan, p_purge, v_after, p_age_ms) LOOP
-    -- If the first run is too new, so are all later ones. A derived id is older than its run, so the id's time counts too.
+    -- Ids are in creation order, so if the first run is too new for every rule, this is the last page. A derived id has the
+    -- timestamp of an earlier run (derived_run_id), so take the earlier of the id's time and created_at.
     v_last := coalesce(v_last, (least(v_run.created_at,
       to_timestamp(('x' || left(replace(v_run.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0)) <= v_newest) IS NOT TRUE);
     next := CASE WHEN NOT v_last THEN v_run.run_id END;

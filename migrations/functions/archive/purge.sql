@@ -1,14 +1,14 @@
 -- Purging deletes finished work, archived or not, and keeps what stops a repeat.
 --
--- A family is deleted in one transaction, so no reader sees a part of it. Only the segments of a
--- chain go earlier, each with the descendants that it left behind. What remains:
+-- A family is deleted in one transaction, so no reader sees a part of it. Only the segments of a continue-as-new
+-- chain (chain.sql) go earlier, each with the descendants that its runs started. What remains:
 --   - the root's row in agent_tasks, with its definition digest and outcome;
 --   - intents inside their once_within window;
 --   - for a task that outlives its segments, the keys of the signals that they received, and whether
 --     they had effects or hidden fields.
 
--- purge_members returns a task or the segment that p_segment ends, with all descendants and compensation
--- tasks. tasks has p_task only if all of it is a member.
+-- purge_members returns the tasks and runs that are purged together: p_task, or only the segment that ends with the run p_segment,
+-- with all descendants and compensation tasks. For a segment, tasks does not include p_task.
 CREATE OR REPLACE FUNCTION leasehold.purge_members(p_task text, p_segment uuid, OUT tasks text[], OUT runs uuid[])
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -37,7 +37,7 @@ BEGIN
     WHERE (r.finished_at <= p_before) IS NOT TRUE OR undo_is_unfinished(r.run_id));
 END $$;
 
--- has_inherited_compensation reports whether runs have an effect that a later failure above them would undo.
+-- has_inherited_compensation reports whether runs have an effect that would still be undone if an ancestor task failed later.
 CREATE OR REPLACE FUNCTION leasehold.has_inherited_compensation(p_runs uuid[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -51,7 +51,7 @@ BEGIN
     WHERE o.status = 'succeeded' AND NOT EXISTS (SELECT FROM entry d WHERE d.run_id = e.run_id AND d.payload ->> 'discharge' = o.step_id));
 END $$;
 
--- family_refusal returns why members cannot be deleted at any age, or null. p_at is as in open_work.
+-- family_refusal returns why tasks and runs from purge_members cannot be deleted at any age, or null. p_at is as in open_work.
 CREATE OR REPLACE FUNCTION leasehold.family_refusal(p_tasks text[], p_runs uuid[], p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -168,8 +168,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.purge_runs TO leasehold_reconciler, leasehold_operator;
 
--- needs_record reports whether a purged task leaves a record. A schedule's tick needs none, because
--- handled_until keeps it from firing again. The schedule still shows the outcome of its last task.
+-- needs_record reports whether a purged task keeps its row in agent_tasks, which stops a second submission. A task that a schedule
+-- fired needs none, because handled_until keeps its tick from firing again. The schedule's last task keeps one, to show its outcome.
 CREATE OR REPLACE FUNCTION leasehold.needs_record(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -261,7 +261,7 @@ DECLARE
   v_runs    uuid[] := '{}';
 BEGIN
   IF NOT p_dry_run THEN
-    -- A reconciler may have read a task's error, and be about to announce it.
+    -- A reconciler may have read a task's error, and be about to announce it. A new round makes its announce_events do nothing.
     UPDATE notification_routes r SET round = r.round + 1;
     -- A notification can summarize several events. If its delivery has failed, the events of other tasks must be announced
     -- again, so record that before it is deleted.

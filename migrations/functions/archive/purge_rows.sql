@@ -61,8 +61,8 @@ BEGIN
   UPDATE agent_tasks t SET hidden_purged = true WHERE t.task_id = ANY (v_hidden) AND t.hidden_purged IS NULL;
 END $$;
 
--- delete_members deletes locked tasks and runs from the live tables and the archive. The tasks p_records
--- leave a record.
+-- delete_members deletes locked tasks and runs from the live tables and the archive. Each task in p_records
+-- keeps a reduced row in agent_tasks, its record, which stops a second submission.
 CREATE OR REPLACE FUNCTION leasehold.delete_members(p_tasks text[], p_runs uuid[], p_records text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -136,12 +136,12 @@ BEGIN
     AND j.operation_id > t.tenant_id || '/' || t.active_run_id || '/' AND j.operation_id < t.tenant_id || '/' || t.active_run_id || '0';
 END $$;
 
--- purge_audit deletes the entries that programs wrote, among the 1,000 after p_after: those about a run
--- that has been purged, and those of archiving and of a reconciler's purge that are older than
--- p_longest_ms. What operators decided stays. next is null once entries are newer than p_shortest_ms.
+-- purge_audit reads the 1,000 audit entries after p_after, and deletes two kinds that programs wrote. One is entries about a run
+-- that has been purged. The other is entries of archiving and of a reconciler's purge that are older than p_longest_ms.
+-- What operators decided stays. next is the p_after of the next call, or null once entries are newer than p_shortest_ms.
 --
--- If 1,000 entries are older than that, later passes with the same ages continue where this one has ended.
--- They start again after p_shortest_ms or a day, for the entries whose runs have been purged since.
+-- If at least 1,000 entries are older than p_shortest_ms, it saves its position, and later passes with the same two ages continue
+-- there. After p_shortest_ms, or at most a day, they start from the beginning, to find entries whose runs have been purged since.
 CREATE OR REPLACE FUNCTION leasehold.purge_audit(p_after bigint, p_shortest_ms bigint, p_longest_ms bigint, OUT next bigint, OUT deleted integer)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$

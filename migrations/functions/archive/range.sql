@@ -1,8 +1,8 @@
 -- Ranges of runs that a pass need not read again. They affect cost, never what may be archived or purged.
 --
--- For each rule, a range stores the earliest finish time of its runs. A pass skips the range while that time is too recent
--- for the rule's age, so a changed age needs no new scan. The stored time is never later than the scan itself. That covers
--- runs that were still live, and runs that are created later with a derived id inside the range. Ranges expire after a day.
+-- For each retention rule, a range stores the earliest finish time of its runs. A pass skips the range while that time is too recent
+-- for the rule's age, so a changed age needs no new scan. The stored time is never later than the scan itself. So it is also a lower
+-- bound for runs that were still live, and for later runs whose derived id falls inside the range. Ranges expire after a day.
 
 -- runs_to_scan returns up to 1,000 runs after p_after in id order, and skips the ranges in which nothing is due. section is
 -- the last id of the skipped range before the run, or p_after.

@@ -32,7 +32,7 @@ BEGIN
   VALUES (p_actor, session_user, p_action, p_task, p_run, p_operation, coalesce(p_reason, ''), p_detail, p_automatic);
 END $$;
 
--- write_audit is insert_audit for all other actions.
+-- write_audit is insert_audit with p_automatic set to false.
 CREATE OR REPLACE FUNCTION leasehold.write_audit(
   p_actor text, p_action text, p_task text, p_run uuid, p_operation text, p_reason text, p_detail jsonb
 ) RETURNS void
@@ -41,7 +41,8 @@ BEGIN
   PERFORM insert_audit(p_actor, p_action, p_task, p_run, p_operation, p_reason, p_detail, false);
 END $$;
 
--- is_automatic reads audit_log.automatic. An entry that is older than the column has only its actor's name. It is inlined.
+-- is_automatic reads audit_log.automatic. For an entry that was written before the column existed, it infers the value
+-- from the action and the actor's name. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.is_automatic(p_automatic boolean, p_action text, p_actor text) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
   SELECT coalesce(p_automatic, (p_action IN ('purge','forget') AND p_actor = 'reconciler')

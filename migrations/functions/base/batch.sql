@@ -7,8 +7,8 @@ LANGUAGE sql STABLE AS $$
   SELECT least(p_full, greatest(1, p_full >> coalesce(nullif(pg_catalog.current_setting('leasehold.batch_halvings', true), '')::integer, 0)))
 $$;
 
--- in_batch reports whether a tenant's rows may be taken. Splits 2n and 2n + 1 divide the tenants by bit n of their hash.
--- Use it where the cost of one row depends on the tenant's data.
+-- in_batch reports whether a tenant's rows may be taken. If leasehold.batch_split is set, only half of the tenants may: the
+-- values 2n and 2n + 1 select those whose hash has 0 or 1 in bit n. Use it where the cost of one row depends on the tenant's data.
 CREATE OR REPLACE FUNCTION leasehold.in_batch(p_tenant text) RETURNS boolean
 LANGUAGE sql STABLE AS $$
   SELECT CASE WHEN pg_catalog.current_setting('leasehold.batch_split', true) <> '' THEN

@@ -19,9 +19,9 @@ CREATE OR REPLACE FUNCTION leasehold.resource_of(p_capabilities jsonb, p_body js
 LANGUAGE sql IMMUTABLE AS
 $$ SELECT leasehold.value_at_pointer(pg_catalog.jsonb_object_field_text(p_capabilities, 'resource_key'), p_body) $$;
 
--- lacks_intent reports whether a request fails to name the intent that its tool asks for. With
--- once_within an empty string counts as missing: requests that forgot the field would stop each
--- other. It has no settings, so that it is inlined.
+-- lacks_intent reports whether a request has no value from which to identify its intent, although its tool needs one. With
+-- once_within an empty string counts as missing. Otherwise all requests that left the field empty would count as repeats
+-- of each other. The function has no SET clause, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.lacks_intent(p_capabilities jsonb, p_body jsonb) RETURNS boolean
 LANGUAGE sql STABLE AS $$
   SELECT CASE WHEN NOT p_capabilities ? 'once_within_ms'
@@ -35,7 +35,8 @@ CREATE OR REPLACE FUNCTION leasehold.lacks_key(p jsonb, p_body jsonb) RETURNS bo
 LANGUAGE sql STABLE AS
 $$ SELECT leasehold.lacks_intent(p, p_body) OR (p ? 'resource_key' AND leasehold.resource_of(p, p_body) IS NULL) $$;
 
--- has_other_class reports whether a sender lacks the class that an operation was registered with.
+-- has_other_class reports whether a sender declares another class than the capabilities stored with an operation, or does
+-- not declare read_only although they do. If both have trust_annotations, read_only comes from the server and is not compared.
 CREATE OR REPLACE FUNCTION leasehold.has_other_class(p_sender jsonb, p_stored jsonb) RETURNS boolean
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT (own -> 'class' <> p_stored -> 'class'

@@ -3,7 +3,7 @@
 
 -- live_database returns the OID of this database. It cannot change within a session, so the function is declared
 -- IMMUTABLE: the planner then calls it once, and enter_gate does not read pg_database for every write.
--- The statistics of pg_database are rarely current, so the planner would scan the rows of all databases.
+-- enable_seqscan is off because the statistics of pg_database are rarely current, so the planner would scan the whole table.
 CREATE OR REPLACE FUNCTION leasehold.live_database() RETURNS bigint
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS
 $$ SELECT d.oid::bigint FROM pg_database d WHERE d.datname = current_database() $$;

@@ -92,8 +92,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- cancel_pending reports whether the relay has yet to cancel a member of the family. Cancelling a
--- task queues the cancellation of its children in the same transaction, so there is no gap.
+-- cancel_pending reports whether the outbox child_updates still has a cancellation for a member of the family. Cancelling a
+-- task queues the cancellation of its children in the same transaction, so the result stays true until the last is cancelled.
 CREATE OR REPLACE FUNCTION leasehold.cancel_pending(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
@@ -154,8 +154,8 @@ BEGIN
       SELECT f.task_id COLLATE "C" UNION ALL SELECT t.task_id FROM agent_tasks t WHERE t.compensates = f.run_id) m(id) ORDER BY 1);
 END $$;
 
--- continuing_run returns the last run of a task that has continued as new, or null. It wrote the input of the task's
--- active run, because a retry has the input of the run that it replaces.
+-- continuing_run returns the task's last run that continued as new, or null. That run supplied the input of the task's
+-- active run, even after retries, because a retry copies the input of the run that it replaces.
 CREATE OR REPLACE FUNCTION leasehold.continuing_run(p_task text) RETURNS uuid
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

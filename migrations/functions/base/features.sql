@@ -6,8 +6,8 @@
 CREATE OR REPLACE FUNCTION leasehold.disabled_features() RETURNS text[]
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT '{}'::text[] $$;
 
--- A promotion changes this at once. pg_control_checkpoint() would show the old timeline for
--- seconds. It has no settings of its own, so that it is inlined into the gate.
+-- live_timeline returns the server's WAL timeline, which changes at once on a promotion. pg_control_checkpoint() would show
+-- the old timeline for seconds. The function has no SET clause, so that it is inlined into enter_gate.
 CREATE OR REPLACE FUNCTION leasehold.live_timeline() RETURNS text
 LANGUAGE sql VOLATILE AS $$
   SELECT CASE WHEN 'wal' = ANY (leasehold.disabled_features()) THEN 'unknown'

@@ -6,9 +6,9 @@
 
 -- enter_gate raises an error unless the gate allows a write, or with p_dispatch a send.
 --
--- Every state transition calls it after its first row lock. A call that only inserts takes its
--- transaction id first. Closing the gate waits for older transactions, so a call that read "open"
--- before it had an id could write after that wait.
+-- Closing the gate waits for the transactions that already have a transaction id. So a caller must have its id before it calls
+-- enter_gate, or it could read "open" and then write after that wait. A row lock assigns an id. A caller that locks no row
+-- calls pg_current_xact_id first.
 CREATE OR REPLACE FUNCTION leasehold.enter_gate(p_dispatch boolean) RETURNS void
 LANGUAGE plpgsql VOLATILE AS $$
 DECLARE
@@ -33,7 +33,7 @@ BEGIN
   INTO v_state, v_reason, v_durability, v_same FROM leasehold.database_gate g;
   IF NOT v_same THEN
     PERFORM leasehold.require_known_database();
-    -- An acknowledgement may have committed since the first read, and have forbidden sends.
+    -- A failover may have been acknowledged since the first read, which can change the gate's state to forbid sends.
     SELECT g.state, g.reason INTO v_state, v_reason FROM leasehold.database_gate g;
   END IF;
   IF v_state = 'open' OR (v_state = 'no_dispatch' AND NOT p_dispatch) THEN

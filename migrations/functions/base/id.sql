@@ -1,4 +1,4 @@
--- Ids of runs, operations and undo steps. A derived id depends only on its cause, so a replay after a lost write gets the same one.
+-- Ids of runs, operations and undo steps. A derived id is computed from existing ids, so a replay after a lost write gets the same one.
 
 -- new_run_id returns a time-ordered UUID (RFC 9562 version 7), so that new runs are adjacent in the
 -- indexes. Callers cannot choose a run id. It is inlined.
@@ -40,8 +40,8 @@ CREATE OR REPLACE FUNCTION leasehold.operation_id_of(p_tenant text, p_run uuid, 
 LANGUAGE sql IMMUTABLE AS
 $$ SELECT p_tenant || '/' || p_run::pg_catalog.text || '/' || p_step || '/' || p_version::pg_catalog.text $$;
 
--- undo_step_id is the step that undoes an operation. It has no position in it: after a restore, the same
--- compensation may have other steps before this one.
+-- undo_step_id returns the id of the step that undoes an operation. The id does not contain the step's position, because
+-- after a restore the same compensation may have other steps before this one.
 CREATE OR REPLACE FUNCTION leasehold.undo_step_id(p_operation text, p_step text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

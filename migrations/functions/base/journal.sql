@@ -9,7 +9,8 @@ LANGUAGE sql IMMUTABLE AS $$
               ELSE p_kind END
 $$;
 
--- event_action names what an entry does. It is null if the entry is only journaled.
+-- event_action names what an entry of kind 'event' does: receive an event, or adopt or start a child, or cancel a step.
+-- It is null for any other event, which is only journaled.
 CREATE OR REPLACE FUNCTION leasehold.event_action(p_payload jsonb) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$
   SELECT CASE WHEN p_payload ? 'received' THEN 'receive' WHEN p_payload -> 'child' ? 'adopt' THEN 'adopt'
@@ -50,8 +51,11 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.entry_role TO leasehold_operator, leasehold_auditor;
 
--- replayed_entries returns the entries of a run that a retry replays. An operator's choice follows them as a note,
--- which replaces a final one. A run that has used up its attempts did not know that its last note was final.
+-- replayed_entries returns the entries of a run that a retry replays. If an operator has chosen which steps to repeat
+-- (retry_choices), that choice is appended as a note.
+--
+-- A final note is one that records the error that ended the run (pkg/workflow/note.go). The choice can replace the run's last
+-- note, which is then returned as final. A run that used up its attempts could not know that the note was its last.
 CREATE OR REPLACE FUNCTION leasehold.replayed_entries(p_run uuid) RETURNS SETOF leasehold.run_journal
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,8 +1,8 @@
 -- JSON Pointers.
 
 -- value_at_pointer returns the value at a JSON Pointer as text, or null if there is none. A long value is
--- replaced by its hash, so that it can be indexed. An encrypted value counts by its keyed digest,
--- which equals that of other operations only if it was encrypted for the purpose 'once#'.
+-- replaced by its hash, so that it can be indexed. An encrypted value ($sealed) is represented by its keyed digest. Only
+-- values that were encrypted for use as an intent ("for": "once#") have comparable digests, so any other gives null.
 -- A list such as '/a, /b' gives the hash of all its values, or null if one is missing or empty.
 -- It is PL/pgSQL because an SQL function would be planned again for every call.
 CREATE OR REPLACE FUNCTION leasehold.value_at_pointer(p_pointer text, p_body jsonb) RETURNS text

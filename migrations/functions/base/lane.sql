@@ -8,7 +8,8 @@ $$ SELECT pg_catalog.lpad(pg_catalog.to_hex(p_priority + 2147483648), 8, '0') ||
 CREATE OR REPLACE FUNCTION leasehold.tenant_of_lane(p_lane text) RETURNS text
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$ SELECT pg_catalog.substr(p_lane, 9) $$;
 
--- throttled_lane sorts after all usual lanes, and then by tenant and priority. These three functions are inlined.
+-- throttled_lane is where a call waits while its tenant is over fleet.tenant_rate (order/tenant_rate.sql). It sorts after all
+-- usual lanes, and then by tenant and priority. These three functions are inlined.
 CREATE OR REPLACE FUNCTION leasehold.throttled_lane(p_tenant text, p_lane text) RETURNS text
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$ SELECT 'throttled/' || p_tenant || '/' || p_lane $$;
 

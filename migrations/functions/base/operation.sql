@@ -8,8 +8,8 @@ BEGIN
   RETURN coalesce((SELECT i.turn > 0 FROM operation_intents i WHERE i.operation_id = p_id), false);
 END $$;
 
--- may_have_effect reports whether an operation has an effect, or may get one. Only a live run has prepared
--- operations. One that once_within has never let through counts, because the holder of its intent has the effect.
+-- may_have_effect reports whether an operation has an effect, or may get one. A prepared operation counts, because its run is
+-- still live. So does a repeat that once_within has never let through: the holder of its intent has the effect in its place.
 CREATE OR REPLACE FUNCTION leasehold.may_have_effect(p_id text, p_status text, p_capabilities jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -24,7 +24,8 @@ BEGIN
   RETURN EXISTS (SELECT FROM operation_events(p_id) j WHERE j.kind = 'cancel' AND j.evidence ? 'actor' AND NOT j.evidence ? 'amended_version');
 END $$;
 
--- last_send_entry returns the newest journal entry with the outcome of a send. A reconciler's other rounds have a reason.
+-- last_send_entry returns the newest journal entry with the outcome of a send. It skips the entries of a reconciler's rounds
+-- that sent nothing, which it recognizes by the JSON member "reason" in their evidence.
 CREATE OR REPLACE FUNCTION leasehold.last_send_entry(p_id text) RETURNS leasehold.operation_journal
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

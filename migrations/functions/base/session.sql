@@ -1,7 +1,7 @@
 -- What PostgreSQL shows about the sessions of Leasehold's processes and of applications.
 
 -- session_component returns the component in the application_name of a Leasehold process, such as 'worker',
--- or '' for another program. PostgreSQL has nothing else that identifies a process that reports nothing.
+-- or '' for another program. For a process that writes no report to the database, this name is the only identification.
 CREATE OR REPLACE FUNCTION leasehold.session_component(p_application text) RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT CASE WHEN starts_with(p_application, 'leasehold ') THEN split_part(p_application, ' ', 2) ELSE '' END $$;

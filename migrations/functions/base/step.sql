@@ -1,6 +1,7 @@
 -- The records of one call, live or archived. Their cost does not depend on the size of the run.
 
--- step_operations lists the effect versions of a step. Their ids begin with tenant/run/step/, and '0' follows '/'.
+-- step_operations lists the operations of a step, one for each effect version. Their ids begin with tenant/run/step/.
+-- '0' is the character after '/', so the range covers exactly that prefix.
 CREATE OR REPLACE FUNCTION leasehold.step_operations(p_tenant text, p_run uuid, p_step text)
 RETURNS TABLE (operation_id text, created_at timestamptz)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -11,8 +12,9 @@ BEGIN
   RETURN QUERY SELECT o.operation_id, o.created_at FROM all_operations o WHERE o.operation_id > v_prefix || '/' AND o.operation_id < v_prefix || '0';
 END $$;
 
--- call_entries returns the journal entries of a run that describe calls or discharge their compensations. A plain
--- call has none. With p_step, it returns only those that register, undo or discharge that step.
+-- call_entries returns the journal entries of a run that add details to a call, such as its compensation, or that drop a
+-- compensation ("discharge"). A call without such details has no entry. With p_step, it returns only the entries that
+-- register, undo or discharge that step.
 CREATE OR REPLACE FUNCTION leasehold.call_entries(p_run uuid, p_step text) RETURNS TABLE (revision bigint, payload jsonb, created_at timestamptz)
 LANGUAGE plpgsql STABLE ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = on AS $$
@@ -38,7 +40,8 @@ BEGIN
       AND (j.kind = 'plan' OR (j.kind = 'event' AND j.payload ? 'discharge'));
 END $$;
 
--- planned_call returns what the run's journal adds to an operation or to the one that it amends, or null.
+-- planned_call returns the details that the run's journal has for an operation's step, such as its compensation, or null.
+-- So an operation that replaces an amended one gets the details of the original.
 CREATE OR REPLACE FUNCTION leasehold.planned_call(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -49,8 +52,8 @@ BEGIN
     ORDER BY j.revision DESC LIMIT 1);
 END $$;
 
--- amended_to is the operation that took p_operation's place unsent, after all amendments, or
--- p_operation itself: what undoes the one undoes the other. An id ends in its effect version.
+-- amended_to follows amendments, each of which replaces an operation with a new version. It returns the last replacement of
+-- p_operation, or p_operation itself. The original's compensation applies to that replacement. An id ends in its effect version.
 CREATE OR REPLACE FUNCTION leasehold.amended_to(p_operation text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

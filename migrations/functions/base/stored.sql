@@ -21,7 +21,7 @@ BEGIN
     SELECT e.* FROM archived_operation_journal a, jsonb_populate_record(NULL::operation_journal, to_jsonb(a)) e WHERE a.operation_id = p_id;
 END $$;
 
--- stored_runs returns live and archived runs without their documents.
+-- stored_runs returns live and archived runs without their large JSON columns.
 CREATE OR REPLACE FUNCTION leasehold.stored_runs(p_runs uuid[])
 RETURNS TABLE (run_id uuid, task_id text, tenant_id text, workflow text, queue text, status text, finished_at timestamptz, archived boolean)
 LANGUAGE sql STABLE AS $$
@@ -30,7 +30,7 @@ LANGUAGE sql STABLE AS $$
   SELECT x.run_id, x.task_id, x.tenant_id, x.workflow, x.queue, x.status, x.finished_at, true FROM leasehold.archived_runs x WHERE x.run_id = ANY (p_runs)
 $$;
 
--- stored_operations returns the live and archived operations of runs, without their documents.
+-- stored_operations returns the live and archived operations of runs, without their requests and results.
 CREATE OR REPLACE FUNCTION leasehold.stored_operations(p_runs uuid[]) RETURNS TABLE (operation_id text, status text, capabilities jsonb)
 LANGUAGE sql STABLE AS $$
   SELECT x.operation_id, x.status, x.capabilities FROM leasehold.tool_operations x WHERE x.run_id = ANY (p_runs)

@@ -2,7 +2,7 @@
 -- rules/report.sql says how they are written.
 
 -- tool_pattern returns 'fs.*' for 'fs.read_file', and null for a name without a dot. A pause of the
--- pattern applies to the tool. The function has no settings, so that it is inlined.
+-- pattern applies to the tool. The function has no SET clause, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.tool_pattern(p_tool text) RETURNS text
 LANGUAGE sql IMMUTABLE AS $$ SELECT nullif(pg_catalog.left(p_tool, pg_catalog.strpos(p_tool, '.')), '') || '*' $$;
 
@@ -10,7 +10,7 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT nullif(pg_catalog.left(p_tool, pg_catalog.st
 CREATE OR REPLACE FUNCTION leasehold.for_tool(p_by_tool jsonb, p_tool text) RETURNS jsonb
 LANGUAGE sql IMMUTABLE AS $$ SELECT coalesce(p_by_tool -> p_tool, p_by_tool -> leasehold.tool_pattern(p_tool)) $$;
 
--- rules_of returns the rules of a tool, or else of its pattern. It has no settings, so that it is inlined.
+-- rules_of returns the rules of a tool, or else of its pattern. It has no SET clause, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.rules_of(p_tool text) RETURNS SETOF leasehold.tool_rules
 LANGUAGE sql STABLE ROWS 1 AS $$
   SELECT * FROM leasehold.tool_rules t WHERE t.tool_name = p_tool
@@ -29,15 +29,20 @@ CREATE OR REPLACE FUNCTION leasehold.has_flag(p leasehold.tool_operations, p_fla
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT (p.capabilities -> p_flag = 'true') IS TRUE OR EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.required ? p_flag) $$;
 
--- sets_state reports whether such a later call frees the intent. That weakens the guard, so every report must agree.
+-- sets_state reports whether a tool's calls set their resource to a state, such as on or off. A later call on the resource then
+-- frees an earlier call's intent, so that on, off, on sends all three. That weakens once_within, so the rules in force have
+-- the flag only if every process that reports once_within for the tool also reports sets_state.
 CREATE OR REPLACE FUNCTION leasehold.sets_state(p_tool text, p_capabilities jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN coalesce((SELECT r.rules FROM rules_of(p_tool) r), p_capabilities) @> '{"sets_state":true}';
 END $$;
 
--- with_rules returns capabilities that are at least as strict as p_required. A new operation gets the keys in
--- force. One that is registered keeps those that it has, because it may hold an intent under them.
+-- with_rules returns the capabilities p, made at least as strict as p_required. A new operation (p_new) gets the intent_key and
+-- resource_key in force. One that is already registered keeps its own, because it may hold an intent or resource under them.
+--
+-- formerly is the first name of a renamed tool, under which its intents are stored, so it always changes with intent_key.
+-- With trust_annotations, an MCP server can mark a tool read_only, which exempts it from once_within.
 CREATE OR REPLACE FUNCTION leasehold.with_rules(p jsonb, p_required jsonb, p_new boolean) RETURNS jsonb
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -49,7 +54,7 @@ BEGIN
   ELSIF v_add ? 'once_within_ms' THEN
     v_add := v_add || jsonb_build_object('once_within_ms', greatest(p -> 'once_within_ms', v_add -> 'once_within_ms'));
     IF p_new OR NOT p ? 'once_within_ms' THEN
-      -- sets_state was declared for the caller's own intent_key.
+      -- sets_state lets a later call free the intent. It was declared for p's own intent_key, so drop it if that key changes.
       p := p - v_intent - 'read_only' - CASE WHEN p -> 'intent_key' IS DISTINCT FROM v_add -> 'intent_key' THEN 'sets_state' ELSE '' END;
     ELSE
       v_add := v_add - v_intent;
@@ -72,7 +77,8 @@ BEGIN
   RETURN p || v_add;
 END $$;
 
--- lacks_rules reports whether with_rules would change p. It is inlined, and a uniform fleet ends at its first rows.
+-- lacks_rules reports whether with_rules would change p. It is inlined. If all processes have the same settings, one of the
+-- first two branches decides, and with_rules is not called.
 CREATE OR REPLACE FUNCTION leasehold.lacks_rules(p jsonb, p_required jsonb, p_new boolean) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$
   SELECT CASE WHEN p_required IS NULL THEN false

@@ -5,12 +5,16 @@
 -- response, it first returns the leases that these owners already hold.
 --
 -- outcome: ok | busy (the run is locked or has an owner) | missing (it has ended) | admitted | mark.
--- 'admitted' asks the caller to notify workers; if the row has a run, that run has got a signal.
+-- 'admitted' says that this call has queued runs that waited for a concurrency slot, or delivered a signal to the row's run.
+-- The caller then notifies workers.
+--
 -- keyed says that the run has a concurrency slot. A run gets p_edition at its first acquisition, unless it resumes
 -- another. p_turns has the tenant that the worker served last at each priority (order/run_fairness.sql).
--- p_skip_large leaves out the runs of release_large_run.
+-- p_skip_large leaves out the runs that a worker has returned for lack of memory (release_large_run).
 --
--- The row 'mark' has the p_mark of the next call with these workflows (order/queue_mark.sql). Without one, pass '{}'.
+-- A mark is a cursor that lets the next poll read only the queue rows that have changed, and so skip dead index entries
+-- (order/queue_mark.sql). It is returned in a row with the outcome 'mark'. The caller passes it as p_mark in its next call with
+-- these workflows, or '{}' if it got none. A caller that passes null never gets a mark.
 CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v4(
   p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer,
   p_edition integer, p_turns jsonb, p_mark jsonb, p_skip_large boolean DEFAULT false
@@ -52,6 +56,8 @@ BEGIN
   IF p_mark <> '{}' THEN
     SELECT * INTO mark, v_ready, v_due FROM read_queue_since(p_mark, p_workflows, p_queues);
   END IF;
+  -- v_due says whether timers, concurrency slots or signals are due. It is null without a usable mark, so refresh_queue must
+  -- check. If it is true, refresh_queue may queue more runs, so the changes are read again. If it is false, both are skipped.
   IF v_due IS NOT FALSE THEN
     v_runs := refresh_queue();
     IF cardinality(v_runs) > 0 THEN
@@ -62,6 +68,8 @@ BEGIN
     END IF;
   END IF;
   v_runs := lock_queue_heads(p_workflows, p_queues, v_limit, p_worker, p_format, p_turns, v_ready, p_skip_large);
+  -- Make a first mark if this poll found fewer runs than it wanted, yet read many buffers, which indicates dead rows.
+  -- The threshold allows 8 buffers for each run found, and 100 more.
   IF mark IS NULL AND p_mark IS NOT NULL AND cardinality(v_runs) < v_limit
      AND queue_buffers() - v_buffers > 100 + 8 * cardinality(v_runs) THEN
     mark := first_queue_mark(p_workflows, p_queues);
@@ -211,7 +219,8 @@ GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 
 -- start_leases gives each free lease its new owner and the next epoch, and fails the runs that have
 -- no attempts or time left. The caller holds the locks of the leases and runs, and has entered the
--- gate. It passes p_pending unless no run is pending, and p_limited unless none can be exhausted.
+-- gate. p_pending and p_limited only save work: the caller may pass false if it knows that no run is pending, or that
+-- none has a deadline or has used up its attempts.
 --
 -- A fresh run comes with its input if that is small, which saves the worker a read.
 CREATE OR REPLACE FUNCTION leasehold.start_leases(
@@ -235,7 +244,7 @@ BEGIN
     DELETE FROM run_waits w WHERE w.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o));
   END IF;
 
-  -- One statement, because each further one costs as much as several runs.
+  -- This is one statement, because the overhead of each further statement equals the cost of acquiring several runs.
   RETURN QUERY
   WITH taken AS (
     UPDATE worker_leases l

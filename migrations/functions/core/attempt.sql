@@ -1,5 +1,13 @@
 -- What the journal proves about each attempt of an operation. An attempt is a
 -- journaled claim or resend grant, identified by its revision and owner.
+--
+-- These functions read the following columns of operation_journal:
+--
+--   entry           0 for the transition that created a revision; above 0 for evidence and other records, in order of arrival
+--   claim_revision  the revision of the claim, grant or reconciler's reservation under which the entry was made
+--   basis           what the entry says about the effect, such as 'succeeded', 'not_sent' or 'unknown'
+--   trusted         whether the entry counts as evidence; false for a late response or callback that does not match the operation
+--   message         identifies the callback that brought the entry; null for any other entry
 
 -- last_attempt_results returns what the holder of the newest claim or grant recorded while it held it. It returns
 -- nothing if that grant was for a cancellation.
@@ -20,8 +28,8 @@ CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS tim
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT min(e.created_at) FROM last_attempt_results(p_operation) e WHERE e.basis IN ('not_sent','not_executed') $$;
 
--- extend_send_window returns last_send_until for a new grant. The column may only
--- grow, and a grant after an unexecuted attempt can end before that attempt's claim.
+-- extend_send_window returns last_send_until for a new grant that ends at p_until. A trigger lets that column only grow.
+-- But p_until can be earlier than its value: after an unexecuted attempt, a grant need not wait until the old claim ends.
 CREATE OR REPLACE FUNCTION leasehold.extend_send_window(p leasehold.tool_operations, p_until timestamptz) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT greatest(p_until, p.last_send_until + interval '1 microsecond') $$;
@@ -36,12 +44,12 @@ END $$;
 -- send_window_end returns when the last claim or grant has ended and the remote can no longer be
 -- executing a request made under it.
 --
--- A claim for a long call may last an hour, although the call fails in its first second. Its holder therefore records with
--- the result how long the attempt can still act. That time cannot be computed here: the stored max_request is the
--- worker's, which may not have the sender's long timeout yet.
+-- A claim for a long call may last an hour, although the call fails in its first second. To shorten the wait, the sender records
+-- with its result how long the attempt can still act (evidence.window.left_ms). That time cannot be computed here: the
+-- operation's max_request comes from the worker's configuration, which may not have the sender's long timeout yet.
 --
--- A sender of protocol 6 records too short a time after a function's error. So an attempt that may
--- have been executed gets at least its sender's max_request.
+-- Senders of protocol 6 record too short a time when a function tool returns an error. So for an attempt that may
+-- have been executed, the wait is at least the sender's max_request (evidence.window.max_request_ms).
 --
 -- If the clock was set back during the call, the result is dated before its claim. The time then counts from the claim.
 -- Otherwise it could be over as soon as the clock is corrected, while the service is still working.

@@ -1,5 +1,6 @@
--- capabilities.attempts: a write is sent again after a query has proven its absence, and a read is rejected after
--- repeated errors. A proof of absence is not evidence of "not executed": the attempt did reach the tool.
+-- The capability "attempts" limits how often a call is sent. Within that limit, a write is sent again after a query has proven
+-- its absence. A read is rejected once its errors reach the limit. An attempt with a proven absence still counts against the
+-- limit, unlike one that was "not executed", because it did reach the tool.
 
 -- delivered_after counts the attempts after a revision that their senders did not record as unsent or unexecuted.
 CREATE OR REPLACE FUNCTION leasehold.delivered_after(p_id text, p_revision bigint) RETURNS integer

@@ -4,8 +4,8 @@
 -- resolves the operation from it, as from any late response. It works with the gate closed, and for
 -- an id that this database does not know.
 --
--- The signature proves the sender, but not the subject. The evidence is trusted only if the
--- operation belongs to the signing tool and the named run, and has the named digest if there is
+-- The signature proves which tool sent the message, but not that the operation is that tool's. The evidence is trusted
+-- only if the operation belongs to the signing tool and the named run, and has the named digest if there is
 -- one. A repeated message is stored again only if its trust has changed, as when its operation has
 -- appeared since.
 -- outcome: recorded | agreed | contradiction | duplicate | wrong_tool | wrong_run | wrong_digest | unknown_operation.
@@ -29,7 +29,7 @@ BEGIN
   IF coalesce(p_message, '') = '' THEN
     RAISE EXCEPTION 'message must be given' USING ERRCODE = 'LH003';
   END IF;
-  -- The tool does not repeat a message that was acknowledged.
+  -- The tool does not repeat a message that was acknowledged, so this commit must survive a crash.
   PERFORM commit_durably();
   PERFORM FROM tool_operations o WHERE o.operation_id = p_id FOR NO KEY UPDATE;
   v_at := clock_timestamp();

@@ -1,4 +1,4 @@
--- Claims of prepared operations. A claim is one journaled attempt, with no retries beneath it.
+-- Claims of prepared operations. A claim is one journaled attempt: the dispatcher sends the request at most once under it.
 --
 -- lock_next_calls (order/next_calls.sql) chooses operations and locks them with SKIP LOCKED. It decides only order and
 -- pace. start_claims then passes each through the send fence.
@@ -73,8 +73,8 @@ GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v4 TO leasehold_dispatcher;
 
 -- start_claims claims the locked operations that send_fence lets through, and journals each claim as an attempt.
 --
--- A run joined into the search would have been read before the lock. So it is read here, in a later
--- statement, and never locked. A cancellation that commits after this read waits in cancel_prepared
+-- If the search that locks the operations also read their runs, it could see a run's status from before the lock. So each run
+-- is read here, in a later statement, and never locked. A cancellation that commits after this read waits in cancel_prepared
 -- for the operation's lock, and then finds it dispatching.
 --
 -- Requests are returned only if all are small. read_claimed returns the others.
@@ -97,6 +97,7 @@ BEGIN
         FROM tool_operations x
         WHERE x.operation_id = f.id AND send_fence(
           x, (SELECT run_may_send(r, p_at) AND run_wants(r, x) FROM agent_runs r WHERE r.run_id = x.run_id),
+          -- hold_start starts a deferred hold at once if the lost history may have sent the call with other settings.
           (SELECT min(hold_start(h, x, p_senders)) FROM operation_holds h WHERE h.operation_id = x.operation_id),
           p_required -> x.tool_name, p_at, v_until) IS NULL
         OFFSET 0) o
@@ -121,11 +122,12 @@ BEGIN
     SELECT * FROM claimed;
   GET DIAGNOSTICS v_count = ROW_COUNT;
   IF v_count < cardinality(p_batch.ids) THEN
-    -- A hold whose time has come takes its operation out of the queue.
+    -- A deferred hold that has stopped a claim starts now, so that later claims no longer pick its operation.
     PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h JOIN tool_operations o USING (operation_id)
     WHERE h.operation_id = ANY (p_batch.ids) AND hold_start(h, o, p_senders) <= v_until;
     PERFORM add_hold(f.id, 'unwanted') FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared' AND is_interrupted(o);
-    -- p_required was read before the locks. A call that is newer than that would keep a rule that has been dismissed since.
+    -- Give the remaining operations the rules that they lack. Read the rules again, because p_required was read before the locks.
+    -- An operator may have dismissed a rule since, and an operation that was registered after that must not get it.
     PERFORM bind_prepared(o, required_of(o.tool_name), p_at)
     FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared';
   END IF;

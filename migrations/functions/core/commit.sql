@@ -6,8 +6,8 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT CASE p_kind WHEN 'event' THEN p_payload #- '
 
 -- commit_runs makes one write for each of up to 100 runs. A refused write does not affect the others.
 --
--- A batch never waits for a lock, because it holds others. A write that it cannot lock is 'busy'.
--- The caller retries it alone, and it then waits for up to p_lock_timeout_ms.
+-- A batch never waits for a lock, because it holds the locks of its other runs. A write that it cannot lock is 'busy'.
+-- The caller retries that write alone, and such a call waits for up to p_lock_timeout_ms.
 -- outcome: ok | ready | lease_lost | conflict | not_running | terminal | missing
 --        | busy | intent_mismatch | open_operations | deadline | invalid
 CREATE OR REPLACE FUNCTION leasehold.commit_runs(
@@ -130,8 +130,8 @@ BEGIN
            AS q(run_id, owner, epoch, expected, call_id, kind, step_id, ttl_ms, delay_ms, i));
 END $$;
 
--- affected_operations lists the operations that the writes must lock: those that a park waits for,
--- those that a failure cancels, and the open versions that a plan replaces.
+-- affected_operations lists the operations that the writes must lock: those that a park waits for, those that a failure
+-- cancels, and those that a 'plan' write, which registers operations, replaces with a newer version of their step.
 CREATE OR REPLACE FUNCTION leasehold.affected_operations(p_writes leasehold.run_write[], p_operations leasehold.new_operation[]) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -207,7 +207,7 @@ BEGIN
         result      = CASE w.kind WHEN 'complete' THEN coalesce(p_payloads[w.item], 'null') END,
         failure     = CASE w.kind WHEN 'fail' THEN coalesce(p_payloads[w.item], 'null') END,
         finished_at = CASE WHEN w.kind IN ('complete','fail') THEN p_at END,
-        -- Progress resets the attempts, and a park returns the current one.
+        -- Progress resets the attempts. A park is no failure, so it takes back the attempt that the acquisition counted.
         attempts    = CASE WHEN is_progress(w.action, p_payloads[w.item]) THEN 0
                            WHEN w.kind = 'park' THEN greatest(r.attempts - 1, 0) ELSE r.attempts END,
         journal_format = CASE WHEN w.kind IN ('note','event') OR (w.kind = 'park' AND p_payloads[w.item] ? 'events')

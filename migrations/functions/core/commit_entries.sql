@@ -26,7 +26,7 @@ DECLARE
   v_refusal    text;
 BEGIN
   PERFORM check_batch(ARRAY[p_run], ARRAY[p_ttl_ms]);
-  -- The lock and the fence are those of one plan.
+  -- Lock and check the run once, as for a single write of kind 'plan'.
   v_write := (lock_writes(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch], ARRAY[p_expected], ARRAY[p_call], '{plan}', '{NULL}',
                           ARRAY[p_ttl_ms], '{NULL}', '{}', '{}', lock_wait_ms(1, p_lock_timeout_ms)))[1];
   PERFORM enter_gate(false);
@@ -73,8 +73,8 @@ BEGIN
         OR cardinality(check_plans(array_fill(p_write, ARRAY[cardinality(p_kinds)]), p_payloads, p_operations, '{}')) > 0);
 END $$;
 
--- write_entries journals and applies checked entries. They are a microsecond apart, because a replay
--- finds an operation's plan by its timestamp, and the queues take the oldest run or call first.
+-- write_entries journals and applies checked entries. Their timestamps are a microsecond apart, for two reasons. A replay finds
+-- the entry that registered an operation by its timestamp. And the queues take the oldest run or call first.
 CREATE OR REPLACE FUNCTION leasehold.write_entries(
   p_write leasehold.run_write, p_kinds text[], p_steps text[], p_payloads jsonb[], p_operations leasehold.new_operation[], p_at timestamptz
 ) RETURNS void

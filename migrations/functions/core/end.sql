@@ -1,7 +1,7 @@
 -- Ending a run: by its worker, or because it has no attempts or time left. cancel.sql has the operator's way.
 
--- check_ends refuses to complete a run with open operations. A failure cancels the prepared ones, so
--- it is 'busy' while a dispatcher is claiming one. p_locked are the operations that the caller has locked.
+-- check_ends refuses to complete a run with open operations. Failing a run cancels its prepared operations, so that write
+-- is 'busy' while a dispatcher has locked one. p_locked are the operations that the caller has locked.
 CREATE OR REPLACE FUNCTION leasehold.check_ends(p_writes leasehold.run_write[], p_locked text[]) RETURNS leasehold.refusal[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -76,8 +76,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
                  ORDER BY j.revision DESC LIMIT 1), '{}')
 $$;
 
--- fail_overdue fails runs past their deadline that no worker holds, each under a new lease. Such
--- a run waits for its concurrency key or is in the queue. Its row there is locked too, as in acquire_runs.
+-- fail_overdue fails runs past their deadline that no worker holds, each under a new lease. Such a run waits for its
+-- concurrency key or is in run_queue. If it is in run_queue, that row is locked too, as in acquire_runs_v4.
 CREATE OR REPLACE FUNCTION leasehold.fail_overdue() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off

@@ -1,18 +1,18 @@
 -- Holds: the reasons for which an operation waits. Each is added and lifted on its own.
 --
---   reason     added when                                    lifted by
---   approval   its tool or step requires approval            an approval
---   intent     its task has the same intent open             an approval
---   repeat     another call has its intent (once_within)     decide_repeat
---   rule       its request lacks a key, or fits no schema    lift_rule_holds
---   failover   a lost history may have sent it               an answer or a release
---   withdrawn  it has that hold, and its run has given it up nothing
---   lookup     its family has survived a loss                record_lookup
---   unwanted   it is interrupted, or follows a failed write  nothing; its agent cancels it
+--   reason     added when                                                          lifted by
+--   approval   its tool or step requires approval                                  an approval
+--   intent     its task has another open operation with the same intent            an approval
+--   repeat     another call has its intent (once_within)                           decide_repeat
+--   rule       its request lacks a key that the rules need, or fits no schema      lift_rule_holds
+--   failover   a lost history may have sent it                                     an operator's answer or release
+--   withdrawn  it has the hold 'failover', and its run no longer wants it          nothing
+--   lookup     after a loss of commits, a query must first look for its effect     record_lookup
+--   unwanted   its agent was interrupted, or the call follows a failed write       nothing; its agent cancels it
 --
 -- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes
--- and released programs read that column. A hold that comes with the registration is only there
--- until the holds change. Callers of these functions have locked the operations.
+-- and released programs read that column. A hold that is set at registration is stored only in that column. add_hold
+-- and lift_holds copy it to operation_holds. Callers of these functions have locked the operations.
 
 -- holds_of lists the holds of an open operation that have started.
 CREATE OR REPLACE FUNCTION leasehold.holds_of(p_id text) RETURNS text[]
@@ -50,7 +50,7 @@ BEGIN
   PERFORM show_hold(p_id, NULL);
 END $$;
 
--- hold_for_approval holds an unsent operation for a reason of its own, which the approver should read.
+-- hold_for_approval makes an unsent operation wait for approval, and journals the reason p_why for the approver to read.
 CREATE OR REPLACE FUNCTION leasehold.hold_for_approval(p_id text, p_why text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -68,8 +68,9 @@ BEGIN
   PERFORM show_hold(p_id, p_at);
 END $$;
 
--- show_hold updates tool_operations.hold. A repeat comes first, because it may need no operator at
--- all. Claims skip what is older than their last read, so lifting a hold moves updated_at to p_at.
+-- show_hold updates tool_operations.hold. 'repeat' is shown first, because it may end the operation without an operator.
+-- Lifting a hold moves updated_at to p_at. Otherwise dispatchers would miss the operation, because each reads a lane only from
+-- the updated_at that it has reached (order/lane.sql).
 CREATE OR REPLACE FUNCTION leasehold.show_hold(p_id text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -76,7 +76,7 @@ BEGIN
   WITH renewed AS (
     UPDATE worker_leases l SET expires_at = v_at + v_ttl, updated_at = v_at
     FROM unnest(p_run, p_owner, p_epoch) WITH ORDINALITY AS q(run_id, owner, epoch, i)
-    -- Searching the locked ids for each of 300 leases would cost more than the update.
+    -- v_all skips the search in v_locked, which for each of 300 leases would cost more than the update.
     WHERE l.run_id = ANY (ARRAY[q.run_id]) AND (v_all OR q.run_id = ANY (v_locked))
       AND lease_is_held(l, q.owner, q.epoch, v_at)
     RETURNING q.i
@@ -106,8 +106,8 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.renew_leases TO leasehold_worker;
 
 -- clamp_leases shortens leases that last too long because the database clock was set back, and
--- those beyond the limit of checked_ttl. Each gets its original length from now, and no less,
--- because its owner counts from its own request. Claims are not shortened: their expiry is
+-- those beyond the limit of checked_ttl. Each gets its original length from now. With less, it could expire while its worker
+-- still relies on it, because the worker times the lease on its own clock. Claims are not shortened: their expiry is
 -- journaled, and an operation may become unknown late, but never early.
 CREATE OR REPLACE FUNCTION leasehold.clamp_leases(p_limit integer) RETURNS TABLE (
   run_id uuid, owner text, epoch bigint, clamped_ms bigint
@@ -145,7 +145,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.clamp_leases TO leasehold_reconciler;
 
--- release_leases returns runs to the queue, with the attempt that they were charged. The epoch stays.
+-- release_leases returns runs to the queue, and takes back the attempt that their acquisition counted. The epoch stays.
 -- outcome: ok | lease_lost | busy (the row is locked; try again).
 CREATE OR REPLACE FUNCTION leasehold.release_leases(
   p_run uuid[], p_owner text[], p_epoch bigint[]
@@ -217,7 +217,8 @@ DECLARE
   v_leases worker_leases[];
 BEGIN
   PERFORM fail_overdue(), forget_blocks(), forget_chunks();
-  -- Runs are admitted here only if no worker polls, so that the queue's metrics show them.
+  -- Workers admit runs to their concurrency slots when they poll. If none has for 5 seconds, do it here, so that the
+  -- waiting runs appear in the queue's metrics.
   IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() - interval '5 seconds' THEN
     PERFORM admit_runs();
   END IF;

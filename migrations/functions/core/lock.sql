@@ -24,7 +24,8 @@ BEGIN
                ORDER BY o.operation_id FOR NO KEY UPDATE SKIP LOCKED);
 END $$;
 
--- lock_bound_operation is lock_operation for a caller that may record a prepared operation as sent.
+-- lock_bound_operation is lock_operation, but first gives a prepared operation the rules in force, as a claim would. It is for
+-- callers that may record such an operation as sent without claiming it.
 CREATE OR REPLACE FUNCTION leasehold.lock_bound_operation(p_id text) RETURNS leasehold.tool_operations
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -46,7 +46,7 @@ SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off A
 DECLARE
   v_held uuid[] := held_runs(p_run, p_owner, p_epoch);
 BEGIN
-  -- The index has a single journal in order, which avoids sorting its payloads.
+  -- Fast path for one run that resumes no other: the index returns its entries in order, which avoids sorting their payloads.
   IF cardinality(v_held) = 1 AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = v_held[1] AND r.resumed_from IS NULL) THEN
     RETURN QUERY
       SELECT j.run_id, j.run_id, j.revision, j.kind, j.step_id, j.payload, j.owner, j.epoch, j.call_id, j.created_at

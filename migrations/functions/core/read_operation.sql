@@ -81,9 +81,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE o.operation_id = p_id
 $$;
 
--- cancellation_detail adds what workflow code can learn about a cancelled operation: the holder that
--- stopped it (repeats, result, request, changed_by), that it was waiting for a holder (waited), or the request that an
--- operator put in its place (amended_request).
+-- cancellation_detail returns what workflow code can learn about a cancelled operation. It is one of:
+--   - the holder of its intent, if it was stopped as a repeat (repeats, result, request, changed_by);
+--   - the request that an operator put in its place (amended_request);
+--   - whether it was still waiting for once_within to let it through (waited).
 CREATE OR REPLACE FUNCTION leasehold.cancellation_detail(p_id text) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT CASE WHEN j.evidence ? 'repeats' THEN j.evidence || jsonb_build_object('result', j.result)

@@ -153,7 +153,8 @@ BEGIN
   FROM (
     SELECT q.item, coalesce(o.revision, 0) AS revision,
       CASE
-        -- A refused resolution is stored as evidence under its call id too, and does not count.
+        -- 'repeat' means that this call id has already been committed. An earlier try with the outcome claim_lost or missing also
+        -- left an entry under that id, as late evidence (keep_late_results). The last condition ignores such an entry.
         WHEN EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = q.operation_id AND j.call_id = q.call_id
                        AND j.revision >= q.revision AND (j.entry = 0 OR j.kind = 'query') OFFSET 0) THEN 'repeat'
         WHEN o.operation_id IS NULL THEN 'missing'
@@ -185,14 +186,17 @@ BEGIN
       result = CASE r.status WHEN 'unknown' THEN NULL ELSE coalesce(r.result, 'null') END,
       resolved_by = CASE r.status WHEN 'unknown' THEN NULL ELSE r.resolved_by END,
       reconcile_owner = NULL, reconcile_until = NULL,
-      -- Many rounds put an operation in the inbox. One does not count if its query came while the effect could still appear.
-      -- A poll that finds the job in progress restarts the count, or the occasional failed polls of a long job would add up.
-      -- So does a busy resource at first, so that only a lock of about an hour reaches the inbox.
+      -- An operation goes to the inbox after tools.RoundsBeforePerson rounds. take_doubts_v2 has counted this round already.
+      --   answered_poll  The job is still in progress. Restart the count, or a long job's occasional failed polls would add up.
+      --   busy           The resource is locked at the service. Restart the count during the first 20 minutes. The rounds that
+      --                  follow take about 40 more, so only a lock of about an hour reaches the inbox.
+      --   early_query    The query came while the effect could still appear. Do not count the round.
       rounds = CASE WHEN r.evidence @> '{"answered_poll":true}' THEN 0
                     WHEN r.evidence @> '{"busy":true}' AND o.unknown_since > p_at - interval '20 minutes' THEN 0
                     WHEN r.evidence @> '{"early_query":true}' THEN o.rounds - 1
                     ELSE o.rounds END,
-      -- The reconciler cannot tell that this refusal of the send fence needs an operator.
+      -- If the send fence refuses a resend because of missed_guard, an operator must decide. The reconciler cannot tell that, so
+      -- set attention here, which puts the operation in the inbox.
       attention = CASE r.status WHEN 'unknown' THEN coalesce((SELECT missed_guard(o, t.required) FROM rules_of(o.tool_name) t), r.attention) END,
       next_attempt_at = CASE
         WHEN r.status <> 'unknown' THEN NULL
@@ -203,7 +207,7 @@ BEGIN
             AND e.to_status IN ('succeeded','failed_final')
             AND NOT EXISTS (SELECT FROM operation_journal b WHERE b.operation_id = o.operation_id AND b.kind = 'query'
                               AND b.entry > e.entry AND b.call_id <> r.call_id OFFSET 0) OFFSET 0) THEN p_at
-        -- With both attention and a delay, reconciliation continues during the manual review.
+        -- attention puts the operation in the inbox. If there is also a delay, reconciliation continues during the manual review.
         WHEN r.attention IS NULL OR r.next_ms > 0 THEN p_at + greatest(r.next_ms, 1) * interval '1 millisecond' END
   FROM unnest(p_results) r WHERE o.operation_id = ANY (ARRAY[r.operation_id]);
   PERFORM wake_waiters(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status <> 'unknown'));

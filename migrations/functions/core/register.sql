@@ -1,5 +1,5 @@
--- Registration of operations by a plan. This is invariant 3: an operation id consists of tenant,
--- run, step and effect version, and always stands for the same request.
+-- Registration of operations. Here a "plan" is a journal entry of kind 'plan', which registers calls. This is invariant 3:
+-- an operation id consists of tenant, run, step and effect version, and always stands for the same request.
 
 -- check_plans returns the refusals of writes that register operations, the most serious first.
 -- p_locked are the operations that the caller has locked.
@@ -47,7 +47,7 @@ BEGIN
         JOIN tool_operations e ON e.run_id = a.run_id AND e.step_id = p.step_id AND e.effect_version >= p.effect_version
         WHERE e.status = 'succeeded') THEN 'intent_mismatch'
       WHEN bool_or(t.effect_version < p.effect_version AND t.status IN ('dispatching','unknown')) THEN 'open_operations'
-      -- "once": the worker read the step as unsent, and it has been sent since.
+      -- With "once", the worker wants this version only if no earlier one was sent. One has been sent since the worker checked.
       WHEN p.effect_version > 1 AND bool_or(t.status IN ('dispatching','unknown','succeeded'))
         AND p_plan -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', p.operation_id, 'once', true))
         THEN 'open_operations'
@@ -68,8 +68,10 @@ END $$;
 
 -- write_plans registers checked operations, and cancels the unsent versions that they replace. An
 -- operation that exists stays as it is. p_plans[item] is the payload of an operation's journal entry.
--- Consecutive items are p_spacing apart, which must be zero if an operation has an intent.
--- 'schema,' precedes the hold of an operation whose request fits no reported schema.
+-- The timestamps of consecutive items are p_spacing apart. Only commit_entries sets it, and none of its operations has an intent.
+--
+-- If a request fits no input schema that a process has reported, the worker prefixes the operation's hold with 'schema,', as
+-- in 'schema,approval'. This function removes the prefix, and adds the hold 'rule'.
 CREATE OR REPLACE FUNCTION leasehold.write_plans(
   p_operations leasehold.new_operation[], p_plans jsonb[], p_at timestamptz, p_spacing interval DEFAULT '0'
 ) RETURNS void
@@ -78,8 +80,8 @@ DECLARE
   v_has     record;
   v_waiting text[];
 BEGIN
-  -- Spaced items cannot get an intent here, and check_entries has found that they lack no rule. If a process has
-  -- reported one since then, they get it before their first claim.
+  -- Add any missing rules, except for commit_entries (p_spacing > 0), whose operations must not get an intent here.
+  -- check_entries has found that they lack no rule. If a process has reported one since, they get it before their first claim.
   IF p_spacing = '0' AND EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
     SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
   END IF;

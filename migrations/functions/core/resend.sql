@@ -37,6 +37,8 @@ BEGIN
       OR v_op.reconcile_until <= v_at OR v_op.revision <> p_revision THEN
     outcome := 'claim_lost';
   ELSE
+    -- This passes the holds' starts_at, where start_claims uses hold_start to check for a lost send with other settings. For a
+    -- resend, compare_senders made that check (lost_sender_differs) at the reservation, and send_fence reads it in sender_differs.
     why := CASE p_kind WHEN 'ask_cancel' THEN cancel_refusal(v_op, v_at) ELSE send_fence(
       v_op, (SELECT run_may_send(r, v_at) AND run_wants(r, v_op) FROM agent_runs r WHERE r.run_id = v_op.run_id),
       (SELECT min(h.starts_at) FROM operation_holds h WHERE h.operation_id = p_id),

@@ -168,10 +168,10 @@ BEGIN
       attention = CASE r.status WHEN 'unknown' THEN r.attention END,
       next_attempt_at = CASE
         WHEN r.status <> 'unknown' THEN NULL
-        -- A callback that came before this result is due at once.
+        -- If a callback has already reported the outcome, a reconciler can resolve the operation at once.
         WHEN o.operation_id = ANY (v_unknown)
           AND (called_back(o.operation_id, 'succeeded') OR called_back(o.operation_id, 'failed_final')) THEN p_at
-        -- With both attention and a delay, reconciliation continues during the manual review.
+        -- attention puts the operation in the inbox. If there is also a delay, reconciliation continues during the manual review.
         WHEN r.attention IS NULL OR r.next_ms > 0 THEN p_at + coalesce(r.next_ms, 0) * interval '1 millisecond' END
   FROM unnest(p_results) r WHERE o.operation_id = ANY (ARRAY[r.operation_id]);
   RETURN wake_waiters(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status <> 'unknown'));

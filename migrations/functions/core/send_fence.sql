@@ -19,7 +19,7 @@ LANGUAGE sql STABLE AS $$
       THEN 'the run is not live: a query or an operator must resolve the operation'
     WHEN p.status = 'prepared' AND p.approved_until <= p_at THEN 'its approval has expired'
     WHEN p.status = 'prepared' AND leasehold.lacks_rules(p.capabilities, p_required, false) THEN 'it lacks a rule that is in force'
-    -- A first send. Claims skip a paused tool as a whole.
+    -- A first send. Pauses need no check here, because lock_next_calls picks no call of a paused tool.
     WHEN p.status = 'prepared' THEN NULL
 
     WHEN leasehold.in_flight_until(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
@@ -39,8 +39,8 @@ LANGUAGE sql STABLE AS $$
 $$;
 
 -- missed_guard returns why a resend is refused, or null. It refuses if no attempt had an effect, and the tool has since been
--- given approval or once_within. Those guards apply to prepared operations, and p cannot become prepared again. So an
--- operator must decide, unless the rule lapses.
+-- given approval or once_within. Those rules are checked only while an operation is prepared, so the resend would bypass them.
+-- An operator must then decide, unless the rule is removed.
 CREATE OR REPLACE FUNCTION leasehold.missed_guard(p leasehold.tool_operations, p_required jsonb) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -80,8 +80,8 @@ $$ SELECT p_run.status IN ('pending','running') AND CASE p_run.workflow WHEN 'ag
 
 -- resend_authorized returns null unless an operator has authorised a resend at this revision, and
 -- otherwise whether they accepted a duplicate effect. A grant increments the revision, so it uses
--- the authorisation up. A later hold ends it too, because a lost history may have used it. Under edition 2, so does
--- a later cancellation of the run.
+-- the authorisation up. A hold that is journaled later ends the authorisation too, because the lost history may already have
+-- made that resend. Under edition 2, so does a later cancellation of the run.
 CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT (a.evidence ->> 'accept_duplicate')::boolean FROM (

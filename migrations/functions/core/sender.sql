@@ -16,8 +16,9 @@ CREATE OR REPLACE FUNCTION leasehold.sender_differs(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
 $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND s.differs); END $$;
 
--- reliable_capabilities is what the last reconciler of p may rely on. One with another contract can only find the effect.
--- A job that the service has accepted can show its effect at any later time, so its absence is no proof.
+-- reliable_capabilities returns the capabilities that p's last reconciler may rely on. If its settings differ from those that
+-- sent p, it may still query for the effect, but may not rely on deduplication, read_only or absence. Absence is also no proof
+-- once the service has accepted a job, whose effect can appear at any later time.
 CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE WHEN sender_differs(p.operation_id)

@@ -44,10 +44,12 @@ BEGIN
     WHEN seen_succeeded(o.operation_id) THEN false
     WHEN o.capabilities @> '{"read_only":true}' AND v_unwanted THEN true
     WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
+    -- The reconciler has checked that its query began after the effect would have become visible (absent in
+    -- pkg/tools/converge.go). This is the database's second check. It tests the time of this write, not that of the query.
     WHEN q.basis = 'absent' THEN absence_is_proven(o, p_at)
     -- While its run wants it, such a call is sent again instead.
     WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_unwanted
-    -- A timeout ends here.
+    -- Any other basis, such as 'unknown' after a timeout, proves nothing.
     ELSE false END;
 END $$;
 
@@ -145,8 +147,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
      AND NOT seen_succeeded(p.operation_id)
 $$;
 
--- absence_proven_at returns from when a query that finds nothing is conclusive. It counts the whole send
--- window, which is how long the reconciler watches for clock jumps.
+-- absence_proven_at returns from when a query that finds nothing is conclusive. It counts from send_window_end, even where
+-- in_flight_until is earlier, because the reconciler watches the database's clock for jumps over that whole period.
 CREATE OR REPLACE FUNCTION leasehold.absence_proven_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT send_window_end(p) + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(last_promises(p), 'settle_ms')) $$;

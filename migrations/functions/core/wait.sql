@@ -68,7 +68,7 @@ BEGIN
           FROM jsonb_array_elements_text(p_park -> 'events') AS w(id) OFFSET 0) AS k(id, done));
 END $$;
 
--- open_waits returns the open keys of each park that waits for more than a time.
+-- open_waits returns the open_keys of each park that waits for operations or events, and not only for a timer.
 CREATE OR REPLACE FUNCTION leasehold.open_waits(p_writes leasehold.run_write[], p_payloads jsonb[]) RETURNS leasehold.open_wait[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

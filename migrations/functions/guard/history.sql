@@ -102,7 +102,6 @@ CREATE OR REPLACE TRIGGER retention_failures_untruncated BEFORE TRUNCATE ON leas
 CREATE OR REPLACE TRIGGER storage_samples_untruncated BEFORE TRUNCATE ON leasehold.storage_samples
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 
--- Truncating the queue or the waits would leave every live run without a wake-up.
 CREATE OR REPLACE TRIGGER operation_desk_untruncated BEFORE TRUNCATE ON leasehold.operation_desk
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER database_gate_untruncated BEFORE TRUNCATE ON leasehold.database_gate
@@ -111,6 +110,7 @@ CREATE OR REPLACE TRIGGER contract_beat_untruncated BEFORE TRUNCATE ON leasehold
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER failover_tasks_untruncated BEFORE TRUNCATE ON leasehold.failover_tasks
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+-- Truncating the queue or the waits would leave every live run without a wake-up.
 CREATE OR REPLACE TRIGGER run_queue_untruncated BEFORE TRUNCATE ON leasehold.run_queue
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER run_waits_untruncated BEFORE TRUNCATE ON leasehold.run_waits

@@ -56,8 +56,8 @@ END $$;
 CREATE OR REPLACE TRIGGER database_gate_forward BEFORE UPDATE ON leasehold.database_gate
   FOR EACH ROW EXECUTE FUNCTION leasehold.database_gate_forward();
 
--- A missing heartbeat shows lost commits. A counter that went back would report a false loss, and
--- one that stood still would hide a real one.
+-- Lost commits are detected by comparing this heartbeat counter with the witness's. A counter that went back would report a
+-- false loss, and one that stood still would hide a real one.
 CREATE OR REPLACE FUNCTION leasehold.contract_beat_forward() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
   IF NEW.beat <= OLD.beat OR NEW.top_epoch < OLD.top_epoch THEN

@@ -129,7 +129,7 @@ BEGIN
   END IF;
   RETURN NEW;
 END $$;
--- A renewal writes none of these columns. A BEFORE trigger would lock the row a second time.
+-- A renewal writes none of these columns, so it does not fire this trigger. A BEFORE trigger would still make it lock the row twice.
 CREATE OR REPLACE TRIGGER worker_leases_term AFTER UPDATE OF run_id, owner, epoch ON leasehold.worker_leases
   FOR EACH ROW EXECUTE FUNCTION leasehold.worker_leases_term();
 -- A lease row is created once, with its run. A second row would reuse old epochs.

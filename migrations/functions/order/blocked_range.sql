@@ -4,8 +4,9 @@
 -- A range affects delay and cost, never order: lock_resource finds a resource's oldest operation wherever
 -- it is. An operation that took over a second to commit may be inside a range, so ranges expire after a minute.
 
--- note_freed_resource is called by the trigger tool_operations_transition when the unknown operation p ends.
--- It does not shorten the ranges itself: it would wait for claims, and miss a range that is not yet committed.
+-- note_freed_resource is called by the trigger tool_operations_transition when the unknown operation p ends. It records the
+-- oldest operation that waits for p's resource, and skip_blocked later cuts the ranges off there. Updating the ranges here
+-- would wait for claims, and miss a range that is not yet committed.
 CREATE OR REPLACE FUNCTION leasehold.note_freed_resource(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off SET enable_sort = off AS $$
 BEGIN

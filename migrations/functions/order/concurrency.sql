@@ -46,7 +46,7 @@ END $$;
 -- that another call has locked. It returns true if it locked any: the caller then notifies workers
 -- after its commit, so that they take the admitted runs and apply the updates that they skipped.
 --
--- It locks no run. If one is cancelled while it is admitted here, its end frees the slot again, and
+-- It locks no run, so a run can be cancelled while this function admits it. The run's end then frees the slot again, and
 -- acquire_runs removes its queue row.
 CREATE OR REPLACE FUNCTION leasehold.admit_runs() RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

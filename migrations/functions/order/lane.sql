@@ -21,8 +21,9 @@ BEGIN
     WHERE b.tool_name = p_tool AND b.resource_key = p_resource AND b.status IN ('dispatching','unknown'));
 END $$;
 
--- next_open_lane returns the first lane after p_after that has work. It takes no lock, and so skips
--- no locked row: a lower bound derived from head never passes an operation that is still prepared.
+-- next_open_lane returns the first lane after p_after that has work. The result's head is the updated_at of its oldest operation,
+-- from which the dispatcher derives its next p_since. The function takes no lock, and so skips no locked row. Otherwise p_since
+-- could pass an operation that is still prepared.
 CREATE OR REPLACE FUNCTION leasehold.next_open_lane(p_tool text, p_after text, p_lanes text[], p_since timestamptz[])
 RETURNS leasehold.open_lane
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -32,7 +33,7 @@ DECLARE
   v_to    text;
   v_lane  open_lane;
 BEGIN
-  -- Each scan ends before a known lane, and the next one begins at that lane's bound.
+  -- Each scan ends before the next lane in p_lanes, and the following scan begins in that lane at its p_since.
   FOR k IN 1 .. cardinality(p_lanes) + 1 LOOP
     v_to := coalesce(p_lanes[k], 'g');  -- 'g' is after every lane, except the throttled ones (tenant_rate.sql)
     CONTINUE WHEN v_to <= p_after COLLATE "C";

@@ -30,7 +30,7 @@ BEGIN
   END IF;
   IF v_has_buckets THEN
     PERFORM unthrottle_due_tenants(p_tool, coalesce(p_tenant_rate, 0), p_tenant_burst);
-    -- A call that has moved back to its lane may be older than the caller's bound.
+    -- A call that has just left its throttled lane (tenant_rate.sql) may be older than p_since, so ignore those bounds.
     p_since := array_fill('-infinity'::timestamptz, ARRAY[coalesce(cardinality(p_lanes), 0)]);
   END IF;
 
@@ -58,7 +58,7 @@ BEGIN
     RETURN;  -- with the limit and delay from try_fleet_room
   ELSIF p_tenant_rate > 0 THEN
     limited_by := 'fleet.tenant_rate';
-    -- Calls without a token may have taken the places of other tenants' calls.
+    -- If the batch was full before calls without a token were dropped, other tenants may have calls ready. Retry at once.
     retry_ms := CASE WHEN v_picked = v_room AND cardinality(batch.ids) < v_picked THEN 1
                      ELSE next_tenant_due_ms(p_tool, p_tenant_rate, p_tenant_burst) END;
   ELSE

@@ -17,7 +17,9 @@ GRANT EXECUTE ON FUNCTION leasehold.suspect_queue TO leasehold_dispatcher, lease
 
 -- lock_newest adds up to p_limit of a queue's newest operations to a batch, whatever their priority, if they were prepared
 -- after p_after. In place of one that has a resource, it takes that resource's oldest.
--- A response to one tenant says nothing about another that has failed: that one keeps to its own probes.
+--
+-- For the queue of a whole tool, it leaves out paused tenants. Once the tool responds, it also leaves out the tenants whose own
+-- probes have had no response, because a response to one tenant says nothing about another.
 CREATE OR REPLACE FUNCTION leasehold.lock_newest(
   p_batch leasehold.claim_batch, p_tool text, p_queue leasehold.tenant_pauses, p_after timestamptz, p_limit integer
 ) RETURNS leasehold.claim_batch
@@ -80,8 +82,8 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_had integer := cardinality(p_batch.ids);
 BEGIN
-  -- Prefer a call that has arrived since the last probe. After three such probes try the oldest, because the new calls may
-  -- be the bad ones.
+  -- Prefer a call that has arrived since the last probe. newest_turns counts such probes in a row. After three, try the oldest
+  -- call, because the new calls may be the bad ones.
   IF p.newest_turns < 3 OR p_probe_open THEN
     p_batch := lock_newest(p_batch, p_tool, p, CASE WHEN p.responds OR p.newest_turns = 0 THEN '-infinity' ELSE p.turn_at END,
                            CASE WHEN p.responds THEN p_limit ELSE 1 END);

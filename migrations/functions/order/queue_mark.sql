@@ -1,5 +1,5 @@
--- While an old snapshot is open, the head of the queue has a dead index entry for each run that has passed.
--- A mark lets a worker read only what has changed since its last poll. This affects delay and cost, never safety.
+-- While an old snapshot is open, vacuum cannot clean run_queue, so each poll reads a dead index entry for every run acquired since.
+-- A mark is a JSON cursor that lets a worker read only what has changed since its last poll. This affects delay and cost, never safety.
 --
 --   next     the first transaction that its snapshot could not see
 --   open     earlier transactions that were in progress, or whose work was still waiting
@@ -7,12 +7,13 @@
 --   queues   the unpaused queues that it is for
 --   swept    when the queue was last read from its head
 --
--- Invariant: each ready run of the worker, timer, slot update and pending signal was written by a transaction
--- from next on or in open, or is due after at. So a mark hides no row, whatever its priority and however late
--- it commits. A mark lapses ten seconds after its sweep, because a failover can reuse transaction ids.
+-- Invariant: each ready run that the worker could take, and each timer, slot update and pending signal, meets one of three
+-- conditions. Its writer's transaction id is at least "next", or is in "open", or the row is due after "at". So a mark hides no row,
+-- whatever its priority and however late it commits. A mark expires ten seconds after "swept", because a failover can reuse
+-- transaction ids.
 --
--- A clean head is cheaper to read than a mark. So a worker gets a mark only from a poll that has read over
--- 100 buffers in vain, and loses it when 100 rows are waiting.
+-- Without dead entries, reading the queue from its head is cheaper than using a mark. So a worker gets a mark only from a poll
+-- that has read over 100 buffers more than its runs explain, and loses it when 100 rows are waiting.
 
 -- queue_buffers counts this session's recent reads of the tables that a poll searches. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.queue_buffers() RETURNS bigint

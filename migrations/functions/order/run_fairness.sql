@@ -3,8 +3,8 @@
 --
 -- Queries order by tenant_id even for one tenant, which keeps the planner from run_queue_order_idx.
 
--- interleave_tenants replaces the heads of the queues, p_runs, with as many runs from one tenant after another.
--- Only their last priority is reordered, because p_runs has all runs of the more urgent ones.
+-- interleave_tenants takes the first ready runs, p_runs, and returns as many runs, chosen round robin between tenants.
+-- It replaces only those of the least urgent priority in p_runs, because p_runs already has every run of the more urgent ones.
 CREATE OR REPLACE FUNCTION leasehold.interleave_tenants(p_runs uuid[], p_workflows text[], p_queues text[], p_last_served jsonb, p_skip_large boolean)
 RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -14,7 +14,8 @@ DECLARE
   v_room     integer;
   v_tenants  text[];
 BEGIN
-  -- Look for another tenant below and above this one. Both lookups avoid this tenant's dead index entries.
+  -- Check whether any other tenant has a ready run at that priority. Searching the names below and above the last run's
+  -- tenant separately avoids that tenant's dead index entries.
   SELECT l.priority INTO v_priority FROM run_queue l
   WHERE l.run_id = p_runs[cardinality(p_runs)] AND EXISTS (
     SELECT FROM unnest(p_workflows) AS w(name), unnest(p_queues) AS u(name) WHERE coalesce(

@@ -1,5 +1,5 @@
--- A run that kills its worker takes the worker's other runs with it. Taken over together, they would all use up
--- their attempts. So a worker tries such suspects one at a time. Its other slots stay in use.
+-- A run that crashes its worker also ends the leases of the worker's other runs. If one worker took them all over, it would crash
+-- again, until all had used up their attempts. So a worker tries such runs (suspects) one at a time, and fills its other slots as usual.
 
 -- takeover_of returns the worker and the start of an owned lease, if it followed one that had expired.
 CREATE OR REPLACE FUNCTION leasehold.takeover_of(p leasehold.worker_leases) RETURNS TABLE (worker text, at timestamptz)
@@ -30,8 +30,8 @@ END $$;
 -- next_suspect returns the suspect among p_runs that a worker may take, or null while it tries another. The one
 -- with the fewest attempts goes first, so that the culprit does not hold up the others.
 --
--- A trial ends with the run's progress, park or error. So that one long step does not hold up the other suspects, it also ends after
--- 15 seconds, and after four times as long with each further attempt.
+-- A worker is trying a suspect until that run makes progress, parks or returns an error. So that one long step does not hold up
+-- the other suspects, the trial also ends after 15 seconds. That limit is four times as long with each further attempt.
 CREATE OR REPLACE FUNCTION leasehold.next_suspect(p_runs uuid[], p_worker text, p_format integer) RETURNS uuid
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -37,13 +37,14 @@ BEGIN
   RETURN CASE p_status
     WHEN 'succeeded' THEN true
     WHEN 'unknown' THEN last_basis(p_queue.probe_id) = 'in_progress'
-    -- An adapter can reject a bad request without sending it. So in a queue with suspects, the rejection must have a response.
+    -- An adapter can reject a bad request without sending it. So if the queue may hold bad requests (suspects, see outage.sql),
+    -- a rejection counts only if it has the service's response.
     WHEN 'failed_final' THEN p_queue.newest_turns IS NULL OR (last_send_entry(p_queue.probe_id)).evidence ? 'answer'
   END IS TRUE;
 END $$;
 
--- note_responding records that the service has responded to a new call of a queue with suspects. A probe of the whole tool
--- also counts for the queue of the probe's tenant.
+-- note_responding records that the service has responded to a new call of a queue with suspects (outage.sql). A probe of the
+-- whole tool also counts for the queue of the probe's tenant.
 CREATE OR REPLACE FUNCTION leasehold.note_responding(p_queue leasehold.tenant_pauses) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -84,7 +84,8 @@ BEGIN
     END IF;
     PERFORM save_tenant_bucket(v_bucket);
   END LOOP;
-  -- If a probe got no token, the next claim must try the same kind of probe. This claim has locked its row already (lock_around_suspects).
+  -- If a probe was dropped for lack of a token, undo what lock_around_suspects recorded for it. The next claim then tries the
+  -- same end of the queue, newest or oldest (outage.sql). This claim has already locked the row.
   IF cardinality(v_kept) < cardinality(p_batch.ids) THEN
     UPDATE tenant_pauses s
     SET probe_id = NULL, turn_at = '-infinity', newest_turns = CASE s.newest_turns WHEN 0 THEN 3 ELSE s.newest_turns - 1 END
@@ -149,8 +150,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- next_tenant_due_ms returns the time until a tenant of the tool is due, or null. A high rate is claimed in batches,
--- but before a bucket overflows.
+-- next_tenant_due_ms returns the time until a tenant of the tool is due, or null. It is at least 10 ms, so that at a high rate
+-- one claim takes several tokens. That minimum is lower if the bucket would be more than half full by then.
 CREATE OR REPLACE FUNCTION leasehold.next_tenant_due_ms(p_tool text, p_rate double precision, p_burst integer) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
 BEGIN

@@ -48,7 +48,7 @@ BEGIN
     IF v_usage.resend_ids <> '{}' THEN
       room := room - (SELECT count(*) FROM live_resends(v_usage, v_at));
     END IF;
-    -- A dispatcher that frees a slot claims again at once. This delay is for the others.
+    -- A dispatcher that frees a slot claims again at once. Other dispatchers do not learn of that, so they retry after this delay.
     limited_by := 'fleet.slots';
     retry_ms := 250;
   END IF;
@@ -57,7 +57,8 @@ BEGIN
     IF room IS NULL OR floor(v_tokens) < room THEN
       room := floor(v_tokens);
       limited_by := 'fleet.rate';
-      -- A high rate is claimed in batches, but before the bucket overflows.
+      -- Wait for the next token, but at least 10 ms, so that at a high rate one claim takes several. That minimum is
+      -- lower if the bucket would be more than half full by then.
       retry_ms := ceil(greatest((room + 1 - v_tokens) * 1000 / p_rate, least(10, p_burst * 500 / p_rate)));
     END IF;
   END IF;
@@ -117,7 +118,7 @@ BEGIN
     IF p_tenant_rate > 0 THEN
       v_bucket := tenant_bucket(v_tool, split_part(p_id, '/', 1), p_tenant_rate, p_tenant_burst);
       IF v_bucket.tokens < 1 THEN
-        -- The reconciler asks again within the time of one token, plus its poll interval.
+        -- Reserve the next token until the reconciler asks again: the time for one token, plus 10 seconds for its poll interval.
         v_bucket.reserved_until := v_bucket.counted_at + interval '1 second' / p_tenant_rate + interval '10 seconds';
         PERFORM save_tenant_bucket(v_bucket);
         RETURN QUERY SELECT 'limited', p_revision, 'fleet.tenant_rate';

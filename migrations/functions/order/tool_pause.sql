@@ -44,8 +44,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hold_tool TO leasehold_operator;
 
--- release_tool ends a tool's pauses, including those that a dispatcher set; a tool that is still unreachable
--- is paused again. The calls that it had refused become due. It returns false if nothing waited.
+-- release_tool ends a tool's pauses, including those that a dispatcher set; a tool that is still unreachable is paused again.
+-- Unknown operations that wait to be resent become due at once (hasten_refused). It returns false if it changed nothing.
 CREATE OR REPLACE FUNCTION leasehold.release_tool(p_tool text, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -91,7 +91,8 @@ BEGIN
   RETURN cardinality(v_locked) > 0;
 END $$;
 
--- outage_start returns down_since for a new pause. Pauses that only a probe separates are one outage.
+-- outage_start returns down_since, the start of the outage, for a new pause. If the previous pause ended less than 3 minutes
+-- ago, the outage continues and keeps its start, p_since. That gap leaves time for a probe to fail between two pauses.
 CREATE OR REPLACE FUNCTION leasehold.outage_start(p_since timestamptz, p_last_until timestamptz) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT CASE WHEN p_last_until > now() - interval '3 minutes' THEN p_since ELSE now() END $$;
@@ -143,15 +144,16 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$ SELECT t.name FROM unnest(p_paused) AS t(name) WHERE NOT EXISTS (SELECT FROM tool_state s WHERE s.tool_name = t.name) $$;
 GRANT EXECUTE ON FUNCTION leasehold.responding_tools TO leasehold_dispatcher;
 
--- in_outage reports whether p's tool was paused for failing calls, and no probe has succeeded since. A batch of bad
--- requests with no call behind it looks the same, so an outage also ends when no new pause continues it (outage_start).
+-- in_outage reports whether p's tool is paused, or was paused for failing calls and no probe has succeeded since. If the failures
+-- came from bad requests and no other call follows, no probe ever succeeds. So an outage also ends 3 minutes after its last
+-- pause (outage_start).
 CREATE OR REPLACE FUNCTION leasehold.in_outage(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT is_paused(p, now()) OR (outage_start('-infinity', paused_until(p.tool_name, t.tenant)) < now() AND EXISTS (
     SELECT FROM tenant_pauses s
     WHERE s.tenant_id IN ('', t.tenant) AND s.tool_name IN (p.tool_name, tool_pattern(p.tool_name)) AND NOT s.responds)
   AND NOT EXISTS (
-    -- Only the next claim notes a probe's success in the row.
+    -- tenant_pauses shows a probe's success only after the next claim, so check the probe's operation too.
     SELECT FROM tenant_pauses s, find_operation(s.probe_id) o
     WHERE s.tenant_id IN ('', t.tenant) AND s.tool_name IN (p.tool_name, tool_pattern(p.tool_name))
       AND o.status = 'succeeded' AND split_part(s.probe_id, '/', 1) = t.tenant))

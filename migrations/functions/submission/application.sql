@@ -143,13 +143,13 @@ BEGIN
   IF NOT FOUND THEN
     RAISE no_data_found USING MESSAGE = format('task_id: task "%s" does not exist', task_id), COLUMN = 'task_id';
   END IF;
-  -- At SERIALIZABLE, senders that read the outbox would abort each other, whatever their tasks.
+  -- Skip pending_signals at SERIALIZABLE. Transactions that read and then insert into it would abort each other, whatever their tasks.
   IF current_setting('transaction_isolation') <> 'serializable' THEN
     SELECT count(*), (array_agg(p.data = data ORDER BY p.signal_id)
                         FILTER (WHERE CASE WHEN p.key = key THEN last_continuation(p.run_id, task_id) = run_id END))[1]
     INTO v_pending, v_same FROM pending_signals p WHERE p.task_id = task_id AND p.name = name;
   END IF;
-  -- The mailbox is read after the outbox, so that a signal that is being delivered is in one of them.
+  -- Delivery moves a signal from pending_signals to run_events. Reading them in that order finds it in at least one.
   v_same := coalesce(repeats_signal(task_id, run_id, name, key, data), v_same);
   duplicate := v_same IS NOT NULL;
   IF v_same THEN

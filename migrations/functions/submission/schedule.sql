@@ -1,5 +1,5 @@
--- Schedules. Operators store them. Reconcilers evaluate the cron expression and name a tick,
--- but can neither read nor change the template. A schedule is locked before its task.
+-- Schedules. Operators store them. A tick is one time at which the cron expression fires. Reconcilers evaluate the expression
+-- and say which tick is due, but can neither read nor change the task template. A schedule is locked before its task.
 
 CREATE OR REPLACE FUNCTION leasehold.scheduled_task_id(p_name text, p_tick timestamptz) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -11,7 +11,7 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
   SELECT 'schedule/' || p_name || '/trigger/'
 $$;
 
--- unhandled_timings returns the replaced expressions that may still have due ticks, oldest first.
+-- unhandled_timings returns the cron expressions that update_schedule has replaced, and that may still have due ticks, oldest first.
 CREATE OR REPLACE FUNCTION leasehold.unhandled_timings(p leasehold.schedules) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT coalesce(jsonb_agg(e.timing ORDER BY e.i), '[]') FROM jsonb_array_elements(p.earlier_timings) WITH ORDINALITY e(timing, i)
@@ -187,7 +187,8 @@ BEGIN
   END IF;
 
   v_task := scheduled_task_id(v.name, p_to);
-  -- For a replaced expression, the caller has measured the tick's age at v_until.
+  -- With catch_up 'none', a tick that is over a minute late is dropped. For a replaced expression, the caller has measured
+  -- that delay only up to v_until, so check it again against the present time.
   IF NOT p_fire OR (v_until IS NOT NULL AND v.catch_up = 'none' AND p_to < v_at - interval '1 minute') THEN
     v_outcome := 'advanced';
   ELSIF overlapping_task(v) IS NOT NULL THEN

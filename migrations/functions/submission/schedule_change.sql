@@ -44,7 +44,7 @@ BEGIN
     CASE WHEN v.overlap <> v_old.overlap THEN 'overlap' END,
     CASE WHEN v.catch_up <> v_old.catch_up THEN 'catch_up' END,
     CASE WHEN v_new_task THEN 'task' END);
-  -- Storing the same template again gives an author to a schedule that is older than that column.
+  -- A schedule that was created before the column authors existed has none. Storing its template again sets the author.
   IF v_new_task OR (p_workflow IS NOT NULL AND v.authors IS NULL) THEN
     v.authors := p_actor;
     v_changed := coalesce(nullif(v_changed, ''), 'authors');
@@ -53,7 +53,7 @@ BEGIN
     RETURN true;
   END IF;
 
-  -- The old expression keeps the time before the update. Otherwise its due ticks would be lost,
+  -- The old expression still applies to the time before the update. Otherwise its due ticks would be lost,
   -- and the new one would fire for all the time since the last tick.
   v.earlier_timings := unhandled_timings(v_old);
   IF (v.cron, v.time_zone) <> (v_old.cron, v_old.time_zone) AND v.due_at IS NOT NULL THEN

@@ -15,9 +15,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.chunk_is_current TO leasehold_operator, leasehold_auditor;
 
--- write_chunks stores at most one chunk for each run, and returns the runs whose chunk it accepted.
--- A chunk may be repeated. It also deletes the outdated chunks of the runs p_ended. A first chunk for one of
--- those runs replaces all its text.
+-- write_chunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. Sending a chunk twice is
+-- harmless. It also deletes the outdated chunks of the runs p_ended. For one of those runs, a chunk with start 0 replaces
+-- all its stored text.
 CREATE OR REPLACE FUNCTION leasehold.write_chunks(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_revision bigint[], p_step text[], p_start integer[], p_data bytea[], p_ended uuid[]
 ) RETURNS uuid[]
@@ -34,8 +34,8 @@ BEGIN
     SELECT ROW(q.*)::run_chunks
     FROM unnest(p_run, p_start, p_owner, p_step, p_epoch, p_revision, p_data) AS q(run_id, start, owner, step_id, epoch, revision, data)
     WHERE chunk_is_current(q.run_id, q.owner, q.epoch, q.revision));
-  -- A reply can repeat only values from before its request, so its first chunk decides about masking.
-  -- One call for the whole batch reads each family once.
+  -- Drop the first chunk of a task that has hidden fields, because the reply may quote them. Later chunks need no check: a reply
+  -- can quote only values from before its request. One call for the whole batch reads each family once.
   IF 0 >= ANY (p_start) THEN
     v_hidden := ARRAY(SELECT tasks_with_hidden_fields(ARRAY(SELECT run_task(n.run_id) FROM unnest(v_chunks) n WHERE n.start <= 0)));
     v_chunks := ARRAY(SELECT n FROM unnest(v_chunks) n WHERE v_hidden = '{}' OR n.start > 0 OR run_task(n.run_id) <> ALL (v_hidden));

@@ -124,8 +124,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.run_facts TO leasehold_operator, leasehold_auditor;
 
--- survey_runs returns the facts of the sample of all live runs. Each document that a run has written is emptied,
--- and evidence is left out.
+-- survey_runs returns run_facts for a sample of all live runs. It is for reconcilers, which may not read a run's data. So each
+-- member that can hold such data is replaced by {}, and evidence is left out.
 CREATE OR REPLACE FUNCTION leasehold.survey_runs(OUT facts jsonb, OUT workers jsonb, OUT refused bigint)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT jsonb_agg(jsonb_strip_nulls(f.body || (

@@ -1,6 +1,6 @@
 -- The parts of run_facts.
 
--- recent_entries returns a run's last journal entries, newest first, with the errors that it retries. It is inlined.
+-- recent_entries returns a run's last journal entries, newest first, each with its entry_role and any error or model reply. It is inlined.
 --
 -- A step with a retry policy journals its error and then a backoff. A failed model call is journaled as a reply.
 CREATE OR REPLACE FUNCTION leasehold.recent_entries(p_run uuid, p_workflow text, p_limit integer)
@@ -25,7 +25,8 @@ LANGUAGE sql STABLE AS $$
         FROM leasehold.recent_entries(p_run, p_workflow, 8) x) l(is_backoff, error, reply)
 $$;
 
--- failing_since returns the time of the first error after a run's last result. 500 entries hold about six hours of a model's outage.
+-- failing_since returns the time of the first error after a run's last result. It reads 500 entries, which cover about six hours
+-- of retries while a model is down.
 CREATE OR REPLACE FUNCTION leasehold.failing_since(p_run uuid, p_workflow text) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -88,7 +89,7 @@ BEGIN
             AND s.overlap_since >= (SELECT t.created_at FROM agent_tasks t WHERE t.task_id = p_task));
 END $$;
 
--- calls_before_undo returns the calls of other runs that the compensation p_task waits for. It polls them through
+-- calls_before_undo returns the calls of other runs that the compensation p_task waits for. The compensation polls them through
 -- read_compensated_v2, so run_waits does not have them.
 --
 -- A compensation waits at the first effect whose call, or whose undo by the workflow's own code, is still open. Under

@@ -33,8 +33,9 @@ BEGIN
     ORDER BY j.revision DESC LIMIT 1);
 END $$;
 
--- old_reply returns the journal entry with the reply to a request, or null. A busy chat can continue as new many times
--- before the sender polls. So this searches 20 runs from the one that has received the request, until that run is archived.
+-- old_reply returns the journal entry with the reply to a request, or null. A request is a signal whose reply_to names the
+-- value, p_name, that the workflow publishes as its reply. A busy task can continue as new many times before the client polls.
+-- So this searches 20 runs, starting at the one that got the request. It finds nothing once that run is archived.
 CREATE OR REPLACE FUNCTION leasehold.old_reply(p_task text, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -54,8 +55,8 @@ BEGIN
 END $$;
 
 -- published_value returns the active run of a task, and the unmasked journal entry with its latest value of a name.
--- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers
--- 20 runs, and older replies. While p_seen_run is active, it covers only the entries after p_seen_revision.
+-- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers 20 runs, and then tries
+-- old_reply. If p_seen_run is still the active run, it reads only the entries after p_seen_revision.
 CREATE OR REPLACE FUNCTION leasehold.published_value(p_task text, p_name text, p_seen_run uuid, p_seen_revision bigint)
 RETURNS TABLE (run_id uuid, revision bigint, status text, entry jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

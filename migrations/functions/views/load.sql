@@ -1,4 +1,4 @@
--- What a worker reads to share its slots and memory. These functions return no document, and need no lease.
+-- What a worker reads to budget its slots and memory. These functions return no inputs, requests or results, and need no lease.
 
 -- loaded_size estimates a document's size as text. Only a compressed one has to be read for that. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.loaded_size(p jsonb) RETURNS integer
@@ -7,8 +7,8 @@ LANGUAGE sql STABLE AS $$
               ELSE pg_catalog.octet_length(p::pg_catalog.text) END
 $$;
 
--- measure_runs returns the size of each run with those that it resumes, until the sum reaches p_limit. A row counts
--- 1 kB more, as in the worker.
+-- measure_runs returns the size in bytes of each run, including the runs that it resumes. It stops when the sum reaches p_limit.
+-- It adds 1 kB of overhead for each journal entry and operation, as the worker's own estimate does.
 CREATE OR REPLACE FUNCTION leasehold.measure_runs(p_runs uuid[], p_limit bigint) RETURNS SETOF bigint
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -91,7 +91,7 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
                                   ORDER BY q.priority, q.run_created_at, q.available_at LIMIT 10000) r) AS runs
     FROM (SELECT * FROM pair LIMIT 200) p
     UNION ALL
-    -- Due runs stay unpromoted while every worker is too busy to poll.
+    -- Also count runs that are due but not yet marked ready. Only a poll marks them, and all workers may be too busy to poll.
     (SELECT q.workflow, q.queue, 1 FROM run_queue q WHERE NOT q.ready AND q.available_at <= now()
      ORDER BY q.available_at LIMIT 10000)
   )

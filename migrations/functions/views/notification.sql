@@ -1,6 +1,6 @@
--- Notifications. A reconciler polls for work that needs an operator, and creates a one-step plan that
--- calls the route's tool. The plan and the record of its events commit together, so each event is
--- announced once. The writes that cause events do nothing for it.
+-- Notifications. A route is a tool that receives them. A reconciler polls for work that needs an operator (events), and creates a
+-- one-step plan that calls the route's tool. The plan and the record of its events commit together, so each event is
+-- announced once. The transactions that cause events do no extra work for notifications.
 --
 -- A poll has two calls, due_events and announce_events. Between them, the reconciler writes the messages.
 --
@@ -14,19 +14,19 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN QUERY
     SELECT e.event, e.key, e.run_id, e.operation_id, e.subject, e.detail, r.task_id, r.tenant_id, r.workflow FROM (
-      -- The key changes when an approval expires unused, and when the hold 'failover' starts or ends. Each is announced
-      -- again.
+      -- An event is announced once for each key. This key changes when an approval expires unused, and when the hold 'failover'
+      -- starts or ends, so each of those is announced again.
       SELECT 'approval', concat('approval ', o.operation_id, ' ', extract(epoch FROM o.approved_until), CASE o.hold WHEN 'failover' THEN ' lost' END),
              o.run_id, o.operation_id, o.tool_name, NULL
       FROM tool_operations o
       WHERE 'approval' = ANY (p_events) AND o.status = 'prepared' AND (o.hold IS NOT NULL OR o.approved_until IS NOT NULL)
         AND (o.hold IN ('approval','intent','failover') OR o.approved_until <= now())
       UNION ALL
-      -- So is a question that is asked again after an invalid answer.
+      -- This key changes when a question is asked again after an invalid answer.
       SELECT 'question', concat('question ', w.run_id, ' ', q.body ->> 'step_id', ' ', hashtext(q.body ->> 'problem')), w.run_id, NULL, NULL, q.body ->> 'text'
       FROM run_waits w, jsonb_array_elements(w.questions) AS q(body) WHERE 'question' = ANY (p_events) AND w.questions IS NOT NULL
       UNION ALL
-      -- So is a review after an operator's resend.
+      -- This key changes when an operator authorizes a resend, so a later review of the same operation is announced again.
       SELECT 'review', concat('review ', o.operation_id, ' ', (
                SELECT count(*) FROM operation_journal j WHERE j.operation_id = o.operation_id AND j.kind IS NOT DISTINCT FROM 'authorize')),
              o.run_id, o.operation_id, o.tool_name, o.attention
@@ -85,10 +85,11 @@ END $$;
 
 -- due_events returns what a route should announce now, or null. A route gets at most ten single notifications a
 -- minute. Further events are summarized every ten seconds. While an earlier notification is under way, events wait,
--- so that an outage ends in one summary. Once a minute, an empty list asks for the clean-up of announce_events.
+-- so that an outage ends in one summary. Without events, it returns an empty list once a minute, so that the reconciler
+-- calls announce_events, which also cleans up.
 --
--- The first "quoted" events may appear in messages. Only they have a detail and a response,
--- unless p_brief is set or the task has hidden fields.
+-- The result's member "quoted" says how many of the first events may appear in messages. Only those have a detail and a
+-- response, and not even they do if p_brief is set or their task has hidden fields.
 CREATE OR REPLACE FUNCTION leasehold.due_events(p_tool text, p_events text[], p_queue text, p_console text, p_brief boolean, p_stuck jsonb)
 RETURNS jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -167,7 +168,8 @@ BEGIN
     v_run := insert_notification(p_tool, p_queue, CASE WHEN v_summary IS NULL THEN v_events[i:i] ELSE v_events END,
                                  (p_due ->> 'quoted')::integer, v_summary, p_texts[i]);
   END LOOP;
-  -- The route watches one notification until it is delivered. A steady flow would otherwise hide an outage.
+  -- Keep last_run_id until that notification is delivered. due_events detects an outage by its age, and a steady flow of
+  -- newer notifications would otherwise keep resetting that age.
   IF v_run IS NOT NULL AND NOT is_under_way(v.last_run_id, p_queue, clock_timestamp()) THEN
     v.last_run_id := v_run;
   END IF;

@@ -1,5 +1,5 @@
--- has_one_source reports whether p_run is all that value_sources would find for its task. It only predicts the
--- cost of hidden_tasks, and decides nothing about masking.
+-- has_one_source reports whether p_run is the only run from which a hidden value could have reached its task (value_sources).
+-- hidden_tasks is then cheap. This function only predicts that cost, and decides nothing about masking.
 CREATE OR REPLACE FUNCTION leasehold.has_one_source(p_task text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -13,8 +13,8 @@ BEGIN
         AND i.repeats IS NOT NULL OFFSET 0)));
 END $$;
 
--- plain_result returns a result of a task's run if nothing in it must be masked. All clients wait for the poll
--- that calls it, so it also returns null for a large result, and if it would have to read a family.
+-- plain_result returns the result of a task's run if nothing in it must be masked, and otherwise null. One poll of watch_tasks_v2
+-- serves all clients and must be fast. So this also returns null for a large result, and if the check would have to read a family.
 CREATE OR REPLACE FUNCTION leasehold.plain_result(p_task text, p_run uuid, p_result jsonb, p_tools text[]) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -32,10 +32,10 @@ END $$;
 -- each id, in order, and nothing that must be masked. The kind of an id says what its client waits for:
 --
 --   result    the end of a task
---   stream    any event of a task. Then version changes, and it never returns to an earlier value.
---   progress  the same, or a change of a step. Then progress changes, which new text leaves as it is.
---   value     a published value. Then progress changes.
---   call      the end of a call of read_call, whose status it then returns
+--   stream    any event of a task. The column version then changes, and never returns to an earlier value.
+--   progress  the same, or a change of a step. The column progress changes with the steps, but not with streamed text.
+--   value     a published value. The column progress then changes.
+--   call      the end of an MCP call (read_call). The column status is that of the call.
 --
 -- The status is empty if there is no such task or call. The columns call and result save the client a query of its own,
 -- and are empty if it must still make one. call is from read_call. result is the plain_result of a succeeded task, or of
@@ -70,7 +70,7 @@ BEGIN
     LEFT JOIN LATERAL (
       SELECT x.owner, x.epoch, lease_is_held(x, x.owner, x.epoch, clock_timestamp()) AS held FROM worker_leases x
       WHERE q.kind IN ('stream','progress') AND x.run_id = t.active_run_id OFFSET 0) l ON true
-    -- Most calls wait like this, and read_call takes a dozen statements to say that they are open.
+    -- Most MCP calls wait for a prepared or dispatching operation. Check that first, because read_call takes a dozen statements.
     LEFT JOIN LATERAL (
       SELECT bool_or(o.status IN ('prepared','dispatching')) AS waits FROM tool_operations o
       WHERE q.kind = 'call' AND o.run_id = t.active_run_id) k ON true

@@ -34,8 +34,8 @@ GRANT EXECUTE ON FUNCTION leasehold.withdraw_worker TO leasehold_worker;
 --
 -- A worker that sends no report is detected in two ways. Its connections have a program name that no report has, or it
 -- holds a lease under a name that no report has. A pooler keeps connections after their client has gone, so only recently
--- active ones count. last_active is null if the server hides it. fleet_sessions lists a probe, and any login with several
--- roles, as a worker, so the program name is checked too.
+-- active ones count. last_active is null if the server hides it. fleet_sessions lists every connection whose login has the worker
+-- role, even if the program is not a worker, so the component in the program name is checked too.
 CREATE OR REPLACE FUNCTION leasehold.live_workers(OUT reports jsonb, OUT incomplete boolean)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   WITH live AS MATERIALIZED (
