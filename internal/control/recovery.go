@@ -23,13 +23,15 @@ type RecoveryState struct {
 	Questions []RecoveryQuestion `json:"questions"`
 	// Pending counts the calls and tasks that get further without an operator.
 	Pending int `json:"pending"`
-	// Behind has the tasks that cannot catch up now, for a reason of their own.
+	// Behind has the tasks that cannot yet repeat their lost steps, for example because they are paused, blocked or wait for a
+	// timer.
 	Behind []protocol.TaskID `json:"behind,omitempty"`
 
 	Progress dbquery.Progress `json:"-"`
 }
 
-// RecoveryQuestion has the subjects with one workflow, tool and finding.
+// RecoveryQuestion is one question for an operator. It groups the calls, tasks or tools (its subjects) that have the same
+// workflow, tool and finding. A finding is a label for what is known about a subject, such as "not found".
 type RecoveryQuestion struct {
 	// ID is a digest of the subjects, so an answer covers only what was shown.
 	ID       string `json:"id"`
@@ -37,7 +39,7 @@ type RecoveryQuestion struct {
 	Tool     string `json:"tool,omitempty"`
 	Finding  string `json:"finding"`
 	Advice   string `json:"advice"`
-	// Answers has those that apply to any subject.
+	// Answers lists the answers that are allowed for at least one of the subjects.
 	Answers  []string          `json:"answers"`
 	Subjects []dbquery.Subject `json:"subjects"`
 }
@@ -102,7 +104,7 @@ func (s *Service) FindRecoveryQuestion(ctx context.Context, id string, limit int
 	return RecoveryQuestion{}, fmt.Errorf("%w: question %q is answered, has changed or never existed: list the questions again", protocol.ErrNotAllowed, id)
 }
 
-// IsConfirmation reports whether q asks if the lost inputs have been repeated.
+// IsConfirmation reports whether q asks the operator to confirm that lost signals, approvals and cancellations were sent again.
 func (q RecoveryQuestion) IsConfirmation() bool { return q.Subjects[0].Kind == dbquery.SubjectInputs }
 
 // AnswerList names the answers for display.
@@ -152,8 +154,8 @@ func (a RecoveryAnswer) Select(q RecoveryQuestion) ([]dbquery.Subject, error) {
 	return subjects, cmp.Or(err, require(len(subjects) > 0, "only", "must select something"))
 }
 
-// AnswerRecovery applies an answer to one batch from the start of subjects, and returns their outcomes.
-// It returns an error only if that is not specific to a subject.
+// AnswerRecovery applies an answer to the first subjects, as many as fit in one batch, and returns an outcome for each of
+// those. A failure that concerns only one subject is reported in its outcome, and not as the error.
 func (s *Service) AnswerRecovery(ctx context.Context, a RecoveryAnswer, subjects []dbquery.Subject) ([]DecisionItem, error) {
 	items := make([]DecisionItem, len(subjects))
 	for i, subject := range subjects {

@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
-// The answers that can have a result.
+// The answers with which an operator can supply a result for the call.
 const (
 	answerHappened = "happened"
 	answerRefused  = "refused"
@@ -41,7 +41,7 @@ func (q RecoveryQuestion) Title() string {
 
 const lookForRefusals = "A refused call leaves no effect, so also look for its fallback, and for undos of the task's earlier calls."
 
-// findingAdvice has the findings of recovery/question.sql.
+// findingAdvice maps each finding that recovery/question.sql can return to the advice that the operator is shown.
 var findingAdvice = map[string]string{
 	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,

@@ -42,9 +42,10 @@ type Progress struct {
 	Unfinished bool
 	// Audited is set once an audit has been applied.
 	Audited bool
-	// Confirmed is set once an operator has said that the lost inputs are repeated, or has released all tools.
+	// Confirmed is set once an operator has confirmed that the lost signals, approvals and cancellations were sent again, or has
+	// run "failover release --all".
 	Confirmed bool
-	// Until is the latest acknowledgement.
+	// Until is the end of the lost period: the time at which the latest failover or restore was acknowledged.
 	Until time.Time
 }
 
@@ -65,7 +66,7 @@ type HeldCall struct {
 	Digest, RemoteID   string
 	Body, Capabilities json.RawMessage
 	Fence              protocol.Fence
-	// FirstSentAt is the earliest possible time.
+	// FirstSentAt is the earliest time at which the call may have been sent.
 	FirstSentAt time.Time
 
 	// Task is the root of its family.
@@ -77,8 +78,8 @@ type HeldCall struct {
 	Fixed bool
 	// Settled is set if an operator has marked it compensated.
 	Settled bool
-	// OtherSender is set if it may have been sent with other settings than the reader's, and LacksDataRule
-	// if the reader lacks a data rule that is in force.
+	// OtherSender is set if the call may have been sent with other tool settings than the calling process has. LacksDataRule is
+	// set if that process lacks a data rule that is in force.
 	OtherSender, LacksDataRule bool
 }
 
@@ -107,7 +108,7 @@ type PossibleEvent struct {
 	Subject string
 	// Operation has the effect that may be undone.
 	Operation protocol.OperationID
-	// Undo is nil unless the reader can query the undo.
+	// Undo is nil unless the calling process can query the service for the undo.
 	Undo *PossibleUndo
 }
 
@@ -124,7 +125,7 @@ type PossibleUndo struct {
 
 const possibleEventsSQL = `SELECT * FROM leasehold.possible_events($1)`
 
-// PossibleEvents returns those of all tasks that no release of all tools has covered.
+// PossibleEvents returns the possible events of all tasks that are still under recovery.
 // readers is an object with the rules.Sender of each tool.
 func (d Recovery) PossibleEvents(ctx context.Context, readers json.RawMessage) ([]PossibleEvent, error) {
 	return queryRecovery(ctx, d, dbcall.Retried("list possible undos and signals", possibleEventsSQL, string(readers)), pgx.RowToStructByPos[PossibleEvent])
@@ -132,7 +133,8 @@ func (d Recovery) PossibleEvents(ctx context.Context, readers json.RawMessage) (
 
 const recordAuditSQL = `SELECT leasehold.record_audit($1)`
 
-// RecordAudit notes that an applied audit has shown the held operations. From then on, a release covers no others.
+// RecordAudit notes that an audit was applied, and has shown these held operations to the operator. From then on, "failover
+// release" skips held operations that no audit has shown.
 func (d Recovery) RecordAudit(ctx context.Context, shown []string) error {
 	_, err := queryRecovery(ctx, d, dbcall.Retried("record the audit", recordAuditSQL, shown), pgx.RowTo[int64])
 	return err
@@ -140,7 +142,8 @@ func (d Recovery) RecordAudit(ctx context.Context, shown []string) error {
 
 const startRecoverySQL = `SELECT true FROM leasehold.start_recovery(true)`
 
-// StartRecovery turns the lookups on, and keeps tasks from succeeding until the lost inputs are confirmed.
+// StartRecovery makes reconcilers query the services for calls that the lost history may have sent. It also keeps tasks from
+// succeeding until an operator confirms that the lost signals, approvals and cancellations were sent again.
 func (d Recovery) StartRecovery(ctx context.Context) error {
 	_, err := queryRecovery(ctx, d, dbcall.Retried("start the recovery", startRecoverySQL), pgx.RowTo[bool])
 	return err
@@ -148,13 +151,14 @@ func (d Recovery) StartRecovery(ctx context.Context) error {
 
 const recordListsSQL = `SELECT true FROM leasehold.record_lists($1, $2)`
 
-// RecordLists notes the tools whose whole list an audit has applied, and those among them whose lost intents it has restored.
+// RecordLists notes that an audit has applied the complete list of effects of each tool in listed. cleared names those among
+// them whose lost intents the audit has all restored, so that once_within stops their repeats again.
 func (d Recovery) RecordLists(ctx context.Context, listed, cleared []string) error {
 	_, err := queryRecovery(ctx, d, dbcall.Retried("record the lists", recordListsSQL, listed, cleared), pgx.RowTo[bool])
 	return err
 }
 
-// Lag is a task family that is still catching up with the lost history.
+// Lag is a task family that may not yet have repeated all the steps that it made in the lost history.
 type Lag struct {
 	Task protocol.TaskID `json:"task_id"`
 	// Reason is one of those in recovery/release.sql.
@@ -183,9 +187,10 @@ type Release struct {
 
 const releaseSQL = `SELECT r.* FROM leasehold.release_failover_holds_v3($1, $2, $3, $4) r`
 
-// ReleaseCaughtUp releases a tool, or all if it is empty, for the families that have caught up.
+// ReleaseCaughtUp lifts the failover holds of a tool, or of all tools if it is empty. It leaves out the families that may still
+// repeat steps of the lost history (see [Lag]).
 func (d Recovery) ReleaseCaughtUp(ctx context.Context, tool string, despiteAudit bool, actor, reason string) (Release, error) {
 	release := dbcall.Retried("release failover holds", releaseSQL, tool, despiteAudit, actor, reason)
-	release.Idempotent = false // a second release may cover more than the operator has seen
+	release.Idempotent = false // a retry could release calls that the operator has not seen
 	return first(queryRecovery(ctx, d, release, pgx.RowToStructByPos[Release]))
 }

@@ -9,7 +9,7 @@ import (
 // IsWait reports whether a finding says only that a task waits for a signal. Every idle task has one.
 func (d *Difference) IsWait() bool { return d.Verdict == auditSignal }
 
-// Remedies has one line for each kind of finding that the recovery's questions do not cover.
+// Remedies returns advice for the operator: one line for each kind of finding that "failover questions" does not ask about.
 func Remedies(found []*Difference) (lines []string) {
 	counts := map[string]int{}
 	for _, d := range found {
@@ -30,7 +30,7 @@ func Remedies(found []*Difference) (lines []string) {
 	return lines
 }
 
-// LagAdvice says why a task is catching up, and what ends that.
+// LagAdvice says why a task has not yet repeated all its steps of the lost history, and what the operator can do about it.
 func LagAdvice(l dbquery.Lag) string {
 	switch l.Reason {
 	case "runnable":

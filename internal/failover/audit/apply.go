@@ -23,7 +23,8 @@ func (a *Auditor) judgeListed(ctx context.Context) error {
 	for _, step := range applyOrder(a.found) {
 		d, effect := step.finding, *step.finding.effect
 		tool, _ := a.reg.Get(d.Tool)
-		// An entry may repeat a protected value of its request, so it is stored only when its call is looked up.
+		// A listed result may contain a protected value from the request. Drop it here: lookUp, which has the request, stores it
+		// later.
 		if settings, _ := a.cfg.Tool(d.Tool); settings.Data != nil {
 			effect.Result, effect.RemoteID = "", ""
 		}
@@ -31,7 +32,8 @@ func (a *Auditor) judgeListed(ctx context.Context) error {
 			effect.Result, effect.At = "", time.Time{}
 			d = &Difference{}
 		}
-		// An effect whose list.intent is invalid is still stored. Otherwise a release would let its task repeat it.
+		// Store the effect even if the intent that the tool's list.intent setting extracts is invalid. Otherwise nothing would keep
+		// its task from repeating the call after "failover release".
 		listed, invalid := listedEffect(tool, a.sealer, effect)
 		if !step.keepOnly {
 			a.failed = errors.Join(a.failed, invalid)
@@ -51,7 +53,8 @@ func (a *Auditor) judgeListed(ctx context.Context) error {
 	return nil
 }
 
-// judge has the database judge or apply the effect of a finding. A result passes the check that an operator's would.
+// judge passes a found effect to the database, which applies it unless this is a dry run, and notes the verdict in d. It drops
+// a result that lacks a field which the workflow will read.
 func (a *Auditor) judge(ctx context.Context, d *Difference, effect store.ListedEffect) error {
 	var unusable error
 	if effect.Result != nil {
@@ -78,7 +81,8 @@ func (a *Auditor) judge(ctx context.Context, d *Difference, effect store.ListedE
 // auditStep is one call of AuditEffect.
 type auditStep struct {
 	finding *Difference
-	// keepOnly leaves out the result and the time, so that the effect decides no operation and takes no turn.
+	// keepOnly stores the effect without its result and time. It then marks no operation succeeded, and restores no once_within
+	// intent.
 	keepOnly bool
 }
 
@@ -103,8 +107,8 @@ func applyOrder(found []*Difference) []auditStep {
 	return slices.Concat(prepared, orphans, known)
 }
 
-// dropSharedIntents removes the intent of an effect that several tools list. Under the wrong tool it
-// would stop a call that is no repeat.
+// dropSharedIntents clears the intent of an effect that the lists of several tools contain. It is not known which tool made the
+// call, and an intent that is restored for the wrong tool would make once_within stop a call that is no repeat.
 func dropSharedIntents(found []*Difference) {
 	first := map[[2]string]*Difference{}
 	for _, d := range found {

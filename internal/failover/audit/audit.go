@@ -34,7 +34,7 @@ const (
 	auditUndo       = "may be undone"      // the operation's undo can be neither listed nor queried
 	auditSignal     = "may be signalled"   // the task waits for a signal
 	auditSuccess    = "may have succeeded" // the task has failed since the loss, after a timeout, race or failed step
-	auditLagging    = "catching up"        // a release leaves the task out
+	auditLagging    = "catching up"        // "failover release" leaves the task out: it may still repeat lost steps
 )
 
 // Difference is a disagreement between the ledger and a remote service.
@@ -51,7 +51,7 @@ type Difference struct {
 	Apply []string `json:"apply,omitempty"`
 
 	effect    *tools.Effect // nil unless the remote service has it
-	accounted bool          // it needs no row, as when another operation has recorded the effect
+	accounted bool          // the report omits it, as when another operation has recorded the effect
 	// held is set once the held operation has been looked up, and pending if that must be repeated.
 	held, pending bool
 	// lacksIntent is set for an effect of a tool with once_within whose intent the list does not give.
@@ -86,7 +86,7 @@ type Auditor struct {
 	applyAs  *store.Actor
 	progress dbquery.Progress
 	since    time.Time
-	// began precedes the reading of the lists.
+	// began is a time before any tool's list of effects was read.
 	began time.Time
 
 	found []*Difference
@@ -140,7 +140,8 @@ func New(ctx context.Context, o Options) (*Auditor, error) {
 	return a, err
 }
 
-// SetPeriod makes the lists cover the lost period, unless the operator has chosen another.
+// SetPeriod makes the audit list the effects of the last since. Unless the operator has chosen that duration, it extends the
+// period back to the start of the lost history.
 func (a *Auditor) SetPeriod(since time.Duration, chosen bool) {
 	const clockMargin = 10 * time.Minute
 	a.since = time.Now().Add(-since)
@@ -149,8 +150,8 @@ func (a *Auditor) SetPeriod(since time.Duration, chosen bool) {
 	}
 }
 
-// Run returns the findings, also with an error, which means that they are incomplete. An applied audit
-// follows the runs that it lets go on, until none has got further for the time of wait.
+// Run returns the findings. If it also returns an error, they are incomplete. Unless this is a dry run, recording an effect
+// lets its run register further calls. Run looks those up too, until no run has made progress for the duration wait.
 func (a *Auditor) Run(ctx context.Context, wait time.Duration) ([]*Difference, error) {
 	// Read the lists before any query. If a list shows that a run's effects were undone, the database must know that
 	// before a query finds the run's last call. Recording that call would let the run succeed.

@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// followHeldCalls looks up every held call. A recorded one lets its run register the next, so an applied
-// audit goes on until no run moves, or none has got further for the time of wait.
+// followHeldCalls looks up every held call. Marking a call succeeded lets its run register the next one. So unless this is a
+// dry run, it repeats the lookups until no run is moving, or none has made progress for the duration wait.
 func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error {
 	const shortestPause = 100 * time.Millisecond
 	fewest := math.MaxInt
@@ -85,7 +85,8 @@ func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
 	return err
 }
 
-// lookUpUndo queries the undo of a standing effect. One that is found holds its task, like one in a list.
+// lookUpUndo queries a service for the undo of a standing effect, which the lost history may have sent. If the undo is found,
+// it is stored as a lost effect, which holds the task's calls.
 func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitUntil time.Time) error {
 	d := &Difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
 	a.found = append(a.found, d)
@@ -104,7 +105,7 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitU
 	if outcome.Kind == tools.Succeeded {
 		d.Verdict = auditOrphan
 		d.Operation = e.Undo.ID
-		// Its result is looked up when the compensation registers it.
+		// Store no result. It is looked up later, when a compensation task registers this undo again.
 		return a.judge(ctx, d, store.ListedEffect{OperationID: e.Undo.ID, Tool: e.Subject, Capabilities: l.tool.Capabilities.Snapshot()})
 	}
 	d.accounted = outcome.Kind == tools.Absent && settled
@@ -130,7 +131,8 @@ func (l *lookup) openUndo(e dbquery.PossibleEvent) error {
 	return l.open(e.Subject, e.Undo.ID)
 }
 
-// recordShown lets a release cover the calls that were looked up. It also notes the kept effects that their runs have recorded meanwhile.
+// recordShown tells the database which held calls this audit has looked up, so that "failover release" may release them. It
+// also updates the findings whose stored effect has since marked an operation succeeded.
 func (a *Auditor) recordShown(ctx context.Context) error {
 	var shown []string
 	var kept []protocol.OperationID

@@ -36,7 +36,8 @@ func (a *Auditor) readLists(ctx context.Context) {
 	}
 }
 
-// RecordLists follows an applied audit. It tells the database which lists were read whole, and late enough to show every lost call.
+// RecordLists tells the database which tools' lists of effects are complete: they were read without an error, and late enough
+// to include every call of the lost history. Call it after an audit that was not a dry run.
 func (a *Auditor) RecordLists(ctx context.Context) error {
 	var listed, cleared []string
 	for name, whole := range a.listed {

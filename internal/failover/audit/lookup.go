@@ -51,7 +51,8 @@ func (a *Auditor) lookUpHeldCalls(ctx context.Context) (recorded, settling int, 
 	return recorded, settling, err
 }
 
-// findingOf returns the finding of a held call. An effect that another call has recorded is not its own.
+// findingOf returns the finding of a held call, and creates one if needed. It does not reuse the finding of an effect that has
+// the call's id but is recorded as another operation's.
 func (a *Auditor) findingOf(entry store.LedgerEntry) *Difference {
 	key := auditedCall{entry.Tool, entry.OperationID}
 	if d := a.byCall[key]; d == nil || d.accounted && !d.held {
@@ -159,7 +160,8 @@ func isLong(cfg *config.Config, tool tools.Tool) bool {
 	return toolcall.ClaimLength(tool, ttl, cfg.Dispatcher.SendMargin) > ttl
 }
 
-// InFlightLimit returns how long after the old database has stopped a write may still start, or be running unless it is long.
+// InFlightLimit returns for how long after the old database has stopped a call that it had allowed may still start or be
+// running. It ignores the duration of read-only calls, and of calls for which isLong is true.
 func InFlightLimit(cfg *config.Config, reg *tools.Registry) time.Duration {
 	var request time.Duration
 	for _, name := range reg.Names() {
@@ -197,9 +199,9 @@ func (l *lookup) takeListed(ctx context.Context, opened bool) error {
 	return l.take(ctx, effect)
 }
 
-// coversEntry reports whether a list's entry can be stored without exposing a protected value. The policy removes the
-// values of this call's request, so the entry must be of that request. It must also have each result field that is
-// masked or encrypted: an entry of another shape may have the value in another place.
+// coversEntry reports whether the data policy can remove every protected value from entry, a result from the tool's list. The
+// policy knows only the values of this call's request, so the entry must belong to that request. The entry must also have every
+// result field that the policy masks or encrypts. Otherwise the value may be in a field that the policy does not know.
 func (l *lookup) coversEntry(entry string) bool {
 	if l.policy == nil {
 		return true
@@ -288,7 +290,8 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 		return outcome
 	}
 	l.unanswered[name]++
-	// An audit stores no evidence, so only this message can show a function's error. A data policy may hide that text.
+	// An audit stores no evidence, so put the tool's own error text into the returned error. Omit it if the tool has a data
+	// policy, because the text may contain protected values.
 	var evidence struct{ Error string }
 	if l.tool.Guard == nil {
 		_ = json.Unmarshal(outcome.Answer, &evidence) // not every adapter has this member
@@ -297,7 +300,8 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 	return outcome
 }
 
-// absent reports a call that the service does not have. That never fails it: the release sends it.
+// absent reports a call that the service does not have. The call is not failed: it stays held, and is sent after "failover
+// release".
 func (l *lookup) absent(verdict, detail string) {
 	l.finding.Verdict = verdict
 	l.finding.Detail = detail
@@ -310,7 +314,8 @@ func auditAgainAt(visible time.Time) string {
 	return "the service may not show it before " + textfmt.Timestamp(visible) + ": audit again then"
 }
 
-// unsure leaves the call to the operator. If another audit can tell more, no release covers it until then.
+// unsure reports that the call may have happened, so that an operator must decide. pending says that a later audit may find out
+// more. "failover release" then skips the call until that audit.
 func (l *lookup) unsure(why string, pending bool) {
 	l.finding.Verdict = MayHaveHappened
 	l.finding.Detail = why

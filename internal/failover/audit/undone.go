@@ -33,8 +33,9 @@ func (s listedSteps) undoOf(id protocol.OperationID) protocol.OperationID {
 	return s[[2]string{parts.Tenant, fmt.Sprintf("%.111s:%x", parts.StepID, digest[:8])}]
 }
 
-// undoOfLostEffect returns the undo of an effect whose task is lost, or "". That effect must not get its intent
-// back, because no run would free it. A task that survives records its own undo.
+// undoOfLostEffect returns the id of the listed call that has undone an effect whose task is lost entirely, or "". The caller
+// must not restore that effect's intent: no run is left to record the undo, so once_within would stop a valid new call. A task
+// that has survived records its own undo.
 func (a *Auditor) undoOfLostEffect(ctx context.Context, steps listedSteps, effect store.ListedEffect) (protocol.OperationID, error) {
 	undo := steps.undoOf(effect.OperationID)
 	if undo == "" {

@@ -15,7 +15,8 @@ import (
 // stall would fail the process's liveness check.
 const acknowledgeLimit = 2 * time.Minute
 
-// acknowledge starts the next incarnation on the server that has reported judged, and has lost nothing.
+// acknowledge acknowledges a failover that has lost nothing. judged is the state of the new server from which that was
+// concluded.
 func (k *Keeper) acknowledge(ctx context.Context, judged store.Contract, loss Loss) {
 	done, err := k.startIncarnation(ctx, judged, loss)
 	switch {
@@ -29,8 +30,9 @@ func (k *Keeper) acknowledge(ctx context.Context, judged store.Contract, loss Lo
 
 // startIncarnation records the next incarnation in the witness, and then in the database.
 //
-// Between the two, every other process takes the database for an old primary, and only an operator could
-// finish the acknowledgement. So neither a shutdown nor a second restart of the server ends it.
+// Between the two writes, every other process takes the database for an old primary. If this process gave up there, only an
+// operator could finish the acknowledgement. So it keeps trying through its own shutdown and through another restart of the
+// server.
 func (k *Keeper) startIncarnation(ctx context.Context, judged store.Contract, loss Loss) (store.Acknowledged, error) {
 	next, highWater, err := reserveSuccessor(k.cfg.Witness, judged.Incarnation, k.highWater)
 	if err != nil {
@@ -53,8 +55,8 @@ func (k *Keeper) startIncarnation(ctx context.Context, judged store.Contract, lo
 	}
 }
 
-// awaitLosslessPrimary waits for a writable server. It may be another one than judged, so its loss and
-// the fence are checked again.
+// awaitLosslessPrimary waits for a writable server. That may not be the server that judged describes, so it checks again that
+// no commit is lost and that the old primary is fenced.
 func (k *Keeper) awaitLosslessPrimary(ctx context.Context, judged store.Contract) error {
 	for {
 		loops.Sleep(ctx, k.cfg.Interval)
@@ -64,7 +66,8 @@ func (k *Keeper) awaitLosslessPrimary(ctx context.Context, judged store.Contract
 		call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 		c, err := k.store.Contract(call)
 		stop()
-		// The state closed is no restriction here: other reconcilers close the gate of what looks like an old primary.
+		// Unlike no_dispatch, a closed gate does not stop the acknowledgement. Other reconcilers may have closed it, because the
+		// witness is already ahead of this server, which therefore looks like an old primary.
 		switch {
 		case err != nil || c.Standby || c.ReadOnly || c.Stuck:
 		case c.Incarnation > judged.Incarnation:

@@ -32,7 +32,7 @@ func NewConfigMap(name, kubeconfig string) *ConfigMap {
 // Read implements Witness.
 func (c *ConfigMap) Read() (store.Beat, error) { return c.Advance(store.Beat{}) }
 
-// Advance implements Witness. It skips a lagging heartbeat that closely follows the stored one.
+// Advance implements Witness. To limit writes, it skips a routine heartbeat (b.Lagging) within writeSpacing of the stored one.
 func (c *ConfigMap) Advance(b store.Beat) (store.Beat, error) {
 	ctx, stop := context.WithTimeout(context.Background(), configMapTimeout)
 	defer stop()
@@ -61,8 +61,8 @@ func (c *ConfigMap) exchange(ctx context.Context, b store.Beat) (store.Beat, err
 		case err == nil:
 			return b, nil
 		case !errors.Is(err, configmap.ErrConflict):
-			// The update may have been applied, so read back once. An incarnation that was reserved
-			// without the caller knowing would block the database.
+			// The update may have been applied, so read back once. If it has stored a new incarnation and the caller gave up, every
+			// process would refuse the database as an old primary.
 			failed = err
 		}
 	}

@@ -20,7 +20,7 @@ type Keeper struct {
 	// unconfirmed commit.
 	proven     time.Time
 	beats      int64
-	lastLogged string // the last answer that awaitOperator has logged
+	lastLogged string // the last reason that awaitOperator has logged
 	// closed is the incarnation for which an old primary's gate was last closed.
 	closed protocol.Incarnation
 }
@@ -82,7 +82,7 @@ func (k *Keeper) beat(ctx context.Context) bool {
 	k.beats++
 	b, err := k.store.Beat(call, k.proven, k.cfg.Durability, k.beats%measureEvery == 1)
 	if err != nil {
-		// The commit is unconfirmed, so the heartbeat now in the row proves nothing.
+		// The commit is unconfirmed, so the next heartbeat must not tell the database that this one was acknowledged.
 		k.proven = time.Time{}
 		if ctx.Err() == nil {
 			k.log.WarnContext(ctx, "database heartbeat was not acknowledged", "error", err)
@@ -130,8 +130,9 @@ func (k *Keeper) supersede(ctx context.Context, r Report) {
 // reopen opens the gate after a plain restart. With ReopenLossless, it also acknowledges a failover
 // that lost no data.
 func (k *Keeper) reopen(ctx context.Context, r Report) {
-	// A provider's restored disk looks like a restart, and may lack only the commits after the last
-	// heartbeat. Its operator sets reopen to manual beforehand.
+	// At a managed provider, a restored disk looks like a restart, and the witness cannot detect the loss of commits after the
+	// last heartbeat. So an operator sets contract.reopen to manual before such a restore, and then even a restart needs an
+	// operator.
 	if k.cfg.Durability == store.DurabilityPlatform && !k.cfg.ReopenLossless {
 		k.awaitOperator(ctx, r, "manual")
 		return
@@ -180,7 +181,7 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	k.acknowledge(ctx, r.Contract, loss)
 }
 
-// awaitOperator logs once for each answer that the gate stays closed.
+// awaitOperator logs that the gate stays closed until an operator acts. answer is the reason, and is not logged twice in a row.
 func (k *Keeper) awaitOperator(ctx context.Context, r Report, answer string) {
 	if answer == k.lastLogged {
 		return

@@ -52,8 +52,9 @@ func (d direct) confirm(context.Context) (store.Beat, error) { return d.Read() }
 
 // mirror exchanges heartbeats with a remote witness in the background.
 //
-// While heartbeats continue, the stored one is marked as lagging: it can prove loss, but cannot
-// rule it out. When they stop, each keeper stores its last heartbeat without the mark.
+// The remote witness gets only some heartbeats. So while they continue, the stored one is marked Lagging: a database that lacks
+// it has lost commits, but a database that has it may still lack later ones. When the heartbeats stop, each keeper stores its
+// last one without the mark.
 type mirror struct {
 	remote   remote
 	interval time.Duration
@@ -83,7 +84,8 @@ func newMirror(r remote, interval time.Duration, log *slog.Logger) *mirror {
 func (m *mirror) Read() (store.Beat, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// Further heartbeats would leave the witness with a false claim to hold the last one.
+	// If the stored heartbeat is not marked Lagging, it counts as the last one. While the witness is unreachable, the mark cannot
+	// be set, so the keeper must stop: a failover could lose further heartbeats and still be judged lossless.
 	claimsLast := m.own.Number > 0 && !m.stored.Lagging
 	if m.synced.IsZero() || claimsLast || time.Since(m.synced) > outageGrace {
 		return m.stored, m.err

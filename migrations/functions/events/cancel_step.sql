@@ -1,6 +1,7 @@
 -- What Future.Cancel, a timeout or a lost race cancels while its run goes on.
 
--- cancel_steps cancels the unsent operations of some steps, or the child of one. With 'undo', it compensates that child.
+-- cancel_steps applies a workflow's cancellation. It cancels the unsent operations of the steps in p_cancel -> 'steps', and the
+-- child task in p_cancel -> 'child'. If p_cancel has the key 'undo', it compensates that child instead.
 CREATE OR REPLACE FUNCTION leasehold.cancel_steps(p_run uuid, p_cancel jsonb, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -9,7 +10,8 @@ BEGIN
     RETURN;
   END IF;
   PERFORM withdraw_possible_sends(ARRAY[p_run], ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')), p_at);
-  -- An operation that a dispatcher claims first no longer matches once its lock is free.
+  -- If a dispatcher claims an operation first, the UPDATE waits for its lock, finds that it is no longer prepared, and skips
+  -- it.
   WITH cancelled AS (
     UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = p_at
     WHERE o.run_id = p_run AND o.step_id = ANY (ARRAY(SELECT jsonb_array_elements_text(p_cancel -> 'steps')))

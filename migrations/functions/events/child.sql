@@ -49,7 +49,8 @@ BEGIN
   RETURN QUERY
     SELECT u.update_id, k.kind, u.task_id, t.active_run_id, u.created_at, (SELECT l.run_id FROM worker_leases l WHERE l.run_id = CASE
       WHEN k.kind = 'ended' AND NOT EXISTS (SELECT FROM worker_leases x WHERE x.run_id = t.active_run_id OFFSET 0) THEN c.parent_run_id
-      -- A run does not adopt a child whose outcome it replays, but may wait for its compensation.
+      -- Notify the parent task's active run, and not parent_run_id. A retry that replays a child's recorded outcome does not
+      -- become the child's parent_run_id, but may still wait for the child's compensation.
       WHEN k.kind = 'compensated' THEN (SELECT p.active_run_id FROM agent_tasks p WHERE p.task_id = run_task(c.parent_run_id))
       WHEN k.kind = 'cancel' AND (u.ended_run_id IS NULL OR c.parent_run_id IN (SELECT a.run_id FROM run_ancestry(u.ended_run_id) a))
         THEN t.active_run_id END)
@@ -60,8 +61,9 @@ BEGIN
     WHERE u.update_id = ANY (p_ids);
 END $$;
 
--- holds_back reports whether an update must wait for a cancellation below its child. Otherwise the
--- effects that the parent reads would depend on which of the two the relay applied first.
+-- holds_back reports whether the update that tells a parent of its child's failure or compensation must wait, because a
+-- descendant of that child has yet to be cancelled. Otherwise the effects that the parent reads would depend on which of the
+-- two updates was applied first.
 CREATE OR REPLACE FUNCTION leasehold.holds_back(p_kind text, p_task text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -119,7 +121,8 @@ BEGIN
     CROSS JOIN LATERAL (SELECT x.name FROM unnest(w.operations) AS x(name) WHERE x.name = ANY (v_compensated) OFFSET 0) k
     WHERE w.run_id = ANY (parents) AND child_compensated(w.run_id, k.name));
 
-  -- Operations, then queue rows and waits in run order, as in every other call.
+  -- Lock operations first, then run_queue and run_waits in run order. Every other function does so too, which prevents
+  -- deadlocks.
   PERFORM cancel_prepared(v_cancelled, clock_timestamp());
   PERFORM wake_runs(v_locked, v_ended || v_compensated);
   PERFORM apply_cancel(c.id, gen_random_uuid(), 'parent run', 'cancelled with or by its parent', true) FROM unnest(v_cancelled) AS c(id);

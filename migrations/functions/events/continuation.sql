@@ -23,7 +23,8 @@ BEGIN
     INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
                             resumed_from, journal_format, created_at, updated_at)
     SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
-           -- A new journal gets its edition from its first worker.
+           -- A new journal does not inherit a format above 3, which would fix its edition: the first worker to take the run
+           -- sets that. A resumed run keeps its journal's format, and an agent that needs the extended format gets 5.
            d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes),
                                CASE WHEN d.extended THEN 5 ELSE 2 END), d.at, d.at
     FROM derived d
@@ -38,7 +39,8 @@ BEGIN
   END IF;
   UPDATE agent_tasks t SET active_run_id = n.run_id, updated_at = n.at
   FROM unnest(p_tasks, p_new, p_times) AS n(task_id, run_id, at) WHERE t.task_id = ANY (ARRAY[n.task_id]) AND t.active_run_id <> n.run_id;
-  -- The history that a failover lost may have had these runs too.
+  -- If the source run's task is under recovery, so is the new run's: the lost commits may already include this run and its
+  -- calls.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT n.task_id, f.incarnation FROM unnest(p_tasks, p_from) AS n(task_id, source)
   CROSS JOIN LATERAL (SELECT x.incarnation FROM failover_tasks x

@@ -1,8 +1,8 @@
 -- What a worker reads when a deploy has changed the code under a run. Each function returns no row unless the
 -- caller holds the run's lease.
 
--- read_recorded_request returns the request of an operation of the run or of a run that it resumes, or the input of
--- such a run's child. The worker names the fields in which a new request differs.
+-- read_recorded_request returns the request of the operation p_id, or the input of the child p_id, of the run or of a run that
+-- it resumes. If new code makes a different request, the worker uses this to report which fields differ.
 CREATE OR REPLACE FUNCTION leasehold.read_recorded_request(p_run uuid, p_owner text, p_epoch bigint, p_id text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -14,8 +14,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_recorded_request TO leasehold_worker;
 
--- read_live_writer_shape is read_writer_shape for the input of a continued run. It returns no row if the worker that
--- wrote the input has stopped, or is p_reader: no other worker can be relied on to know the input's fields then.
+-- read_live_writer_shape returns the fields of the input type of the worker that started this run by continue-as-new. It
+-- returns no row if that worker has stopped, or is the caller, p_reader. The caller then cannot count on another worker that
+-- knows those fields to take the run.
 CREATE OR REPLACE FUNCTION leasehold.read_live_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_reader text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE
@@ -56,8 +57,9 @@ BEGIN
     journaled_shape((SELECT r.resumed_from FROM all_runs r WHERE r.run_id = p_run), p_names));
 END $$;
 
--- read_writer_shape returns the fields of the Go type that the writer of a run's input had, or with p_child the
--- writer of that child's result. It is null if that is not known. pkg/workflow/shape.go has the names.
+-- read_writer_shape returns the JSON fields of the Go type from which a run's input was encoded. With p_child, it does so for
+-- that child's result. It returns null if the fields were not journaled. pkg/workflow/shape.go defines the names 'result',
+-- 'next' and 'input'.
 CREATE OR REPLACE FUNCTION leasehold.read_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_child text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

@@ -1,8 +1,9 @@
--- Interrupts of a conversation. An interrupt is a message with "interrupt": true. While one is unread, the
--- send fence stops the calls of the conversation and its sub-agents. The agent withdraws those calls before
+-- Interrupts of an agent's conversation. An interrupt is a signal named 'message' with "interrupt": true. While one is unread,
+-- the check before each send (send_fence) stops the calls of the agent and its sub-agents. The agent cancels those calls before
 -- it reads the message, so none of them can be sent in between.
 
--- is_interrupt reports whether a signal interrupts run p_run. Go decodes an input's keys in any case.
+-- is_interrupt reports whether a signal interrupts run p_run, which must be an agent with "conversation": true in its input.
+-- That key is matched case-insensitively, as Go's JSON decoder does.
 CREATE OR REPLACE FUNCTION leasehold.is_interrupt(p_run uuid, p_name text, p_data jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -80,9 +81,9 @@ BEGIN
       AND (SELECT bool_and(is_extended(w.journal_format)) FROM worker_reports w WHERE w.name = j.worker AND w.expires_at > now()) IS NOT TRUE);
 END $$;
 
--- raise_interrupt is called when an interrupt arrives. It raises the run's journal format, so that no worker without
--- support for interrupts takes the run. It also ends the run's wait, because such a worker may have parked the run
--- without waiting for an interrupt. The caller has locked the run.
+-- raise_interrupt is called when an interrupt arrives. It raises the run's journal format, so that older workers, which do not
+-- support interrupts, do not take the run. It also wakes the run: if an older worker has parked it, its wait does not include
+-- interrupts. The caller has locked the run.
 CREATE OR REPLACE FUNCTION leasehold.raise_interrupt(p_run uuid) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

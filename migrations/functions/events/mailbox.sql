@@ -1,8 +1,8 @@
 -- Journal entries of kind 'event'. commit_runs or commit_entries has locked the run and checked its
 -- lease, and applies what the entry says in the transaction that journals it.
 
--- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. An adoption or a
--- cancellation is always alone in its call.
+-- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. Callers pass an entry that adopts a child
+-- or cancels steps on its own, never in a batch.
 CREATE OR REPLACE FUNCTION leasehold.apply_events(p_runs uuid[], p_payloads jsonb[], p_times timestamptz[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -73,9 +73,9 @@ CREATE OR REPLACE TRIGGER run_events_identity
 CREATE OR REPLACE TRIGGER run_events_once BEFORE UPDATE OF run_id, received ON leasehold.run_events
   FOR EACH ROW WHEN (old.received) EXECUTE FUNCTION leasehold.refuse_illegal('an event is received once');
 
--- family_effects returns up to 100 effects that exist or may appear in a family, as a JSON array,
--- or null if there are none. A live task counts, because it may register more. So does one whose
--- earlier runs had effects and are purged, and one that may have lost the record of some.
+-- family_effects returns up to 100 effects that exist or may appear in a family, as a JSON array, or null if there are none. A
+-- task whose effects cannot all be listed gets an entry without an operation. That applies if the task is live, if its earlier
+-- runs had effects and are purged, or if a failover may have lost the record of its calls.
 CREATE OR REPLACE FUNCTION leasehold.family_effects(p_task text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -6,7 +6,7 @@
 CREATE OR REPLACE FUNCTION leasehold.on_lease_end() RETURNS trigger
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
-  -- Most runs succeed, and have neither a parent nor a slot.
+  -- Fast path: most runs succeed, and have neither a parent nor a concurrency slot.
   IF NOT EXISTS (
     SELECT FROM gone g
     WHERE (SELECT r.status = 'succeeded' AND NOT starts_with(r.task_id, 'child/') AND NOT starts_with(r.task_id, 'compensate/')
@@ -24,7 +24,8 @@ BEGIN
   CROSS JOIN LATERAL (
     SELECT c.task_id, 'ended', NULL::uuid FROM child_tasks c WHERE starts_with(r.task_id, 'child/') AND c.task_id = r.task_id
     UNION ALL
-    -- A child whose end has not been relayed may have succeeded since compensate_runs read it (undo/late_child.sql).
+    -- Cancel the live children. Also send a cancellation to a child whose end is not relayed yet: it may have succeeded after
+    -- compensate_runs read it, and its inherited undos must still start (undo/late_child.sql).
     SELECT c.task_id, 'cancel', g.run_id FROM child_tasks c
     WHERE r.status <> 'succeeded' AND c.parent_run_id = ANY (ARRAY(SELECT a.run_id FROM run_ancestry(g.run_id) a))
       AND CASE WHEN task_is_live(c.task_id) THEN true

@@ -4,29 +4,32 @@
 CREATE OR REPLACE FUNCTION leasehold.signal_digest(p_data jsonb) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_data::pg_catalog.text, 'UTF8')) $$;
 
--- A submitter may not answer questions. A question's name is known only to the workflow's code, so the
--- signal is stored with from_submitter, and the worker refuses such an answer.
+-- A submitter may not answer a question that a workflow asks an operator. Only the workflow's code knows which signal names are
+-- answers, so the database cannot refuse one. It stores from_submitter with the signal, and the worker refuses the answer.
 --
--- sender_label is the sender as it is displayed. Released workers know a submitter only by this suffix.
+-- sender_label returns the name that is displayed as a signal's sender. Workers of earlier releases do not read from_submitter,
+-- and recognize a submitter by this suffix.
 CREATE OR REPLACE FUNCTION leasehold.sender_label(p_actor text, p_submitter boolean) RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p_actor || CASE WHEN p_submitter THEN ' (submitter)' ELSE '' END $$;
 
--- released_sender interprets a sender that a released program passes, or that was stored without from_submitter.
+-- released_sender splits a sender_label into the actor and from_submitter. Programs of earlier releases pass only the label,
+-- and their stored signals have no from_submitter.
 CREATE OR REPLACE FUNCTION leasehold.released_sender(p_label text, OUT actor text, OUT from_submitter boolean)
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT n.actor, (n.actor <> p_label) IS TRUE FROM regexp_replace(p_label, ' [(]submitter[)]$', '') AS n(actor) $$;
 
--- keys_are_freed reports whether a fresh retry has come after an archived run. The retry clears the keys
--- in run_events, but cannot change the archive.
+-- keys_are_freed reports whether the signal deduplication keys of the archived run p_run may be used again, because its task
+-- has since had a fresh retry. That retry clears the keys in run_events, but cannot change the archive.
 CREATE OR REPLACE FUNCTION leasehold.keys_are_freed(p_task text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN ((SELECT r.created_at FROM archived_runs r WHERE r.run_id = p_run) < (SELECT t.keys_freed_at FROM agent_tasks t WHERE t.task_id = p_task)) IS TRUE;
 END $$;
 
--- repeats_signal reports whether the signal that has used up a key for run p_run had the data p_data.
--- It is null if the key is free. A signal that an earlier run never received does not use up its key.
+-- repeats_signal checks a new signal for run p_run against earlier ones with the same name and deduplication key. It returns
+-- true for a duplicate, false if the earlier signal had other data, and null if the key is unused. A signal that an earlier run
+-- never received does not count.
 CREATE OR REPLACE FUNCTION leasehold.repeats_signal(p_task text, p_run uuid, p_name text, p_key text, p_data jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

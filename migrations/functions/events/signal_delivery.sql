@@ -3,7 +3,7 @@
 -- An application's transaction must not lock a run, so it only adds a row to pending_signals. A
 -- later transaction locks the run, moves the row to run_events and ends the run's wait, as
 -- send_signal_v2 does. Every poll of the queue and every sweep delivers what has been committed.
--- A call that depends on the order or the time of a run's signals delivers that run's first.
+-- A function that depends on the order or the time of a run's signals first delivers that run's pending signals.
 
 -- stamp_pending_signal gives a signal the time and the position of its commit. A signal then beats
 -- a timeout if it was committed before the deadline, whenever it was sent or delivered.
@@ -62,14 +62,15 @@ BEGIN
     SELECT p.signal_id FROM pending_signals p
     WHERE p.task_id = p_task AND p.signal_id <= p_through AND last_continuation(p.run_id, p_task) = p_run ORDER BY p.signal_id
   LOOP
-    -- The run's worker is too old for this interrupt, and the sender has already committed. Delivery waits until that
-    -- worker has parked the run.
+    -- The signal is an interrupt, and the worker that holds the run is too old to understand it. The sender has committed, so
+    -- the signal cannot be refused. Leave it and later signals pending until that worker has parked the run.
     EXIT WHEN (SELECT holder_would_drop(p_run, p.name, p.data) FROM pending_signals p WHERE p.signal_id = v_id);
     DELETE FROM pending_signals p WHERE p.signal_id = v_id RETURNING p.* INTO STRICT v_signal;
     v_same := repeats_signal(p_task, p_run, v_signal.name, v_signal.key, v_signal.data);
     CONTINUE WHEN v_same;
-    -- A concurrent sender has used the key for other data, and this one has committed and cannot be
-    -- refused. Its signal is kept under a name that no workflow can receive, so that it is reported.
+    -- If v_same is false, a concurrent sender has used the same deduplication key for other data. This signal's sender has
+    -- already committed, and cannot get an error. So store it under a name that no workflow can receive: it is then reported as
+    -- unreceived.
     INSERT INTO run_events (run_id, task_id, name, key, data, sender, from_submitter, to_task, created_at)
     VALUES (p_run, p_task, v_signal.name || CASE WHEN v_same IS NULL THEN '' ELSE ' (key conflict)' END,
             v_signal.key, v_signal.data, v_signal.sender, v_signal.from_submitter, v_same IS NULL, v_signal.created_at);
@@ -78,7 +79,7 @@ BEGIN
       PERFORM raise_interrupt(p_run) WHERE is_interrupt(p_run, v_signal.name, v_signal.data);
     END IF;
   END LOOP;
-  -- Without a wait, deliver_signals may not hold the queue row that wake_runs locks.
+  -- Call wake_runs only if the run is waiting. Otherwise it could block on a run_queue row that deliver_signals has not locked.
   IF v_names <> '{}' AND EXISTS (SELECT FROM run_waits w WHERE w.run_id = p_run) THEN
     PERFORM wake_runs(ARRAY[p_run], v_names);
   END IF;
@@ -104,8 +105,8 @@ BEGIN
   RETURN FOUND OR NOT EXISTS (SELECT FROM run_waits w WHERE w.run_id = p_run);
 END $$;
 
--- reroute_signal handles a signal whose run was purged while the sender's transaction was open. A
--- chain's active run gets it. If the whole task is gone, so is the signal.
+-- reroute_signal handles a signal whose run was purged while the sender's transaction was open. If the task has continued as
+-- new, its active run gets the signal. If the whole task is purged, the signal is deleted.
 CREATE OR REPLACE FUNCTION leasehold.reroute_signal(p_id bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

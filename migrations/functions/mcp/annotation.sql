@@ -1,6 +1,6 @@
 -- Annotations of trusted MCP servers. Workers cannot contact a server, so dispatchers record what it
 -- lists. A worker uses the list only for a tool that its own configuration trusts, and only when it
--- takes the capability snapshot of a new operation.
+-- copies the tool's capabilities into a new operation.
 
 -- record_read_only_tools replaces the list of one server.
 CREATE OR REPLACE FUNCTION leasehold.record_read_only_tools(p_pattern text, p_tools text[]) RETURNS void

@@ -1,12 +1,13 @@
 -- Calls of the MCP endpoint. These functions only read, each in one snapshot.
 --
--- A call is a task with a one-step plan, and its id is 'mcp-call/' HASH '/' NUMBER. HASH stands for the
--- intent, and NUMBER counts its calls. Two callers that both see call N end without an effect therefore
--- create the same task N + 1, even before any operation exists. repeats/once_within.sql still checks the
--- operation. If another kind of task has an operation with the intent, that counts as a call, and its id is the operation's id.
+-- A call is a task with a one-step plan, and its id is 'mcp-call/' HASH '/' NUMBER. HASH stands for the intent, and NUMBER
+-- counts its calls. Two callers that both see call N end without an effect therefore create the same task N + 1, even before
+-- any operation exists. repeats/once_within.sql still checks the operation. An operation that an ordinary task has made with
+-- the same intent is also reported as a call. That call's id is the operation id.
 
--- turn_receipt returns the receipt of the operation p, or null unless it has succeeded. The receipt hashes the time
--- of the success, so a caller cannot compute it from the call's id, or in advance.
+-- turn_receipt returns the receipt of the operation p, or null unless it has succeeded. An MCP client passes a receipt back to
+-- ask for a deliberate repeat. The receipt hashes the time of the success, so a client cannot compute it from the call's id, or
+-- in advance.
 CREATE OR REPLACE FUNCTION leasehold.turn_receipt(p leasehold.operation_intents) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -75,8 +76,9 @@ BEGIN
           FROM run_task(split_part(p_operation, '/', 2)::uuid) AS t(id));
 END $$;
 
--- is_conflict reports whether a caller gets a conflict instead of the earlier call. p_request is the result of
--- compare_requests. After a purge, 'unknown' is not a conflict. Otherwise a retry of the same request would be refused.
+-- is_conflict reports whether a request with an earlier call's intent is refused as a conflict, instead of getting that call's
+-- outcome. p_request is the result of compare_requests for the two. If the earlier call is purged, 'unknown' is not a conflict,
+-- because a retry of the same request would be refused.
 CREATE OR REPLACE FUNCTION leasehold.is_conflict(p_request text, p_purged boolean) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -118,7 +120,8 @@ BEGIN
                WHERE e.lineage = lineage_of(v_run.run_id) AND e.root_task = p_call);
     END IF;
   END IF;
-  -- Another task can register the intent between this call's creation and its own registration.
+  -- If another task has registered the same intent first, once_within may have stopped this call's operation as a repeat.
+  -- Report the other task's operation then.
   SELECT * INTO v_turn FROM operation_intents i WHERE i.operation_id = v_id;
   IF v_turn.repeats IS NOT NULL THEN
     v_request := (SELECT compare_with(v_turn.repeats, o.request_digest, o.request_body) FROM find_operation(v_id) o);
@@ -149,7 +152,8 @@ BEGIN
       SELECT times_done(i) FROM operation_intents i WHERE i.operation_id = coalesce(v_turn.operation_id, v_run.follows))),
     'reason', CASE
       WHEN v_status = 'pending' AND v_op.status = 'succeeded' THEN 'its effect is being undone'
-      -- The reason of another task's operation may quote a value that only its family's mask would hide.
+      -- Give no reason for an ordinary task's operation. It may quote a hidden value, and that task's masking does not apply
+      -- here.
       WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
         THEN nullif(coalesce(operator_reason(v_id), rejection_reason(v_id)), '') END,
     'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
@@ -207,8 +211,9 @@ BEGIN
     ORDER BY h.turn DESC LIMIT 1);
 END $$;
 
--- purged_call_was_amended reports whether a purged call from p_first to p_last has succeeded, but under another intent than
--- p_key. An operator had then amended it. A new request may be the one that was replaced, and nothing is left to compare it with.
+-- purged_call_was_amended reports whether a purged call with an id from p_first to p_last has succeeded under another intent
+-- than p_key's, which means that an operator had amended it. A new request with p_key's intent may be a retry of the request
+-- that the operator replaced. The purge has left nothing to compare it with, so it needs approval.
 CREATE OR REPLACE FUNCTION leasehold.purged_call_was_amended(p_key leasehold.operation_intents, p_first text, p_last text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -283,9 +288,11 @@ BEGIN
     -- The call has succeeded, but is not this intent's holder: it was amended, or its worker lacked once_within.
     WHEN v_own ->> 'status' = 'succeeded' AND v_own ->> 'intent' IS DISTINCT FROM v_key.intent
       AND (v_own ->> 'updated_at')::timestamptz + capability_ms(p_capabilities, 'once_within_ms') > now() THEN v_own
-    -- The holder is open. If it was withdrawn, a new call is made, and waits until a reconciler has closed the holder.
+    -- The holder is open or being undone, so return its call. But if that call was cancelled or has expired, make a new call,
+    -- which waits until a reconciler has resolved the holder.
     WHEN v_holder.state <> 'done' AND v_held ->> 'status' NOT IN ('cancelled','expired') THEN v_held
-    -- The holder has succeeded. No operator, receipt or later change of the same state allows another call.
+    -- The holder has succeeded, so return its call. Make a new call instead if an operator has allowed a repeat, if the receipt
+    -- names the holder, or if the tool has sets_state and a later call has changed the same resource.
     WHEN v_holder.state = 'done' AND NOT v_holder.repeat_allowed AND v_holder.operation_id IS DISTINCT FROM v_followed.operation_id
       AND NOT (v_sets AND v_held ? 'changed_by') THEN v_held END;
   existing := with_comparison(existing, p_digest, p_body);
@@ -293,12 +300,13 @@ BEGIN
     RETURN;
   END IF;
 
-  -- For an hour, return the call that an operator has denied or marked compensated. Skip a refused deliberate
-  -- repeat if this request has no receipt and an operator has allowed a repeat.
+  -- If an operator has denied the call or marked it compensated within the last hour, return that call. The exception is a
+  -- refused deliberate repeat, if this request has no receipt and an operator has allowed a repeat.
   existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
                WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
                  AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);
-  -- After a refusal, a different request with the same intent needs approval, even if a withdrawn call came in between.
+  -- Within an hour of such a decision, a different request with the same intent needs approval. So does any request after a
+  -- denial, if a later call, such as a cancelled one, has since replaced the denied call as the newest.
   v_key.created_at := now() - interval '1 hour';
   v_follows_refusal := (existing ->> 'request' <> 'same' OR (existing IS NULL AND v_holder.state IS NULL AND waited_for_denial(v_key))) IS TRUE;
   IF existing IS NOT NULL AND NOT v_follows_refusal THEN

@@ -2,10 +2,10 @@
 -- request is a new operation. The step's earlier operations must be final, or are cancelled unsent
 -- in the same commit.
 
--- is_turned_away reports whether a function tool has declined every attempt of an unknown operation without executing
--- it, and the run still wants the call. A tool of another release may never accept the request, so an operator may amend
--- it like an unsent one. That cannot race with a resend. While a resend is in flight, its attempt is not proven unexecuted.
--- A later resend is not granted, because the amendment has made the operation final.
+-- is_turned_away reports whether a tool that is a Go or Python function has declined every attempt of an unknown operation
+-- without executing it, and the run still waits for the call. After a deploy, the function may never accept that request, so an
+-- operator may amend it like an unsent one. An amendment cannot race with a resend: this function is false while a resend is in
+-- flight, and no resend starts once the amendment has made the operation final.
 CREATE OR REPLACE FUNCTION leasehold.is_turned_away(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT p.status = 'unknown' AND p.capabilities ? 'signature' AND p.settled_at IS NULL
@@ -13,8 +13,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND run_wants(r, p))
 $$;
 
--- supersede_unexecuted is supersede for an operation that is turned away. An unknown operation cannot become cancelled,
--- so it becomes failed_final.
+-- supersede_unexecuted ends an operation for which is_turned_away is true, because version p_version replaces it. supersede
+-- cancels a prepared operation, but an unknown one cannot become cancelled, so it becomes failed_final.
 CREATE OR REPLACE FUNCTION leasehold.supersede_unexecuted(p_id text, p_version integer, p_why jsonb, p_at timestamptz) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   WITH gone AS (
@@ -29,9 +29,9 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
   FROM gone g
 $$;
 
--- amend_operation replaces the request of a prepared operation, or of one that is turned away. It ends the operation and
--- registers the next effect version in one commit, and a parked run then waits for the new
--- operation. An approval covers one request, so the new operation needs its own.
+-- amend_operation replaces the request of a prepared operation, or of one for which is_turned_away is true. It ends the
+-- operation and registers the next effect version in one commit, and a parked run then waits for the new operation. An approval
+-- covers one request, so the new operation needs its own.
 -- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect).
 CREATE OR REPLACE FUNCTION leasehold.amend_operation(
   p_id text, p_digest text, p_body jsonb, p_new_digest text, p_actor text, p_reason text
@@ -42,8 +42,8 @@ DECLARE
   v_op tool_operations;
 BEGIN
   PERFORM require_reason(p_reason);
-  -- The run's lock excludes its commits and its end. They must not see the step without an
-  -- operation, or miss the new one.
+  -- Lock the run, so that it neither commits nor ends meanwhile. Otherwise its worker could see the step without an operation,
+  -- or the run's end could miss the new operation and leave it uncancelled.
   PERFORM lock_run(o.run_id) FROM tool_operations o WHERE o.operation_id = p_id;
   v_op := lock_operation(p_id, false);
   status := v_op.status;
@@ -91,7 +91,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.has_amended_family TO leasehold_operator, leasehold_auditor;
 
--- restarts_amended reports whether a fresh retry, of p's task or of an ancestor, has led to a step that was amended before it.
+-- restarts_amended reports whether an operator had amended p's step before a fresh retry of p's task or of an ancestor. p then
+-- has the workflow's original request again. agent_tasks.keys_freed_at is the time of the last fresh retry.
 CREATE OR REPLACE FUNCTION leasehold.restarts_amended(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -109,8 +110,9 @@ BEGIN
                     AND EXISTS (SELECT FROM amended_steps a WHERE a.run_id = f.run_id AND a.step_id = p.step_id OFFSET 0)));
 END $$;
 
--- undoes_amended reports whether p undoes an amended call with a value that does not come from that call's result,
--- or takes the place of an undo that was amended under another step.
+-- undoes_amended reports whether the undo p may have outdated values because of an amendment. There are two cases. Either the
+-- call that p undoes was amended, and p's request has a fixed value, which is not a reference to that call's result. Or an
+-- operator has amended an earlier undo of the same call, which had another step id.
 CREATE OR REPLACE FUNCTION leasehold.undoes_amended(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -180,7 +182,8 @@ BEGIN
     'compensate', nullif(v_intent.compensable, false), 'undoes', nullif(v_intent.undoes, false)))))], v_at);
   UPDATE run_waits w SET operations = array_replace(w.operations, p.operation_id, v_new.operation_id)
   WHERE w.run_id = p.run_id AND p.operation_id = ANY (w.operations);
-  -- An audit may already have its effect, if this amendment repeats a lost one.
+  -- The new operation may already have succeeded: the lost history may have had the same amendment, and an audit may have found
+  -- its effect. Wake the run in that case.
   PERFORM wake_waiters(ARRAY[o.operation_id]) FROM find_operation(v_new.operation_id) o WHERE o.status = 'succeeded';
   RETURN v_new.operation_id;
 END $$;

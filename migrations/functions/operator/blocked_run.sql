@@ -37,9 +37,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.continue_run_v2 TO leasehold_operator;
 
--- hasten_runs requeues each run that new code may free: it is blocked, its worker lacked something, or its attempt has
--- failed. A run that still does not fit blocks again. A run with one attempt left keeps its backoff, because that attempt could fail it.
--- It reads the whole queue, so it is meant for the database of `leasehold dev`.
+-- hasten_runs requeues the runs that new code may unblock: blocked runs, runs whose worker lacked an app, tool, model or field,
+-- and runs that wait after a failed attempt. A run that still does not fit its journal blocks again. A run with one attempt
+-- left keeps its backoff, because that attempt could fail it. The function reads the whole queue, so it is meant for `leasehold
+-- dev`.
 CREATE OR REPLACE FUNCTION leasehold.hasten_runs(p_actor text, p_reason text) RETURNS integer
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$

@@ -1,7 +1,7 @@
 -- A late response that contradicts a final status is kept for manual review.
 
--- unseen_contradictions counts the contradictions that no later audit entry for the operation
--- follows.
+-- unseen_contradictions counts the contradictions of an operation that are newer than its last audit log entry. Any later
+-- action on the operation counts as having seen them.
 CREATE OR REPLACE FUNCTION leasehold.unseen_contradictions(p_id text) RETURNS bigint
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT count(*) FROM operation_journal c
@@ -27,7 +27,8 @@ BEGIN
   IF v_run IS NULL THEN
     SELECT o.run_id INTO v_run FROM archived_operations o WHERE o.operation_id = p_id;
   END IF;
-  -- A contradiction that arrives during a purge outlives its operation.
+  -- Count even if the operation was not found: a contradiction that arrives during a purge stays after its operation is
+  -- deleted.
   v_unseen := unseen_contradictions(p_id);
   IF v_unseen = 0 THEN
     RETURN QUERY SELECT CASE WHEN v_run IS NULL THEN 'missing' ELSE 'not_allowed' END, 0::bigint;

@@ -29,12 +29,12 @@ BEGIN
   v_why := CASE
     WHEN v_op.status <> 'unknown' THEN 'it is ' || v_op.status || ', not unknown'
     WHEN v_op.settled_at IS NOT NULL THEN 'it is marked compensated'
-    -- That reconciler has not seen this authorisation, and would overwrite its due time.
+    -- A reconciler has reserved the operation. It would not see this authorisation, and would overwrite next_attempt_at.
     WHEN v_op.reconcile_until > v_at THEN 'a reconciler is processing it: try again in a moment'
     WHEN has_hold(p_id, 'withdrawn') THEN 'its run gave it up before it was approved or released'
     WHEN seen_succeeded(p_id) OR (own_lost_effect(v_op)).operation_id IS NOT NULL THEN 'the effect is known to exist'
-    -- The tool has required approval only since the first send. This authorisation counts as the approval, so the same
-    -- rules apply to the operator.
+    -- The tool has started to require approval since the first send. This authorisation then counts as the approval, so
+    -- separate_approver applies to the operator who gives it.
     WHEN v_op.approved_until IS NULL AND has_flag(v_op, 'approval') AND approver_outcome(v_op, p_actor) <> 'ok'
       THEN 'it has no approval, and separate_approver requires an operator who neither created nor amended it'
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
@@ -59,7 +59,8 @@ BEGIN
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'authorize', 'unknown',
           jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
-  -- The hold no longer stops the send. It stays, because the journal may still lack an attempt.
+  -- The operator has accepted a duplicate, so the hold 'failover' must not stop the send. Postpone it instead of deleting it:
+  -- its row still shows that the journal may lack an attempt, so that an empty query does not fail the call.
   UPDATE operation_holds h SET starts_at = 'infinity' WHERE p_accept_duplicate AND h.operation_id = p_id AND h.reason = 'failover';
   UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
   WHERE o.operation_id = p_id;

@@ -2,7 +2,8 @@
 -- operation keeps its status. undo/effect.sql reads the journal entry.
 
 -- lock_undoable_effect locks the tasks that could undo a succeeded operation, and returns the state of its effect. A retry
--- locks the same tasks, so it cannot start meanwhile. is_live reports that a live run may undo the effect or build on it.
+-- locks the same tasks, so it cannot start meanwhile. is_live is true if a live run may still undo the effect or rely on it.
+-- taken_by is the run whose compensation task is responsible for the undo, or null.
 CREATE OR REPLACE FUNCTION leasehold.lock_undoable_effect(p leasehold.tool_operations, OUT state text, OUT taken_by uuid, OUT is_live boolean)
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -21,9 +22,9 @@ BEGIN
   is_live := is_live OR taken_by IS DISTINCT FROM v_taken;
 END $$;
 
--- settle_operation_v2 settles an unknown operation, or a succeeded one that has a compensation or lies in or below
--- a failed or cancelled task. Evidence can still resolve an unknown one, but it needs no decision,
--- raises no alert, and can be archived and purged.
+-- settle_operation_v2 settles an unknown operation, or a succeeded one. A succeeded operation must declare an undo, or its task
+-- or an ancestor must have failed or been cancelled. Evidence can still resolve a settled unknown operation, but that operation
+-- needs no decision, raises no alert, and can be archived and purged.
 -- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.settle_operation_v2(
   p_id text, p_revision bigint, p_by text, p_external text, p_give_up boolean, p_actor text, p_reason text
@@ -85,7 +86,8 @@ BEGIN
     UPDATE tool_operations o SET settled_at = v_at WHERE o.operation_id = p_id AND v_op.status = 'unknown';
     PERFORM write_audit(p_actor, 'settle', NULL, v_op.run_id, p_id, p_reason, v_how);
     PERFORM forget_own_undos(run_task(v_op.run_id));
-    -- The compensation goes on. One that an operator has cancelled must send nothing more.
+    -- The compensation task had stopped at this undo, so retry it to send the remaining undos. If an operator has cancelled
+    -- that task, retry it only if no undo is left to send.
     IF v_state = 'undo_failed' AND (SELECT c.status = 'failed' OR NOT undo_is_unfinished(v_run) FROM compensation_of(v_run) c) THEN
       PERFORM FROM retry_task_v3('compensate/' || v_run::text, false, false, false, NULL, 'run ' || v_run, 'its failed undo was settled');
     END IF;

@@ -7,8 +7,8 @@ CREATE OR REPLACE FUNCTION leasehold.looks_elsewhere(p_tool text, p_sender jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT lost_path_differs(p_tool, p_sender, 'call') OR lost_path_differs(p_tool, p_sender, 'query') $$;
 
--- recorded_without_id reports whether the lost history may have made a call under another id: an operator has recorded
--- it, and nothing was found under its present id.
+-- recorded_without_id reports whether the lost history may have made the call p_id under another operation id. That is so if
+-- the call was registered after the loss, an operator has decided its outcome, and no effect was found under its present id.
 CREATE OR REPLACE FUNCTION leasehold.recorded_without_id(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -70,9 +70,10 @@ LANGUAGE sql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT a.name FROM run_waits w, unnest(w.operations) AS a(name) WHERE w.run_id = p_run AND strpos(a.name, '/') = 0 $$;
 
 -- possible_events lists what the lost history may have done to a task without making one of its held calls:
---   undo     it undid the effect of an operation by the tool subject; undo has what a query needs, if the id is certain
+--   undo     it undid the operation's effect with the tool in subject. The column undo has what a query for that undo
+--            needs, or is null if no reliable query is possible.
 --   signal   it received the signal subject
---   success  it succeeded, where a timeout, race or failed step has now failed it
+--   success  the task succeeded, although a timeout, race or failed step has made it fail now
 -- p_senders describes the caller's tools.
 CREATE OR REPLACE FUNCTION leasehold.possible_events(p_senders jsonb)
 RETURNS TABLE (kind text, root_task text, task_id text, subject text, operation_id text, undo jsonb)
@@ -106,7 +107,7 @@ BEGIN
   UPDATE lost_history SET audited_at = clock_timestamp();
   PERFORM FROM tool_operations o WHERE o.operation_id = ANY (p_ids) ORDER BY o.operation_id FOR NO KEY UPDATE;
   PERFORM enter_gate(false);
-  -- A hold from before protocol 4 has no row yet.
+  -- Before protocol 4, this hold was stored only in tool_operations.hold. Add its row to operation_holds.
   PERFORM add_hold(h.operation_id, 'failover') FROM held_by_lost_history() h WHERE h.operation_id IN (SELECT unnest(p_ids));
   UPDATE operation_holds h SET shown = true WHERE h.operation_id = ANY (p_ids) AND h.reason = 'failover';
   GET DIAGNOSTICS v_count = ROW_COUNT;

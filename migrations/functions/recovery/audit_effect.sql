@@ -13,7 +13,8 @@ BEGIN
   v.lineage := lineage_of(v.run_id);
   v.result := p_result;
   IF v_has_policy THEN
-    -- Keep the result only if the caller has applied the whole data policy. The remote id would appear in the audit log.
+    -- The tool has protected fields. Keep the result only if the caller has applied the rules for all of them. Drop the remote
+    -- id, because it would appear in the audit log.
     v.result := CASE WHEN p_entry ? 'protects' AND NOT EXISTS (SELECT FROM rules_of(v.tool_name) r WHERE lacks_data_rule(p_entry, r.rules))
                      THEN p_result END;
     v.remote_id := '';
@@ -24,8 +25,8 @@ BEGIN
   RETURN v;
 END $$;
 
--- root_of_listed_run returns the root task of the family that a run belongs to, or null if that is unclear. The run may be
--- lost. p_relatives are the surviving runs with its lineage.
+-- root_of_listed_run returns the root task of p_run's family, or null if that is unclear. p_run itself may be lost. p_relatives
+-- are the stored runs whose ids have the same timestamp as p_run's (lineage_of), which all runs of a family share.
 CREATE OR REPLACE FUNCTION leasehold.root_of_listed_run(p_run uuid, p_relatives uuid[]) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -34,7 +35,7 @@ BEGIN
     root_task(p_run),
     -- It was the retry or compensation of a survivor.
     (SELECT root_task(r.id) FROM unnest(p_relatives) AS r(id) WHERE p_run IN (retry_run_id(r.id), compensation_run_id(r.id))),
-    -- Only one family has its lineage.
+    -- All of p_relatives belong to one family.
     (SELECT CASE WHEN count(DISTINCT t.id) = 1 THEN min(t.id) END FROM unnest(p_relatives) AS r(id), root_task(r.id) AS t(id)));
 END $$;
 
@@ -79,8 +80,8 @@ BEGIN
                       AND (i.expires_at > '-infinity') IS TRUE)) IS TRUE;
 END $$;
 
--- judge_effect says what apply_effect would do with an entry of a tool's list, and changes nothing. While the gate is
--- closed, it assumes that the loss has been acknowledged.
+-- judge_effect says what apply_effect would do with p_entry, an effect that a tool's service has listed. It changes nothing.
+-- While the gate is closed, it assumes that the loss has been acknowledged.
 --
 --   same_call        the effect is proven to be that of the operation with its id
 --   keeps            it is stored in lost_effects, because its family may have survived
@@ -142,13 +143,15 @@ BEGIN
   IF restores_intent THEN
     PERFORM restore_intent(effect, (p_entry ->> 'at')::timestamptz, capability_ms(p_entry -> 'capabilities', 'once_within_ms'));
   END IF;
-  -- Only a new finding holds the family, so that a second audit revokes no approval.
+  -- Hold the family's calls only when an effect is first found. Otherwise a second audit would hold calls again that an
+  -- operator has since allowed.
   IF v_new AND NOT records THEN
     v_family := lock_operations(ARRAY(
       SELECT o.operation_id FROM tool_operations o WHERE o.run_id BETWEEN effect.lineage AND lineage_of(effect.run_id, 'f')
         AND CASE WHEN o.status IN ('prepared','unknown') THEN (root_task(o.run_id) = effect.root_task) IS NOT FALSE END), 5000);
     PERFORM hold_possible_sends(v_family, clock_timestamp());
-    -- An operator who has said that a call of this tool was not made did not know of the effect.
+    -- Discard the answers 'stopped' (the call was not made) for this tool's calls: the operator gave them without knowing of
+    -- the effect.
     UPDATE operation_holds h SET answer = NULL WHERE h.operation_id = ANY (v_family) AND h.answer ->> 'answer' = 'stopped'
       AND (SELECT o.tool_name FROM find_operation(h.operation_id) o) = effect.tool_name;
   END IF;

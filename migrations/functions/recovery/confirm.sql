@@ -1,5 +1,6 @@
--- No lookup finds the signals, approvals and cancellations that a loss has discarded. An operator repeats these inputs, and
--- confirms that. Until then "failover recover" lets runs catch up, but neither send nor succeed.
+-- A loss also discards inputs: signals, approvals and cancellations. No lookup can find those, so an operator must send them
+-- again and then confirm that this is done. Until that confirmation, "failover recover" lets runs execute, but they cannot send
+-- calls or succeed.
 
 -- inputs_are_confirmed reports whether an operator has confirmed the lost inputs, or has run "failover release --all".
 CREATE OR REPLACE FUNCTION leasehold.inputs_are_confirmed() RETURNS boolean
@@ -15,7 +16,8 @@ BEGIN
   PERFORM FROM lost_history FOR UPDATE;
   PERFORM require_known_database();
   PERFORM commit_durably();
-  -- A derived run id has the timestamp of its root, so the bound also covers future children, retries and undos.
+  -- last_survivor is an upper bound on the run ids of the families that have survived the loss. It also covers their future
+  -- children, retries and undos, whose run ids have the same timestamp as the family's first run.
   UPDATE lost_history l SET defers_success = l.defers_success OR p_defer_success, last_survivor = greatest(l.last_survivor, (
     SELECT lineage_of(r.run_id, 'f') FROM agent_runs r
     WHERE r.created_at <= greatest(l.since, l.acknowledged_at, l.last_acknowledged_at) OR lost_in_failover(r.run_id)
@@ -25,8 +27,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.start_recovery TO leasehold_operator;
 
--- record_lists notes the tools whose whole list an audit has applied. The lists of p_cleared have also restored every
--- lost intent, so once_within stops their repeats again.
+-- record_lists notes that an audit has applied the complete list of effects that the service of each tool in p_listed returned.
+-- For the tools in p_cleared, the audit has also restored every lost intent. once_within stops their repeats again, so calls of
+-- new tasks no longer need the hold 'failover'.
 CREATE OR REPLACE FUNCTION leasehold.record_lists(p_listed text[], p_cleared text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -35,8 +38,8 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
                             cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
-  -- A finished task has a lost effect if it was retried in the lost period. Add it to the recovery, so that it gets a
-  -- question.
+  -- A finished task has a lost effect if it was retried in the lost period. Put it under recovery, so that recovery_questions
+  -- asks the operator about it.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT t.task_id, e.incarnation FROM lost_effects e JOIN lost_history l USING (incarnation) JOIN agent_tasks t ON t.task_id = e.root_task
   WHERE e.recorded_as IS NULL AND NOT inputs_are_confirmed() ON CONFLICT DO NOTHING;
@@ -44,8 +47,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.record_lists TO leasehold_operator;
 
--- undo_was_found reports whether a service has an effect of the run's compensation that no operation accounts for.
--- The run had then failed or was cancelled in the lost history.
+-- undo_was_found reports whether an effect of p_run's compensation was found at a service, and is not yet linked to an
+-- operation. If so, the run had failed or was cancelled in the lost history.
 CREATE OR REPLACE FUNCTION leasehold.undo_was_found(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN compensation_run_id(p_run) IN (SELECT e.run_id FROM unaccounted_effects(p_run) e); END $$;
@@ -55,8 +58,8 @@ $$ BEGIN RETURN compensation_run_id(p_run) IN (SELECT e.run_id FROM unaccounted_
 -- it again. So runs wait until the lost inputs are confirmed. After that, only a run whose undo was found still waits,
 -- until it is cancelled or leaves the recovery.
 --
--- A run succeeds at once if its parent, or a run that needs its concurrency key, is waiting for it. So does a run whose
--- deadline is near. The confirmation wakes a parked run. The delay matters only if the park commits at the same moment.
+-- A run succeeds at once if it is a child, if a run under recovery waits for its concurrency key, or if its deadline is near.
+-- The confirmation wakes the parked runs, so the length of the delay matters only for a run that parks at that very moment.
 CREATE OR REPLACE FUNCTION leasehold.success_delay_ms(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -94,7 +97,8 @@ BEGIN
     AND family_states(p_tasks) <@ '{waiting,unapproved}';
 END $$;
 
--- confirm_inputs releases the idle families and those with answers, and opens the gate. The caller has locked lost_history.
+-- confirm_inputs records that an operator has sent the lost inputs again. It takes the idle families out of the recovery,
+-- applies the answers given so far to the others (advance_family), and opens the gate. The caller has locked lost_history.
 CREATE OR REPLACE FUNCTION leasehold.confirm_inputs(p_actor text, p_reason text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

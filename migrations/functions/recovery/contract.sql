@@ -17,8 +17,9 @@ BEGIN
     SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
            CASE WHEN NOT pg_is_in_recovery() THEN standby_problem() END, commits_blocked(),
            g.system_identifier, g.timeline, g.postmaster_start,
-           -- Programs rule out a loss by WAL positions and synchronous commits only if this value is the witness's.
-           -- Neither says what a dump contains, so a copy on the same server must count as another system.
+           -- Callers trust WAL positions and synchronous commits to rule out a loss only if this system identifier equals the
+           -- one in the witness. Neither shows what a restored dump contains, so a dump restored on the same server gets
+           -- another identifier.
            live_system() || CASE WHEN is_restored_copy() AND g.system_identifier = live_system() THEN '-copy' ELSE '' END,
            CASE WHEN NOT pg_is_in_recovery() THEN live_timeline() END,
            pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
@@ -47,11 +48,10 @@ CREATE OR REPLACE FUNCTION leasehold.durability_rank(p_durability text) RETURNS 
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT array_position('{asynchronous,platform,synchronous}'::text[], p_durability) $$;
 
--- beat_contract commits one heartbeat. It works while an operator has closed the gate, because a
--- switchover ends with a last heartbeat. It refuses on a server that the gate does not know, where
--- it would count past the lost heartbeats. p_proven_at is the time of the caller's newest
--- acknowledged heartbeat. Any caller can raise the durability, from asynchronous to platform to
--- synchronous. Only set_durability lowers it.
+-- beat_contract commits one heartbeat. It works while an operator has closed the gate, because a switchover ends with a last
+-- heartbeat. It raises an error after a failover that is not acknowledged yet: new heartbeats would reuse the numbers of lost
+-- ones, and hide the loss. p_proven_at is the time of the newest heartbeat whose commit the caller has seen succeed. Any caller
+-- can raise the durability, from asynchronous to platform to synchronous. Only set_durability lowers it.
 CREATE OR REPLACE FUNCTION leasehold.beat_contract(
   p_nonce uuid, p_proven_at timestamptz, p_durability text, p_measure boolean
 ) RETURNS TABLE (
@@ -123,7 +123,8 @@ BEGIN
   IF p_lsn::pg_lsn > flushed_lsn() OR p_beat > b.beat OR (p_beat = b.beat AND p_nonce <> b.nonce) THEN
     RETURN 'behind';
   END IF;
-  -- Without a timeline, another start time may also be a promotion that lost the newest commits.
+  -- Where the WAL functions are unavailable, the timeline is unknown. A restart then looks the same as the promotion of a
+  -- standby that lacks the newest commits, so assume a promotion.
   IF 'wal' = ANY (disabled_features()) THEN
     RETURN 'promoted';
   END IF;

@@ -25,9 +25,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.writers_before TO leasehold_operator;
 
--- mark_drained records that no earlier writer is left. It returns false if one is, or if the gate
--- has been reopened. A drained gate rules out a loss, so it raises an error on a server that may
--- already have lost commits.
+-- mark_drained records that every transaction that could write before the gate closed has ended. It returns false if one is
+-- still open, or if the gate has been reopened. A failover after that is trusted to have lost nothing, so the function raises
+-- an error on a server that may already have lost commits.
 CREATE OR REPLACE FUNCTION leasehold.mark_drained(p_xid xid8) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -41,8 +41,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.mark_drained TO leasehold_operator;
 
--- set_durability sets what a failover is trusted to keep. The stored level decides whether a new
--- server may lack commits, so it cannot be raised after the server has changed.
+-- set_durability sets the durability level: asynchronous, platform or synchronous. After a failover, the stored level decides
+-- whether the new server may lack commits. Raising it then could hide a loss, so that is refused until the failover is
+-- acknowledged.
 CREATE OR REPLACE FUNCTION leasehold.set_durability(p_durability text, p_actor text, p_reason text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -94,8 +95,8 @@ BEGIN
   v_at := clock_timestamp();
   v_top := greatest(p_top_epoch, (SELECT b.top_epoch FROM contract_beat b), 0);
 
-  -- The result of any claim may have been lost. A provider's failover that has lost nothing is like a
-  -- restart instead: the holder of an unexpired claim still stores its result, or sends its call.
+  -- End every claim and make its operation unknown, because the commit of its result may have been lost. The exception is a
+  -- managed database (durability 'platform') that has lost nothing. There, unexpired claims stay valid, as after a restart.
   SELECT count(*) INTO v_unknown FROM abandon_claims(
     ARRAY(SELECT o.operation_id FROM tool_operations o WHERE o.status = 'dispatching'),
     CASE WHEN g.durability = 'platform' AND NOT p_lost THEN v_at ELSE 'infinity' END, jsonb_build_object('failover', p_next), v_at);
@@ -132,8 +133,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover_v3 TO leasehold_operator, leasehold_reconciler;
 
--- raise_epochs revokes every lease and raises its epoch above p_top_epoch, so that the fence also
--- rejects an owner from the lost history. It returns the number of leases.
+-- raise_epochs revokes every lease and raises its epoch above p_top_epoch. The database then also refuses the writes of a
+-- worker that took a lease in the lost commits. It returns the number of leases.
 CREATE OR REPLACE FUNCTION leasehold.raise_epochs(p_top_epoch bigint, p_incarnation bigint, p_at timestamptz) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -1,5 +1,6 @@
--- A family is in recovery while its tasks are in failover_tasks. Once the lost inputs are confirmed (confirm.sql), it
--- leaves when it has finished, or when an operator has said where it had stopped (question.sql).
+-- A family is in recovery while its tasks are in failover_tasks. It can leave once an operator has confirmed the lost inputs
+-- (confirm.sql). It leaves when it has finished, or when an operator has said at which point it had stopped in the lost history
+-- (question.sql).
 -- Callers of the functions that write have locked lost_history.
 
 -- open_calls lists the operations of tasks that are neither final nor settled.
@@ -33,8 +34,9 @@ BEGIN
   PERFORM hold_possible_sends(lock_open_calls(v_tasks), clock_timestamp());
 END $$;
 
--- awaits_first_approval reports whether p has waited for an approval since before the loss, and no lookup has a finding for
--- it. The lost history can have sent p only after an approval, which the operator is asked to repeat.
+-- awaits_first_approval reports whether p has waited for an approval since before the loss, and nothing at the service suggests
+-- that it was sent. The lost history can have sent p only after an approval, and the operator is asked to repeat lost
+-- approvals.
 CREATE OR REPLACE FUNCTION leasehold.awaits_first_approval(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -44,12 +46,12 @@ BEGIN
 END $$;
 
 -- family_states returns the distinct states of the open calls and live runs of tasks. A finished family has none.
---   moving      it gets further without an operator
---   asked       it is a held call without an answer
---   unapproved  the same, and awaits_first_approval
---   stopped     it is a held call that the lost history has not made, according to an operator
---   behind      it cannot move now, but the lost history may have got past it
---   waiting     it waits for a signal, a child, an approval or a timer
+--   moving      the call or run makes progress without an operator
+--   asked       the call has the hold 'failover', and waits for an operator's answer (question.sql)
+--   unapproved  the call has that hold, and has waited for an approval since before the loss
+--   stopped     the call has that hold, and an operator has answered that the lost history did not make it
+--   behind      the call or run cannot move now, but the lost history may have got past it
+--   waiting     the call or run waits for a signal, a child, an approval or a timer
 CREATE OR REPLACE FUNCTION leasehold.family_states(p_tasks text[]) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -91,7 +93,7 @@ BEGIN
     ELSE 'waiting' END;
 END $$;
 
--- family_finding returns what an operator should know about a family before it leaves, or null.
+-- family_finding returns a warning that an operator must see before a family leaves the recovery, or null.
 CREATE OR REPLACE FUNCTION leasehold.family_finding(p_root text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -118,8 +120,9 @@ BEGIN
   PERFORM lift_needless_holds(lock_open_calls(p_tasks));
 END $$;
 
--- advance_family releases what it can of a family. Calls with the answer 'stopped' wait until all of its held calls have
--- that answer. If one were sent earlier, its run would register the next call, and that would be a new question.
+-- advance_family takes a finished family out of the recovery. It also releases a family's held calls once an operator has
+-- answered 'stopped' (the lost history did not make the call) for all of them. If one were released earlier, its run would
+-- register the next call, which would be held and need another answer.
 CREATE OR REPLACE FUNCTION leasehold.advance_family(p_root text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -145,7 +148,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     AND greatest(l.acknowledged_at, l.last_acknowledged_at) + capability_ms(r.required, 'once_within_ms') > now()
 $$;
 
--- finish_recovery marks the loss as released if no family and no tool is left.
+-- finish_recovery marks the loss as released once the lost inputs are confirmed, and failover_tasks and uncleared_tools are
+-- empty.
 CREATE OR REPLACE FUNCTION leasehold.finish_recovery() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -2,7 +2,8 @@
 -- it. Every such operation gets the hold 'failover' (core/hold.sql). The hold lasts until the call is found
 -- (audit.sql, lookup.sql), or an operator answers for it (question.sql) or releases it (release.sql).
 
--- reported_by_tool returns, for each tool, the distinct values of p_member in the rule reports and in p_earlier.
+-- reported_by_tool returns an object that maps each tool to the distinct values of the JSON key p_member in its rule_reports.
+-- It adds the values in p_earlier, which is an earlier result of this function, or null.
 CREATE OR REPLACE FUNCTION leasehold.reported_by_tool(p_member text, p_earlier jsonb) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT jsonb_object_agg(s.tool, s.list) FROM (
@@ -11,13 +12,13 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
       UNION ALL SELECT e.key, jsonb_array_elements(e.value) FROM jsonb_each(p_earlier) e) c(tool, value) GROUP BY 1) s(tool, list)
 $$;
 
--- next_loss is the row of lost_history after an acknowledgement at p_at.
+-- next_loss returns the row that lost_history gets if a failover with lost commits is acknowledged at p_at.
 CREATE OR REPLACE FUNCTION leasehold.next_loss(p_incarnation bigint, p_at timestamptz) RETURNS leasehold.lost_history
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false,
     reported_by_tool('sender', l.senders), NULL::timestamptz, reported_by_tool('paths', l.paths),
     p_at, (SELECT x.last_survivor FROM lost_history x), false, NULL::timestamptz, '{}'::text[], '{}'::text[]
-  -- Merge with an earlier loss if that is not released, or if a task that its release left out is still live.
+  -- Merge with the earlier loss if its recovery is unfinished: it is not released, or a live task is still in failover_tasks.
   FROM contract_beat b LEFT JOIN lost_history l ON NOT l.released OR EXISTS (SELECT FROM failover_tasks f WHERE task_is_live(f.task_id))
 $$;
 
@@ -39,7 +40,8 @@ DECLARE
   v_loss lost_history := next_loss(p_incarnation, p_at);
   v_open text[] := unfinished_operations();
 BEGIN
-  -- A past tick may have fired in the lost WAL. A second task would repeat its effects under new operation ids.
+  -- Skip the schedule ticks up to now. A tick may have created a task in the lost commits, and a second task would repeat its
+  -- effects under new operation ids.
   UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
   UPDATE operation_holds h SET shown = false, finding = NULL, answer = NULL WHERE h.reason = 'failover';
   UPDATE operation_holds h SET due_at = p_at, failures = 0 WHERE h.reason = 'lookup';
@@ -55,8 +57,9 @@ BEGIN
   RETURN (SELECT count(*) FROM held_by_lost_history());
 END $$;
 
--- failover_hold_start returns when the hold 'failover' of an operation starts, or null if it needs none.
--- p_released says whether a release covers it.
+-- failover_hold_start returns the time from which operation p must not be sent, because the lost history may have sent it
+-- already. '-infinity' means at once, and null means that p needs no hold 'failover'. p_released is true if an operator has
+-- lifted these holds for p's tool and family with "failover release".
 CREATE OR REPLACE FUNCTION leasehold.failover_hold_start(p leasehold.tool_operations, p_released boolean) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -64,7 +67,7 @@ DECLARE
 BEGIN
   RETURN CASE
     WHEN p.capabilities @> '{"read_only":true}' OR (p.settled_at IS NOT NULL AND v_loss.released) THEN NULL
-    -- The cases with an effect that an audit has found come before p_released, because they apply after a release too.
+    -- The next three cases concern effects that were found at a service. They hold p even if p_released is true.
     WHEN (own_lost_effect(p)).operation_id IS NOT NULL THEN key_protects_until(p, v_loss)
     WHEN turn_is_overtaken(p.operation_id) OR key_is_used(p) THEN '-infinity'
     WHEN has_lost_effects(p.run_id) THEN CASE WHEN lost_only_other_steps(p) THEN key_protects_until(p, v_loss) ELSE '-infinity' END
@@ -76,9 +79,9 @@ BEGIN
   END;
 END $$;
 
--- lost_only_other_steps reports whether p has a fixed request, and all unaccounted effects of its family belong to other
--- steps of p's run. The run will register those steps again. Any other effect, such as one of a retry, an undo or another
--- version of p, could make p a repeat.
+-- lost_only_other_steps reports whether the lost effects of p's family cannot be duplicates of p under another id. That is so
+-- if has_fixed_request(p) is true, and each effect that is not yet linked to an operation belongs to another step of p's run.
+-- An effect of a task retry, an undo or another version of p could be such a duplicate.
 CREATE OR REPLACE FUNCTION leasehold.lost_only_other_steps(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -86,8 +89,9 @@ BEGIN
      AND NOT EXISTS (SELECT FROM unaccounted_effects(p.run_id) e WHERE e.run_id <> p.run_id OR split_part(e.operation_id, '/', 3) = p.step_id);
 END $$;
 
--- key_protects_until returns until when the tool would recognise p as the request of the lost history.
--- That needs the same request under the same id. After the loss, a Go workflow or a model may choose another request.
+-- key_protects_until returns until when p is safe to send, because the tool would deduplicate it against a send in the lost
+-- history. That needs the same request under the same operation id. It returns '-infinity' if this is not certain: after the
+-- loss, a Go workflow or a model may choose another request.
 CREATE OR REPLACE FUNCTION leasehold.key_protects_until(p leasehold.tool_operations, p_loss leasehold.lost_history) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -97,7 +101,8 @@ DECLARE
 BEGIN
   SELECT r.workflow, r.created_at INTO v_run FROM agent_runs r WHERE r.run_id = p.run_id;
   IF p.registered_incarnation < p_loss.incarnation THEN
-    -- The operation has survived. If it was still waiting as a repeat, another call may have taken its intent since.
+    -- p was registered before the loss. If once_within had not admitted it yet, the lost history may have sent another call
+    -- with the same intent instead.
     v_same_request := NOT v_once_within OR had_turn(p.operation_id);
   ELSE
     -- It was registered after the loss. Only a plan that has survived is sure to make the same request again.
@@ -111,8 +116,8 @@ BEGIN
   RETURN coalesce(resend_until(p), '-infinity');
 END $$;
 
--- has_fixed_request reports whether the id of an operation determines its request in every history.
--- That holds for compensations and for the steps of a surviving plan, unless one was amended.
+-- has_fixed_request reports whether p's id must have stood for the same request in the lost history. That is so for
+-- compensations, and for the steps of a plan that was created before the loss, unless an operator has amended the step.
 CREATE OR REPLACE FUNCTION leasehold.has_fixed_request(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -158,8 +163,9 @@ CREATE OR REPLACE FUNCTION leasehold.awaits_resend(p leasehold.tool_operations) 
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.status = 'unknown' AND p.settled_at IS NULL AND last_basis(p.operation_id) IN ('not_sent','not_executed') $$;
 
--- This trigger sees every registration. Outside a recovery it makes four lookups for each statement, and
--- one for each operation while any amendment is stored.
+-- hold_new_operations adds the holds that new operations need after lost commits, or after an operator has amended their step.
+-- It runs for every insert, so it must be cheap. Outside a recovery it makes four reads for each statement, and one for each
+-- operation if amended_steps has rows.
 CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
   v_released      boolean;
@@ -196,9 +202,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.held_by_lost_history TO leasehold_operator, leasehold_auditor;
 
--- presume_sent journals the claim that the lost history may have had, which makes a locked, prepared
--- operation unknown. Like a real claim, it needs the operation's turn and its resource, and otherwise
--- returns false.
+-- presume_sent makes a locked, prepared operation unknown, by journaling a claim that the lost history may have made. As with a
+-- real claim, once_within must have admitted the operation, and its resource_key must be free. Otherwise it returns false.
 CREATE OR REPLACE FUNCTION leasehold.presume_sent(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -230,9 +235,9 @@ BEGIN
   PERFORM write_decision(p_id, 'failed_final', NULL, p_result, p_by ->> 'actor', p_by ->> 'reason', p_at);
 END $$;
 
--- withdraw_possible_sends runs before the prepared operations of runs, or of some steps, are cancelled.
--- A cancellation tells the workflow that there is no effect, so those that may have been sent become
--- unknown instead. They are never sent again.
+-- withdraw_possible_sends is called before the prepared operations of p_runs, or only those of p_steps, are cancelled. The
+-- status 'cancelled' tells a workflow that a call had no effect, but the lost history may have sent a call with the hold
+-- 'failover'. So this function makes those calls unknown instead. The hold 'withdrawn' keeps them from ever being sent.
 CREATE OR REPLACE FUNCTION leasehold.withdraw_possible_sends(p_runs uuid[], p_steps text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -260,9 +265,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- replayed_status is the status that workflow code sees. When a run ends during a recovery, its held call becomes
--- unknown, and fails once it is known not to have happened. Without the loss it would have been cancelled, and a task
--- retry makes cancelled calls again. So it is shown as cancelled, and a retry behaves as one in the lost history did.
+-- replayed_status returns the status of an operation as a replay shows it to workflow code. It differs from the stored status
+-- in one case. If a run ends during a recovery, its held call is not cancelled: it becomes unknown, and later fails if it was
+-- not sent. That call is shown as cancelled, so that a task retry makes it again, as it would have without the loss.
 CREATE OR REPLACE FUNCTION leasehold.replayed_status(p_id text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

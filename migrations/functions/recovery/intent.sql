@@ -1,7 +1,7 @@
 -- Effects of the lost period that still count for once_within.
 --
--- The column operation_intents.turn numbers the calls that were allowed under one intent. "A turn" below is such a row. The
--- newest turn normally holds the intent, which means that it stops repeats.
+-- operation_intents.turn numbers the calls that once_within has admitted for one intent. In this file, "a turn" is a row of
+-- that table with such a number. The newest turn is normally the intent's holder, which stops repeats.
 
 -- lost_turn_id returns the id of a lost effect's row in operation_intents. It differs from the effect's operation id, which
 -- a run may register again.
@@ -9,8 +9,9 @@ CREATE OR REPLACE FUNCTION leasehold.lost_turn_id(p_id text, p_intent text) RETU
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT regexp_replace(p_id, '/([0-9]+)$', ':lost-' || left(encode(sha256(convert_to(p_intent, 'UTF8')), 'hex'), 8) || '/\1') $$;
 
--- turn_is_recorded reports whether p stands for a lost effect that now has an operation with the same intent. That
--- operation has recorded the effect, or an operator has settled it. Callers then skip p, and use the operation's own turn.
+-- turn_is_recorded reports whether p is a row that restore_intent added for a lost effect, and a real operation with the same
+-- intent now stands for that effect. Either the effect is recorded as that operation's, or an operator has settled the
+-- operation. Callers then ignore p, and use the operation's own row.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_recorded(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -22,10 +23,11 @@ BEGIN
                      e.recorded_as, (SELECT o.operation_id FROM find_operation(e.operation_id) o WHERE o.settled_at IS NOT NULL))) = p.intent);
 END $$;
 
--- lost_successor returns the turn that should hold the intent instead of p, or null. Suppose that task A made a call in the
--- lost period, and task B, which is lost entirely, repeated it on purpose. The audit restores both turns. A then registers
--- its call again as p, which gets the newest turn although its effect is the older one. If p held the intent, a client that
--- retried B's deliberate repeat would cause a third effect. So this returns B's turn.
+-- lost_successor returns the row of operation_intents that should be the intent's holder instead of p, or null. Suppose that
+-- task A made a call in the lost period, and task B, which is lost entirely, repeated it on purpose. The audit adds a row for
+-- each effect. A then registers its call again as p, which gets the highest turn although its effect is the older one. If p
+-- were the holder, a client that resubmitted B as a deliberate repeat of A's call would cause a third effect. So this returns
+-- B's row.
 CREATE OR REPLACE FUNCTION leasehold.lost_successor(p leasehold.operation_intents) RETURNS leasehold.operation_intents
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -40,7 +42,8 @@ BEGIN
     ORDER BY h.turn DESC LIMIT 1);
 END $$;
 
--- turn_is_overtaken reports whether a lost effect has taken a later turn of an open operation's intent.
+-- turn_is_overtaken reports whether the intent of the open operation p_id has a row with a higher turn. That happens when an
+-- audit finds a lost effect with the same intent, so sending p_id could repeat that effect.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_overtaken(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -50,9 +53,9 @@ BEGIN
                  WHERE (h.tenant_id, h.tool_name, h.intent) = (v_own.tenant_id, v_own.tool_name, v_own.intent) AND h.turn > v_own.turn);
 END $$;
 
--- awaits_recovery reports whether the repeat p must wait for another family's recovery. Stopping p tells its run that
--- the effect stands. That is too early while the family that caused the effect has yet to record it, or may have
--- undone it in the lost history.
+-- awaits_recovery reports whether the decision on the repeat p must wait until the family of its intent's holder is recovered.
+-- Stopping p would tell p's run that the holder's effect exists. That is too early while the holder's family has yet to record
+-- the effect, or may have undone it in the lost history.
 CREATE OR REPLACE FUNCTION leasehold.awaits_recovery(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -71,8 +74,8 @@ BEGIN
       AND NOT is_released(v_run, v_op.tool_name))));
 END $$;
 
--- may_have_held reports whether the repeat p may itself have been sent in the lost history: p has a lost effect, or
--- p_holder is an unaccounted effect of p's family.
+-- may_have_held reports whether the repeat p may itself have been sent in the lost history. That is so if p's own effect was
+-- found, or if the intent's holder p_holder is a lost effect of p's family that is not yet linked to an operation.
 CREATE OR REPLACE FUNCTION leasehold.may_have_held(p leasehold.tool_operations, p_holder text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -80,9 +83,9 @@ BEGIN
     OR p_holder IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p.run_id) e)) IS TRUE;
 END $$;
 
--- restore_intent makes once_within stop repeats of a lost effect. It adds the next turn of the effect's intent, as a
--- row without an operation, like that of a purged task. If an unsent operation has taken the intent since the restore,
--- it waits as a repeat again. The row links to the turn before it, which holds the intent again if this effect is
+-- restore_intent makes once_within stop repeats of the lost effect e. It makes e the holder of its intent, by adding a row to
+-- operation_intents that has the next turn and no operation. If an unsent operation has become the holder since the restore,
+-- that operation waits as a repeat again. The new row's column follows names the previous holder, which takes over if e is
 -- undone.
 CREATE OR REPLACE FUNCTION leasehold.restore_intent(e leasehold.lost_effects, p_happened_at timestamptz, p_window interval) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -98,8 +101,8 @@ BEGIN
   END IF;
   SELECT * INTO v_last FROM operation_intents h
   WHERE (h.tenant_id, h.tool_name, h.intent) = (v_tenant, e.tool_name, e.intent) AND h.turn IS NOT NULL ORDER BY h.turn DESC LIMIT 1;
-  -- A service lists effects in any order. The once_within window starts at the last turn, so that turn gets the latest
-  -- time.
+  -- A service lists effects in any order. The once_within window is measured from the row with the highest turn, so the new row
+  -- must not have an earlier time than the row before it.
   p_happened_at := greatest(p_happened_at, turn_succeeded_at(v_last));
   v_op := lock_operation(v_last.operation_id, false);
   v_unsent := v_op.status = 'prepared' AND (own_lost_effect(v_op)).operation_id IS NULL;

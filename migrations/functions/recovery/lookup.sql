@@ -1,5 +1,6 @@
--- After a loss, a write of a surviving family is looked up before it is sent, however late it comes and whoever has
--- released it. Until then it has the hold 'lookup'. Reconcilers make the lookups.
+-- After a loss, a reconciler queries the service for each call of a family that has survived, to learn whether the lost history
+-- sent it. This is a lookup. The call has the hold 'lookup' until then, even if an operator has released it or it is registered
+-- much later. Read-only calls and tools without a query need no lookup.
 --
 -- One conclusive lookup is enough, because the old database sends nothing more. A reconciler can report only on a call that
 -- has this hold, so its login cannot record arbitrary effects, as an operator's can with apply_effect.
@@ -12,7 +13,8 @@ BEGIN
      AND EXISTS (SELECT FROM lost_history l WHERE p.run_id <= l.last_survivor);
 END $$;
 
--- require_lookups adds the hold to locked operations. An unknown one that is not held is queried as usual.
+-- require_lookups adds the hold 'lookup' to the locked operations for which has_lookup is true. An unknown operation gets it
+-- only if it has the hold 'failover'. Otherwise the usual reconciliation queries it.
 CREATE OR REPLACE FUNCTION leasehold.require_lookups(p_ids text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -21,8 +23,9 @@ BEGIN
     AND CASE o.status WHEN 'prepared' THEN true WHEN 'unknown' THEN 'failover' = ANY (holds_of(o.operation_id)) END;
 END $$;
 
--- due_lookups lists the lookups of p_tool, or of all tools if that is null, that may start. A held call waits for the first
--- audit: a list may show that its run was undone, and the call must not be recorded then.
+-- due_lookups lists the lookups of p_tool, or of all tools if that is null, that may start. A call with the hold 'failover'
+-- waits for the first "failover audit". That audit may find that the call's run was compensated, and the call must then not be
+-- marked succeeded.
 CREATE OR REPLACE FUNCTION leasehold.due_lookups(p_tool text, p_limit integer) RETURNS TABLE (operation_id text, tool_name text)
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT h.operation_id, o.tool_name FROM operation_holds h
@@ -70,7 +73,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_lookups TO leasehold_reconciler;
 
--- read_lookup is read_held_call, and lookup_readers is result_readers, for a call that awaits its lookup.
+-- read_lookup lets a reconciler use read_held_call, but only for a call with the hold 'lookup'. lookup_readers does the same
+-- for result_readers.
 CREATE OR REPLACE FUNCTION leasehold.read_lookup(p_id text, p_senders jsonb) RETURNS TABLE (
   task_id text, status text, run_id uuid, step_id text, request_digest text, request_body jsonb, capabilities jsonb, remote_id text,
   registered_incarnation bigint, registered_epoch bigint, earliest_send timestamptz, settle_left_ms bigint,
@@ -134,8 +138,8 @@ BEGIN
   ELSIF v_sender IS NOT NULL AND looks_elsewhere(v_op.tool_name, v_sender) THEN
     v_finding := 'other settings';
   ELSE
-    -- Absence does not release a call, because a task retry in the lost period would have used another id. It only lifts a
-    -- hold that an earlier lookup has caused.
+    -- The service has nothing under this id. That does not release the call, because a task retry in the lost period would have
+    -- used another id. Only clear what an earlier lookup has found, and lift the hold 'failover' if that was its only cause.
     UPDATE operation_holds h SET finding = NULL WHERE h.operation_id = p_id AND h.reason = 'failover' AND h.finding IS NOT NULL;
     PERFORM lift_needless_holds(ARRAY[p_id]) WHERE FOUND;
   END IF;
@@ -144,7 +148,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.record_lookup TO leasehold_reconciler;
 
--- end_lookup lifts the hold 'lookup' of a locked operation. A resend that it has stopped is due again.
+-- end_lookup lifts the hold 'lookup' of a locked operation. If only that hold has delayed a resend, it schedules the resend.
 CREATE OR REPLACE FUNCTION leasehold.end_lookup(p_id text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -153,7 +157,8 @@ BEGIN
   WHERE o.operation_id = p_id AND awaits_resend(o) AND holds_of(p_id) = '{}';
 END $$;
 
--- hold_for_finding makes a locked operation a question for an operator (question.sql).
+-- hold_for_finding gives a locked operation the hold 'failover' and stores p_finding, the outcome of its lookup. An operator is
+-- then asked about the operation (question.sql).
 CREATE OR REPLACE FUNCTION leasehold.hold_for_finding(p_id text, p_finding text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -171,13 +176,15 @@ BEGIN
           ORDER BY e.result IS NULL LIMIT 1);
 END $$;
 
--- record_find handles an effect under the id of the locked operation p, as an audit would. It returns a finding, or null.
+-- record_find handles an effect that a lookup has found under the id of the locked operation p. It stores the effect, and marks
+-- p succeeded if the effect is known to be p's. It returns a finding to show to an operator (question.sql), or null.
 CREATE OR REPLACE FUNCTION leasehold.record_find(p leasehold.tool_operations, p_remote_id text, p_result jsonb, p_sender jsonb) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_known  lost_effects := found_effect(p);
   v_answer jsonb := (SELECT h.answer FROM operation_holds h WHERE h.operation_id = p.operation_id AND h.reason = 'failover');
-  -- A list and a query may name an effect differently. A second row for it would never be accounted for.
+  -- Prefer the stored remote id, because a tool's list and its query may give one effect different ids. A second row in
+  -- lost_effects would never be linked to an operation, and would keep the family held.
   v_entry  jsonb := jsonb_build_object('operation_id', p.operation_id, 'tool_name', p.tool_name, 'capabilities', p.capabilities,
     'remote_id', coalesce(v_known.remote_id, p_remote_id), 'at', clock_timestamp(), 'protects', p_sender -> 'protects');
 BEGIN
@@ -193,7 +200,7 @@ BEGIN
     PERFORM store_effect(v_entry || jsonb_build_object('request', p.request_body, 'digest', p.request_digest),
                          coalesce(p_result, v_known.result), 'reconciler', 'found by its lookup');
   ELSIF v_known.operation_id IS NULL THEN
-    -- The result may be that of another request, whose protected values the data policy has not removed.
+    -- Store no result. The effect may belong to another request, and its result may contain that request's protected values.
     PERFORM store_effect(v_entry, NULL, 'reconciler', 'its id was found by a lookup');
   END IF;
   RETURN NULL;

@@ -37,7 +37,7 @@ BEGIN
           ORDER BY e.result IS NULL LIMIT 1);
 END $$;
 
--- unaccounted_effects lists the effects that may be of a run's family, and that no operation accounts for.
+-- unaccounted_effects lists the lost effects that may belong to p_run's family, and that are not yet linked to an operation.
 CREATE OR REPLACE FUNCTION leasehold.unaccounted_effects(p_run uuid) RETURNS SETOF leasehold.lost_effects
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -54,8 +54,8 @@ CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolea
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN EXISTS (SELECT FROM unaccounted_effects(p_run)); END $$;
 
--- key_is_used reports whether the lost history has used p's id for the call of another operation. The tool
--- would answer p with that call's result, and not execute it.
+-- key_is_used reports whether the lost history has used p's id, and so its idempotency key, for a call that is now recorded as
+-- another operation. If p were sent, the tool would return that call's result, and not execute p.
 CREATE OR REPLACE FUNCTION leasehold.key_is_used(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -74,8 +74,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p) OR id_names_request(p))
 $$;
 
--- precedes_lost_undo reports whether e is the last effect of a live run, and the lost history has compensated
--- that run or a live ancestor. Recording e could let the run succeed, although its effects are undone.
+-- precedes_lost_undo reports whether e is the only unrecorded effect of its run, and the lost history has compensated that
+-- run's task or an ancestor that is live again. Recording e could let the run succeed, although its effects are undone.
 CREATE OR REPLACE FUNCTION leasehold.precedes_lost_undo(e leasehold.lost_effects) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

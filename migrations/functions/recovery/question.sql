@@ -1,5 +1,6 @@
--- What only an operator can say about a lost history. Questions are derived from the ledger, and not stored. Each has a
--- subject, which is the inputs, a call, a task or a tool, and a finding. internal/control/recovery_text.go explains the findings.
+-- The questions that "failover recover" asks an operator about a lost history. They are derived from the ledger, and not
+-- stored. A question has a subject: a call, a task, a tool, or the lost inputs (confirm.sql). It also has a finding, which is a
+-- label for what is known about the subject, such as 'not found'. internal/control/recovery_text.go explains the findings.
 --
 -- The answers about a call are:
 --   happened  it succeeds
@@ -7,7 +8,8 @@
 --   send      it is sent with its idempotency key, and its family stays in recovery
 --   stopped   the lost history has not reached it, so its family is released (family.sql)
 
--- key_covers_call reports whether the lost history would have sent p under the same key, if at all.
+-- key_covers_call reports whether the lost history, if it made the call p, must have used the same idempotency key as p has
+-- now.
 CREATE OR REPLACE FUNCTION leasehold.key_covers_call(p leasehold.tool_operations, l leasehold.lost_history) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -17,7 +19,8 @@ BEGIN
   RETURN (NOT p.capabilities ? 'once_within_ms' OR l.released OR p.tool_name = ANY (l.cleared_tools)) AND (has_certain_id(p) OR (
     p.effect_version = 1 AND p.step_id !~ v_derived AND NOT undoes_uncertain_id(p)
     AND NOT EXISTS (SELECT FROM parent_edges(run_task(p.run_id)) e WHERE e.child ~ v_derived)
-    -- Signals may have come in another order. Each id then belongs to another signal's request.
+    -- If a task has got several signals since the loss, they may have come in another order than in the lost history. An
+    -- operation id may then have been used for the request that another signal caused.
     AND NOT EXISTS (
       SELECT FROM unnest(family_tasks(root_task(p.run_id))) AS t(id)
       WHERE (SELECT count(*) FROM run_events e WHERE e.task_id = t.id AND e.child_run_id IS NULL AND e.created_at >= l.since) > 1)
@@ -34,8 +37,9 @@ BEGIN
   RETURN resend_until(p);
 END $$;
 
--- call_question returns the question about a call, if it has one. answers is empty while a lookup or a lost request may
--- still be running. has_result says that the answer 'happened' needs no result from the operator.
+-- call_question returns the question for an operator about the call p, or no row. answers lists the allowed answers. It is
+-- empty while a lookup is pending, or a request from the lost history may still be running. has_result is true if the operator
+-- can answer 'happened' without supplying the call's result.
 CREATE OR REPLACE FUNCTION leasehold.call_question(p leasehold.tool_operations)
 RETURNS TABLE (finding text, answers text[], remote_id text, has_result boolean)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -44,8 +48,9 @@ DECLARE
   h       operation_holds := (SELECT x FROM operation_holds x WHERE x.operation_id = p.operation_id AND x.reason = 'failover');
   v_found lost_effects := found_effect(p);
   v_held  boolean := (h.starts_at <= now() OR p.hold = 'failover') IS TRUE;
-  -- A call that its idempotency key protects needs no answer. But if the service had refused the call, it may not remember
-  -- that under the key. So the call is shown until the gate opens, and the operator can answer 'refused'.
+  -- v_keyed is true for a call that is not held, because its idempotency key makes a resend safe. But if the service refused
+  -- the call in the lost history, it may not have stored the key, and would execute it now. So the call is listed until the
+  -- gate opens, and the operator can answer 'refused'.
   v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
   v_lag   text;
 BEGIN
@@ -77,7 +82,8 @@ BEGIN
     WHEN is_same_call(p, v_found) OR seen_succeeded(p.operation_id) THEN '{happened}'
     WHEN finding = 'may be a repeat' THEN '{happened,stopped}'
     WHEN finding IN ('has a key','undone','rejected') OR (p.status = 'prepared' AND key_is_used(p)) THEN '{happened,refused}'
-    -- A call that is held again after the answer 'send' has met a dispatcher with other settings.
+    -- 'send' is offered only once. If a call is held again after that answer, the dispatcher's settings differ from those
+    -- before the loss (sender.sql), so the key may not prevent a duplicate.
     WHEN finding IN ('no lookup','not found','id not found','lookup failed') AND p.status = 'prepared' AND h.answer IS NULL
      AND lost_key_expiry(p) > now() AND NOT has_lost_effects(p.run_id) AND key_covers_call(p, l) THEN '{happened,refused,send,stopped}'
     ELSE '{happened,refused,stopped}' END;
@@ -86,8 +92,9 @@ BEGIN
   RETURN NEXT;
 END $$;
 
--- has_stopped_writing reports whether the inputs were confirmed over a minute ago, and the tasks have had no open write in
--- the last minute. Without this test, a task that only polls would count as catching up for ever.
+-- has_stopped_writing reports whether the operator confirmed the lost inputs over a minute ago, and p_tasks have had no open
+-- call in the last minute, other than read-only ones. Without this test, a task that only polls would stay in recovery forever,
+-- and the operator would never be asked about it.
 CREATE OR REPLACE FUNCTION leasehold.has_stopped_writing(p_tasks text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -119,7 +126,9 @@ BEGIN
   RETURN NEXT;
 END $$;
 
--- question_version identifies what an operator was shown. A further loss makes every earlier answer invalid.
+-- question_version returns a digest of what a question shows the operator. answer_question refuses an answer with another
+-- digest. The digest includes the time of the last acknowledged loss, so a further loss invalidates all questions shown before
+-- it.
 CREATE OR REPLACE FUNCTION leasehold.question_version(p_finding text, p leasehold.tool_operations DEFAULT NULL) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -127,7 +136,8 @@ BEGIN
     (SELECT extract(epoch FROM l.last_acknowledged_at) FROM lost_history l)), 'UTF8')), 'hex'), 16);
 END $$;
 
--- recovery_questions lists the subjects, with up to p_limit calls and p_limit tasks. Newer calls come last.
+-- recovery_questions lists the open questions for an operator, with up to p_limit about calls and p_limit about tasks. Newer
+-- calls come last.
 CREATE OR REPLACE FUNCTION leasehold.recovery_questions(p_limit integer) RETURNS TABLE (
   kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean
 )
@@ -149,8 +159,8 @@ BEGIN
          find_operation(h.operation_id) o, call_question(o) q,
          LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = root_task(o.run_id) OFFSET 0) t
     LIMIT p_limit;
-  -- Before the confirmation, ask only about families with an unrecorded effect. That effect may be the undo of a lost
-  -- cancellation, which the operator must repeat.
+  -- Until the operator has confirmed the lost inputs, ask only about families with an unrecorded effect. That effect may be an
+  -- undo that followed a lost cancellation, and the operator must then cancel the task again.
   RETURN QUERY
     SELECT 'task', t.task_id, question_version(q.finding), t.task_id, t.workflow, '', q.finding, q.answers, '', false
     FROM (SELECT family_root(f.task_id) FROM failover_tasks f WHERE inputs_are_confirmed()
@@ -244,8 +254,8 @@ BEGIN
     PERFORM show_hold(p.operation_id, v_at);
   ELSIF NOT lost_in_failover(p.run_id) OR (p.status = 'unknown' AND NOT awaits_resend(p))
      OR (NOT inputs_are_confirmed() AND gate_state() = 'open') THEN
-    -- Release only the call, because its family has left the recovery, has an open attempt from before the loss, or may
-    -- still get a lost input.
+    -- Release this call now, without waiting for the rest of its family. Either the family has already left the recovery, or
+    -- the call has an attempt from before the loss whose outcome is unknown, or the operator may still resend a lost input.
     PERFORM release_operation(p, v_by, v_at);
     PERFORM query_doubts(ARRAY[p.operation_id], '', 1, p_actor, p_reason) WHERE p.status = 'unknown';
   ELSIF inputs_are_confirmed() THEN

@@ -1,7 +1,9 @@
--- "failover release" ends a recovery from lost history. A release also covers calls that are not registered yet. It
--- therefore leaves out each family that may still be behind the point that it had reached before the loss.
+-- "failover release" ends a recovery from lost history. It lifts the hold 'failover', and calls that are registered later no
+-- longer get that hold. But a family may not yet have repeated all the steps that it made in the lost history. Such a family is
+-- called lagging. The release leaves it out, because its next calls could be duplicates.
 
--- is_released reports whether a release covers the calls of a tool in a run's family.
+-- is_released reports whether an operator has run "failover release" for p_tool or for all tools, and that release has not left
+-- out p_run's family.
 CREATE OR REPLACE FUNCTION leasehold.is_released(p_run uuid, p_tool text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -22,9 +24,10 @@ BEGIN
       OR r.workflow = 'plan' AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p_run AND o.status <> 'succeeded' AND o.amended_version IS NULL)));
 END $$;
 
--- raced_since_loss reports whether timing has decided a step in a task's family since the loss. A recovery repeats events in
--- another order than the lost history had them: it records calls first, and signals follow. So a child that a signal had
--- cancelled can now finish first. The members of the payload are those of pkg/workflow/record.go and note.go.
+-- raced_since_loss reports whether timing, such as a select or a timeout, has decided a step in a task's family since the loss.
+-- The step may have gone the other way in the lost history, because a recovery records calls first and gets signals later. For
+-- example, a child that a signal had cancelled can now finish first. pkg/workflow/record.go and note.go define the payload's
+-- keys.
 CREATE OR REPLACE FUNCTION leasehold.raced_since_loss(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -36,9 +39,9 @@ BEGIN
       AND (j.payload ? 'select' OR j.payload -> 'cancel' ? 'steps' OR j.payload -> 'note' ?| '{expired,overdue,empty}'));
 END $$;
 
--- step_failed_since_loss reports whether a local step of a task's family has failed since the loss. A read that meets an
--- outage during the recovery may have worked in the lost history. A handled error is a note, and a returned one is listed
--- with the failure of its attempt.
+-- step_failed_since_loss reports whether a step other than a tool call or a child has failed in a task's family since the loss.
+-- The same step may have worked in the lost history, for example a read that now meets an outage. The journal has an error that
+-- the code handled in a note, and an error that it returned in the failed_steps of a 'fail' or 'retry' entry.
 CREATE OR REPLACE FUNCTION leasehold.step_failed_since_loss(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -55,9 +58,8 @@ BEGIN
 END $$;
 
 -- may_have_succeeded reports whether a run that has failed since the loss may have succeeded in the lost history. Its undos
--- would then reverse a result that its caller already has. After a race, that is possible even if the run has failed by a
--- rejected call, because the lost history may not have made that call. A plan has only one path, so only a timeout changes
--- its outcome.
+-- would then reverse a result that its caller already has. For a plan, which has only one path, this needs a timeout. Other
+-- workflows may also have taken another path after a race or a failed step, and so have avoided the call that failed them now.
 CREATE OR REPLACE FUNCTION leasehold.may_have_succeeded(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -66,16 +68,16 @@ BEGIN
     WHERE r.run_id = p_run AND r.status = 'failed' AND r.finished_at >= l.acknowledged_at AND r.workflow <> 'plan') IS TRUE;
 END $$;
 
--- has_unseen_calls reports whether an agent is partway through the calls of a reply that may date from after the loss.
--- The model now asks for A and then B, but in the lost history it may have asked for B first. That A has not happened
--- then does not show that B has not, and no audit sees B before it is registered.
+-- has_unseen_calls reports whether an agent has yet to register some tool calls of its model's last reply, if that reply may
+-- date from after the loss. Suppose that the model now asks for A and then B, but asked for B first in the lost history. B may
+-- then have happened although A has not, and an audit cannot look B up before it is registered.
 CREATE OR REPLACE FUNCTION leasehold.has_unseen_calls(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_runs  uuid[] := ARRAY(SELECT a.run_id FROM run_ancestry(p_run) a);
   v_reply run_journal := (SELECT j FROM run_journal j WHERE j.run_id = ANY (v_runs) AND j.payload ->> 'role' = 'reply' ORDER BY j.created_at DESC LIMIT 1);
-  -- A framework makes the calls of a relayed reply as it likes. The built-in agent starts them together, unless it has
-  -- recorded an order.
+  -- v_calls are the reply's calls, if they may be registered one by one. That is so if an outside agent framework makes them
+  -- ('raw'), or if the built-in agent has recorded an order for them ('extends'). Otherwise they are registered together.
   v_calls jsonb := CASE WHEN v_reply.payload -> 'do' ? 'raw' THEN jsonb_path_query_array(v_reply.payload, '$.do.calls[*] ? (@.kind == "tool")')
                         WHEN v_reply.payload ? 'extends' THEN v_reply.payload #> '{do,calls}' END;
 BEGIN
@@ -83,8 +85,9 @@ BEGIN
       SELECT count(DISTINCT o.step_id) FROM tool_operations o WHERE o.run_id = ANY (v_runs) AND o.created_at > v_reply.created_at)) IS TRUE;
 END $$;
 
--- call_lag returns why the lost history may have continued past the open call p, or null. A held call of p_tool normally
--- has no such reason, because by releasing it the operator states that it has not happened.
+-- call_lag returns a reason why the lost history may have got past the open call p and made later calls, or null. p_tool is the
+-- tool that the operator releases, or '' for all. A held call of that tool normally has no reason, because the release states
+-- that the call was not sent. keeps_holds is true if the family's held calls must stay held too, and not only its future calls.
 CREATE OR REPLACE FUNCTION leasehold.call_lag(p leasehold.tool_operations, p_tool text, OUT reason text, OUT keeps_holds boolean)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -104,8 +107,8 @@ BEGIN
       WHEN undo_was_found(p.run_id) THEN 'undone'
       WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'found'
       WHEN p_tool NOT IN ('', p.tool_name) AND p_tool IS DISTINCT FROM tool_pattern(p.tool_name) THEN 'other_tool'
-      -- An operator may release a call with an idempotency key without checking it, so the lost history may have got past
-      -- it. Only plans and compensations are left out for that reason, because other workflows may make such calls forever.
+      -- An operator may release a call that its tool deduplicates without checking whether it was sent, so later calls may have
+      -- been made too. This reason is limited to plans and compensations: other workflows may make such calls forever.
       WHEN v_task.workflow IN ('plan','compensation') AND NOT may_duplicate(p.capabilities) THEN 'keyed'
       WHEN v_task.workflow = 'agent' AND has_unseen_calls(p.run_id) THEN 'ordered' END
     WHEN p.attention IS NOT NULL THEN 'unknown'
@@ -115,7 +118,7 @@ BEGIN
     ELSE 'sending' END;
 END $$;
 
--- run_lag says why a live run may not have caught up, or is null.
+-- run_lag returns a reason why a live run may not yet have repeated all its steps of the lost history, or null.
 CREATE OR REPLACE FUNCTION leasehold.run_lag(p leasehold.agent_runs, p_has_open_call boolean) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -137,8 +140,9 @@ BEGIN
       THEN 'timer' END;
 END $$;
 
--- lagging_families lists the root tasks whose future calls a release of p_tool does not cover, each with its main reason.
--- If keeps_holds is true, the release does not cover the task's held calls either.
+-- lagging_families lists the root tasks of the families that may not yet have repeated all their steps of the lost history,
+-- each with its main reason. After a release of p_tool, their new calls still get the hold 'failover'. If keeps_holds is true,
+-- their calls that are already held also stay held.
 CREATE OR REPLACE FUNCTION leasehold.lagging_families(p_tool text, p_despite_audit boolean)
 RETURNS TABLE (task_id text, reason text, operation_id text, keeps_holds boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -154,7 +158,7 @@ BEGIN
         WHERE x.run_id = r.run_id AND x.status NOT IN ('succeeded','failed_final','cancelled') AND x.settled_at IS NULL OFFSET 0) o,
         call_lag(o.whole, p_tool) l
     ), own(root, reason, operation_id, keeps_holds) AS MATERIALIZED (
-      -- The lost history may have got past an open call. p_despite_audit waives the reasons that an audit would settle.
+      -- The lost history may have got past an open call. p_despite_audit lets the operator override the reasons listed here.
       SELECT c.root, c.reason, c.operation_id, c.keeps_holds FROM call c WHERE c.reason IS NOT NULL
         AND NOT (p_despite_audit AND c.reason IN ('found','undone','timed_out','keyed','ordered'))
       UNION ALL
@@ -162,7 +166,7 @@ BEGIN
       SELECT r.root, l.reason, NULL, l.reason <> 'timer'
       FROM run r, run_lag(r.whole, r.run_id IN (SELECT c.run_id FROM call c)) AS l(reason) WHERE r.live AND l.reason IS NOT NULL
       UNION ALL
-      -- The service has an undo of a run that is live again, so that run had failed or was cancelled.
+      -- An undo of this live run was found at a service, so the run had failed or was cancelled in the lost history.
       SELECT r.root, 'undone', NULL, false FROM run r, lost_history l
       WHERE r.live AND NOT p_despite_audit AND l.last_survivor IS NOT NULL AND undo_was_found(r.run_id)
       UNION ALL
@@ -183,7 +187,7 @@ BEGIN
       -- A run may be about to get its concurrency key.
       SELECT s.root, 'runnable', NULL, true FROM slot s WHERE s.concurrency_key IN (SELECT u.concurrency_key FROM slot_updates u WHERE u.due_at <= now())
       UNION ALL
-      -- A run waits for the key of a lagging family, and may have had that key in the lost period.
+      -- A run waits for a concurrency key that a lagging family uses. In the lost history, it may have got that key and run.
       SELECT s.root, 'concurrency', NULL, false FROM slot s
       WHERE s.state = 'waiting' AND s.concurrency_key IN (SELECT x.concurrency_key FROM slot x JOIN own USING (root))
     )
@@ -192,10 +196,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.lagging_families TO leasehold_operator, leasehold_auditor;
 
--- release_failover_holds_v3 records an operator's statement that the lost history has sent no call of
--- p_tool, or of any tool if that is empty, other than those that are recorded or that an audit has found.
--- p_despite_audit drops those findings and the lookups. released counts the operations whose wait it has ended.
--- left_out has the first rows of lagging_families, and lagging counts them all.
+-- release_failover_holds_v3 lifts the hold 'failover' from the calls of p_tool, or of all tools if that is empty. The operator
+-- thereby states that the lost history has sent only calls that are recorded or that an audit has found. p_despite_audit also
+-- discards the found effects that are not recorded, and the pending lookups. released counts the operations that are no longer
+-- held. left_out has the first 50 rows of lagging_families, and lagging counts all its rows.
 CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v3(
   p_tool text, p_despite_audit boolean, p_actor text, p_reason text, OUT released bigint, OUT lagging bigint, OUT left_out jsonb
 )
@@ -212,7 +216,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds_v3 TO leasehold_operator;
 
--- release_except releases p_tool, except for the future calls of the families p_lagging and the held calls of p_held.
+-- release_except lifts the hold 'failover' for p_tool, with two exceptions, which are lists of root tasks. New calls of the
+-- families in p_lagging still get the hold, and held calls of the families in p_held keep it. It returns the number of calls
+-- released.
 CREATE OR REPLACE FUNCTION leasehold.release_except(
   p_tool text, p_despite_audit boolean, p_lagging text[], p_held text[], p_actor text, p_reason text
 ) RETURNS bigint

@@ -1,16 +1,18 @@
--- A lost history may have sent a call with other settings than the senders have now. A key then does not protect a resend.
+-- An idempotency key prevents a duplicate only if the call is resent as it was first sent. These functions detect that a tool's
+-- settings have changed since the loss, so that a call of the lost history may have been sent differently.
 
--- lost_sender_differs reports whether the lost history may have sent p with another class, key or address than p_sender
--- has.
+-- lost_sender_differs reports whether sending p now could duplicate a send in the lost history, because the tool's settings
+-- have changed: its class, how the idempotency key is sent, or its address. p_sender has the calling process's settings for the
+-- tool (rules/sender.sql). The result is false unless p has the hold 'failover'.
 CREATE OR REPLACE FUNCTION leasehold.lost_sender_differs(p leasehold.tool_operations, p_sender jsonb) RETURNS boolean
 LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT has_hold(p.operation_id, 'failover') AND (has_other_class(p_sender, p.capabilities) OR lost_path_differs(p.tool_name, p_sender, 'call')
-    -- A shorter retention counts as a difference, because the hold's start was computed from the stored retention.
+    -- A shorter retention of idempotency keys also counts, because the hold's start was computed from p's stored retention.
     OR capability_ms(p_sender -> 'capabilities', 'retention_ms') < capability_ms(p.capabilities, 'retention_ms'))
 $$;
 
--- lost_path_differs reports whether a sender that was reported before the loss had another contract (rules/sender.sql) than
--- p_sender, or another URL path for p_part, which is 'call' or 'query'.
+-- lost_path_differs reports whether any process had reported other settings for p_tool before the loss than p_sender has now.
+-- It compares the sender's contract (rules/sender.sql), and the URL path for p_part, which is 'call' or 'query'.
 CREATE OR REPLACE FUNCTION leasehold.lost_path_differs(p_tool text, p_sender jsonb, p_part text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT EXISTS (SELECT FROM lost_history l WHERE for_tool(l.senders, p_tool) <> jsonb_build_array(p_sender -> 'contract')

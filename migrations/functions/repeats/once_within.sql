@@ -46,8 +46,8 @@ BEGIN
            CASE WHEN h.replaced THEN h.follows WHEN h.turn IS NOT NULL OR n.turn IS NULL THEN n.follows END,
            false, n.compensable, p_at, n.undoes
     FROM unnest(v_new) n LEFT JOIN LATERAL (
-      -- A new effect version takes the place of the unsent holder that it replaces. It needs no lock,
-      -- because other transactions still see that holder as open.
+      -- If the new operation is an amended version of the intent's unsent holder, it becomes the holder. That needs no lock on
+      -- the intent, because other transactions still see the old holder as open.
       SELECT x.turn, x.follows, (
         SELECT regexp_replace(o.operation_id, '[0-9]+$', o.amended_version::text) = n.operation_id
         FROM tool_operations o WHERE o.operation_id = x.operation_id AND o.updated_at = p_at) AS replaced
@@ -75,8 +75,8 @@ BEGIN
   PERFORM record_own_effect(e.operation_id) FROM lost_effects e WHERE e.operation_id = ANY (ARRAY(SELECT n.operation_id FROM unnest(v_new) n));
 END $$;
 
--- intent_holder returns the operation that holds p's intent, or no row if the intent is free. Its
--- state is 'open', 'undoing' or 'done'. p_capabilities has the window.
+-- intent_holder returns the operation that holds p's intent, or no row if the intent is free. Its state is 'open', 'undoing' or
+-- 'done'. The once_within window is read from p_capabilities.
 --
 -- The search starts at the newest admitted operation. If that was a deliberate repeat and had no effect, the
 -- operation that it follows is the holder again. Any other operation was admitted while the intent was free,
@@ -131,7 +131,8 @@ BEGIN
     RETURN 'admitted';
   END IF;
   SELECT * INTO v_holder FROM intent_holder(p, p_op.capabilities, v_at);
-  -- Wait while the holder is open or being undone. An undo does not wait for the holder's undo, which may be itself.
+  -- Wait while the holder is open or being undone. But if p is itself an undo, it does not wait for the holder's undo: p may be
+  -- that undo, and would wait forever.
   IF v_holder.state = 'open' OR (v_holder.state = 'undoing' AND NOT p.undoes
       AND (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = run_task(p_op.run_id)) IS NULL) THEN
     RETURN NULL;
@@ -152,7 +153,8 @@ BEGIN
     PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
     PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
-  -- Do not stop the repeat during a recovery, or while some process reports a shorter window that has already ended.
+  -- Keep the repeat waiting while the holder's family is under recovery. Also keep it waiting if some process reports a shorter
+  -- once_within window that has already ended: if that setting takes over, the repeat is allowed.
   ELSIF awaits_recovery(p) OR (v_rules.shortest_window IS NOT NULL AND NOT EXISTS (SELECT FROM intent_holder(p, v_rules.shortest_window, v_at))) THEN
     RETURN NULL;
   END IF;

@@ -17,9 +17,10 @@ $$;
 
 -- note_intent_change is called by the trigger tool_operations_transition when p ends or is settled.
 --
--- Usually a response ends p and no repeat waits, so no row is written. The function then holds the intent's lock:
--- a repeat that arrives before the commit cannot be decided yet, and stays due. If p ends in another way, the
--- function writes a row and takes no lock, because one cancellation may end thousands of operations.
+-- It adds a row to intent_changes, so that the repeats of p's intent are decided again. It skips the row in the usual case: a
+-- response ends p, and no repeat waits. It then holds the intent's lock, so that a repeat that arrives before the commit is
+-- decided only afterwards. If p ends in another way, it writes the row and takes no lock, because one cancellation may end
+-- thousands of operations.
 CREATE OR REPLACE FUNCTION leasehold.note_intent_change(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE
@@ -62,7 +63,8 @@ BEGIN
 END $$;
 
 -- move_repeat_sweep records the last repeat that a sweep has read. A null p_last restarts the sweep.
--- p_name is a value of awaits for the sweep across tenants ('holder'), or 'holder/acme' for the sweep within a tenant.
+-- p_name names the sweep: a value of operation_intents.awaits, such as 'holder', for the sweep across tenants, or that value
+-- and a tenant, such as 'holder/acme', for the sweep within the tenant.
 CREATE OR REPLACE FUNCTION leasehold.move_repeat_sweep(p_name text, p_last leasehold.operation_intents) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -35,7 +35,8 @@ BEGIN
     WHERE s.compensated IS NOT NULL AND e.taken_by IS NOT NULL AND e.state IN ('undone','being_undone');
 END $$;
 
--- undone_after_failures lists the effects that the code has undone after a failure which the retry of p_run repeats.
+-- undone_after_failures lists the effects that the workflow's code undid after a step failed, if a retry of p_run would repeat
+-- that step. p_named are the steps that an operator has chosen, or null.
 CREATE OR REPLACE FUNCTION leasehold.undone_after_failures(p_run uuid, p_named text[]) RETURNS TABLE (operation_id text)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

@@ -1,10 +1,12 @@
 -- What the journal of a line (a run with the retries that resume it) says about each step. plan.sql builds on this.
 --
--- The rules are those of replay (pkg/workflow/journal.go). If the run went on after a step's failure, a retry replays
--- that failure, unless a retry note in the journal names the step. A run's last note also lists the unclear steps.
--- An operator chooses which of those to repeat.
+-- The rules are those of replay (pkg/workflow/journal.go). If the code went on after a step's failure, a retry replays that
+-- failure. A journal entry of the kind 'note' can withdraw the failure by listing the step under 'retry', so that the step runs
+-- again. A run's last note also lists the unclear steps: those for which the worker cannot tell whether the code has handled
+-- the failure. An operator chooses which of those to repeat.
 
--- unclear_note returns the revision of a run's last entry, if that is a note with unclear steps.
+-- unclear_note returns the revision of a run's last journal entry, if that entry lists unclear steps: failed steps that a retry
+-- repeats only if an operator chooses them. Otherwise it returns null.
 CREATE OR REPLACE FUNCTION leasehold.unclear_note(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -31,7 +33,7 @@ BEGIN
 END $$;
 
 -- recorded_calls returns one operation for each step that has any: the one that succeeded, or else the newest.
--- went_on reports that its run has gone past the plan that registered it.
+-- went_on is true if the run's code continued after the journal entry that registered the operation.
 CREATE OR REPLACE FUNCTION leasehold.recorded_calls(p_run uuid)
 RETURNS TABLE (step_id text, operation_id text, tool text, status text, place bigint, went_on boolean)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -40,7 +42,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_has
 BEGIN
   RETURN QUERY
     WITH registration AS (
-      -- An operation has the timestamp of its plan.
+      -- Match each operation to the 'plan' entry that registered it. The two have the same timestamp.
       SELECT o.*, count(*) OVER (PARTITION BY o.created_at) AS together, p.place, p.run_end
       FROM run_ancestry(p_run) a
       CROSS JOIN LATERAL (SELECT x.operation_id, x.run_id, x.step_id, x.effect_version, x.tool_name, x.status, x.created_at
@@ -48,7 +50,7 @@ BEGIN
       LEFT JOIN (SELECT e.kind, e.created_at, e.place, max(e.place) OVER (PARTITION BY e.run_id) AS run_end FROM line_entries(p_run) e WHERE e.goes_on) p
         ON p.kind = 'plan' AND p.created_at = o.created_at
     )
-    -- An amendment has no plan, and takes the position of what it replaces.
+    -- An amended operation has no 'plan' entry, so it takes the position of the operation that it replaces.
     SELECT DISTINCT ON (r.step_id) r.step_id, r.operation_id, r.tool_name, r.status, max(r.place) OVER step,
            -- A plan entry has at most 100 calls. The entry after a full one may only continue the same batch.
            max(r.run_end) OVER step > max(r.place) OVER step AND r.together < 100
@@ -62,9 +64,9 @@ END $$;
 --   task_id, resume  its child was started or adopted, or was resumed
 --   cancel           the code cancelled it
 --   compensate       the code asked for its compensation
---   retry, restart   its failure, or its cancellation, was withdrawn
---   returned         the final note of p_run marks it for a retry, or the last note does if that has unclear steps
---   unclear          the last note of p_run leaves it to an operator
+--   retry, restart   a note has withdrawn its failure, or its cancellation, so that a replay runs the step again
+--   returned         the last note of p_run marks it to be repeated by a retry, because the code returned its failure
+--   unclear          the last note of p_run says that an operator must choose whether a retry repeats it
 CREATE OR REPLACE FUNCTION leasehold.step_facts(p_run uuid) RETURNS TABLE (place bigint, step_id text, fact text, child text)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$
@@ -84,7 +86,8 @@ BEGIN
       UNION ALL
       SELECT e.step_id, 'cancel', NULL WHERE e.cancel -> 'steps' ? e.step_id AND NOT e.cancel ? 'timed_out'
       UNION ALL
-      -- A note lists steps to retry or restart. A final note counts only if its run has really ended there.
+      -- A note lists steps to retry or restart. A worker marks a note 'final' if it expects the run to end there. Ignore that
+      -- note if further entries follow it.
       SELECT s.id, CASE WHEN e.run_id = p_run AND (e.note ? 'final' OR (e.ends_run AND e.note ? 'unclear')) THEN 'returned' ELSE k.key END, NULL
       FROM unnest('{retry,restart}'::text[]) AS k(key), jsonb_array_elements_text(e.note -> k.key) AS s(id)
       WHERE e.ends_run OR NOT e.note ? 'final'
@@ -114,7 +117,7 @@ END $$;
 
 -- recorded_steps lists the calls, children and failed steps of p_run's line, by position.
 --   has_failure  a replay would give the code a failure
---   returned     the final note of p_run repeats the step
+--   returned     the code returned the step's failure, so the last note of p_run marks the step to be repeated
 --   expired      a deadline caused the failure
 CREATE OR REPLACE FUNCTION leasehold.recorded_steps(p_run uuid) RETURNS TABLE (
   step_id text, place bigint, operation_id text, tool text, succeeded boolean, child text,
@@ -143,8 +146,8 @@ BEGIN
             -- A call that was cancelled only because its run ended is made again.
             AND replayed_status(c.operation_id) = c.status
             AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '') AS keeps_rejection,
-          -- The code returned the failure, but had made a call or started a child after it. A released worker does not list
-          -- such a step as unclear.
+          -- The code returned the failure, but had made a call or started a child after it, so it may have handled the failure.
+          -- Treat the step as unclear here, because workers of earlier releases do not mark it so.
           s.returned AND greatest(s.failed, s.rejected) BETWEEN s.retried
             AND (SELECT max(e.place) FROM line_entries(p_run) e WHERE e.kind = 'plan' OR NOT e.payload -> 'child' ? 'adopt') AS acted_on
       ) k) x
@@ -164,8 +167,8 @@ BEGIN
       ORDER BY j.revision DESC LIMIT 1) e;
 END $$;
 
--- first_failures returns where the code first saw each step fail, or cancelled it. A retry does not move that
--- position, because what the code did next stays done.
+-- first_failures returns, for each step, the journal position at which the code first saw it fail, or cancelled it. The first
+-- failure counts even after a retry of the step, because whatever the code did in response has still happened.
 CREATE OR REPLACE FUNCTION leasehold.first_failures(p_run uuid) RETURNS TABLE (step_id text, place bigint)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$
@@ -178,8 +181,8 @@ BEGIN
     GROUP BY 1;
 END $$;
 
--- failure_sequels returns the first ten steps after each failure, which may have been a reaction to it. They are for
--- display only: the worker decides whether a failure is unclear.
+-- failure_sequels returns, for each failed step, the next ten steps, which may have been the code's reaction to the failure.
+-- They are only shown to the operator, and do not affect what a retry repeats.
 CREATE OR REPLACE FUNCTION leasehold.failure_sequels(p_run uuid) RETURNS TABLE (step_id text, sequels text[])
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

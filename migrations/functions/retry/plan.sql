@@ -16,10 +16,11 @@ BEGIN
     (SELECT h.succeeded_at IS NULL FROM operation_intents h WHERE h.operation_id = v_holder));
 END $$;
 
--- retry_steps returns the steps of p_run, and of the descendants that its retry resumes. path is a step's id after
--- those of the children that lead to it. p_named are the paths that an operator has chosen, or null.
+-- retry_steps says what a retry of p_run does with each of its steps, and with those of the descendants that it resumes. path
+-- is the step's id, prefixed by the step ids of the children that lead to it, as in "child/step". p_named are the paths that an
+-- operator has chosen to repeat, or null.
 --   action    reuse | send_again | restart | run_again | keep_failure
---   repeated  the retry withdraws the step's failure
+--   repeated  the retry discards the step's recorded failure, and does not replay it
 --   adopted   the active run of a child that the new run takes over
 CREATE OR REPLACE FUNCTION leasehold.retry_steps(p_run uuid, p_fresh boolean, p_named text[], p_prefix text DEFAULT '') RETURNS TABLE (
   run_id uuid, step_id text, path text, action text, target text, operation_id text, child text, adopted uuid,
@@ -30,7 +31,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 DECLARE
   v_step  record;
   v_child record;
-  -- A fresh retry starts the run's own steps again. Inherited children have the place 0, and are kept.
+  -- v_anew is true if a fresh retry starts this step again. Children inherited through continue-as-new (place 0) are kept.
   v_anew  boolean;
   v_cancelled_by_operator boolean;
 BEGIN
@@ -56,7 +57,8 @@ BEGIN
       v_step.unclear
       -- The retry would start a child again that an operator has cancelled.
       OR (v_cancelled_by_operator AND (v_step.returned OR NOT v_step.has_failure))
-      -- The retry would keep the failure of a repeat, although the effect that stopped it has been undone.
+      -- once_within stopped this call as a repeat of an effect that has since been undone, but the retry would replay that
+      -- failure.
       OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run) IS NOT FALSE));
     repeated := CASE WHEN p_named IS NULL THEN v_step.returned ELSE path = ANY (p_named) OR (v_step.returned AND NOT unclear) END;
     action := CASE
@@ -77,7 +79,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- store_choices replaces the choices for the runs that a retry of p_run resumes. The caller holds the locks of its task and run.
+-- store_choices writes to retry_choices which steps an operator has chosen to repeat (p_named), for each run that a retry of
+-- p_run resumes. It deletes any earlier choices. The caller holds the locks of p_run and its task.
 CREATE OR REPLACE FUNCTION leasehold.store_choices(p_run uuid, p_fresh boolean, p_named text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -88,7 +91,8 @@ BEGIN
            jsonb_agg(s.child) FILTER (WHERE s.action = 'keep_failure' AND s.cancelled_by IS NOT NULL) AS kept
     FROM retry_steps(p_run, p_fresh, p_named) s GROUP BY 1
   LOOP
-    -- An operator may have retried a descendant meanwhile. Its new run must keep replaying the same journal.
+    -- Skip a descendant that an operator has retried meanwhile. Its new run replays the stored choices, so they must not
+    -- change.
     PERFORM FROM agent_tasks t WHERE t.task_id = run_task(v_run.run_id) AND t.active_run_id = v_run.run_id FOR NO KEY UPDATE;
     CONTINUE WHEN NOT FOUND;
     DELETE FROM retry_choices c WHERE c.run_id = v_run.run_id;
@@ -108,7 +112,8 @@ BEGIN
     WITH step AS MATERIALIZED (
       SELECT x.*, count(*) OVER () AS total, (x.unclear IS TRUE AND repeats_undone(x.operation_id, x.run_id)) IS TRUE AS outdated
       FROM retry_steps(p_run, p_fresh, p_named) WITH ORDINALITY x
-      -- A refusal prints no command if it finds an outdated step, so the limit must not hide them.
+      -- A step is outdated if it was stopped as a repeat of an effect that has since been undone. Those steps come first, so
+      -- that the limit cannot hide them: the CLI must see them, to avoid suggesting a retry command.
       ORDER BY outdated DESC, x.action = 'reuse' AND NOT x.unclear, x.ordinality LIMIT 1000
     ), effect AS MATERIALIZED (
       SELECT * FROM repeatable_effects(run_task(p_run)) WHERE p_fresh AND p_run IS NOT NULL

@@ -1,8 +1,8 @@
 -- When a task cannot be retried.
 
--- outcome_handled reports whether a line of p_parent has acted on the failure or cancellation of its child p_child.
--- Receiving the child's error counts as acting, unless a later retry note withdraws that error. The note does not help
--- if the parent has started a call, a child or an undo since it first received the error.
+-- outcome_handled reports whether the task p_parent, in the line p_line, has acted on the failure or cancellation of its child
+-- p_child. Receiving the child's error counts as acting, unless a later journal note marks the child's step for a retry. Even
+-- with that note, the parent has acted if it has started a call, a child or an undo since it first received the error.
 CREATE OR REPLACE FUNCTION leasehold.outcome_handled(p_parent text, p_line uuid, p_child text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -112,7 +112,8 @@ BEGIN
                WHEN settlement_of(c.operation_id) = 'undone' THEN NOT EXISTS (SELECT FROM find_operation(c.operation_id) o, undoable_effect(o)) END);
 END $$;
 
--- steps_refusal returns why the steps of a retry prevent it, or no row. effects has the child, or up to 100 steps.
+-- steps_refusal returns why the steps of a retry prevent it, or no row. effects lists up to 100 child tasks or step paths that
+-- cause the refusal.
 -- outcome: child_archived | child_compensated | compensated | chain_compensated | child_live | unknown_step | unclear.
 CREATE OR REPLACE FUNCTION leasehold.steps_refusal(p_run uuid, p_fresh boolean, p_steps text[]) RETURNS TABLE (outcome text, effects text[])
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

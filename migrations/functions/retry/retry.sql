@@ -33,7 +33,7 @@ END $$;
 -- operation ids. A fresh run starts with an empty journal, and would repeat the effects that stand.
 -- p_steps are the failed steps that an operator has chosen (plan.sql), or null.
 -- outcome: ok | missing | run_live | open_operations | effects_exist | undo_followed | archived | caller_acted,
--- or one of undo_refusal, steps_refusal or parent_refusal, which has the ancestor in effects.
+-- or an outcome of undo_refusal, steps_refusal or parent_refusal. For the last, effects has the id of the ancestor concerned.
 CREATE OR REPLACE FUNCTION leasehold.retry_task_v3(
   p_task text, p_fresh boolean, p_repeat_effects boolean, p_keep_signals boolean, p_steps text[], p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, run_id uuid, effects text[])
@@ -66,7 +66,8 @@ BEGIN
   DELETE FROM stopped_compensations s WHERE s.run_id = (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = p_task)
     AND NOT EXISTS (SELECT FROM own_failed_undos(s.run_id));
   v_new := retry_run_id(v_active);
-  -- A lost history may have had this retry. And a run that has ended early in a recovery may lack the record of its calls.
+  -- Put the task under recovery in two cases. While a recovery is unfinished, the lost commits may already include this retry.
+  -- And if the old run ended during the recovery, it may have made calls that are not recorded.
   INSERT INTO failover_tasks (task_id, incarnation) SELECT p_task, l.incarnation FROM lost_history l
   WHERE NOT l.released OR (v_active <= l.last_survivor AND v_old.finished_at BETWEEN l.acknowledged_at AND l.confirmed_at) ON CONFLICT DO NOTHING;
   PERFORM drain_pending_signals(v_active, p_task);  -- before its unreceived signals are read or changed
@@ -80,11 +81,11 @@ BEGIN
                            creators = CASE WHEN p_fresh THEN with_actor(t.creators, p_actor) ELSE t.creators END
   WHERE t.task_id = p_task;
   PERFORM enqueue_run(v_new, p_task, v_at);
-  -- Without its interrupt, the new run would send what the user has stopped.
+  -- Always keep a pending interrupt signal. Otherwise the new run would send the calls that the user has stopped with it.
   IF p_keep_signals OR has_interrupt(v_old.run_id) THEN
     PERFORM keep_signals(v_old.run_id, v_new);
   END IF;
-  -- A fresh run needs its signals again.
+  -- A fresh run needs its signals again. Forget their deduplication keys, so that a client can send them a second time.
   UPDATE run_events e SET key = NULL WHERE p_fresh AND e.task_id = p_task AND e.key IS NOT NULL AND e.run_id <> v_new;
   DELETE FROM purged_signal_keys k WHERE p_fresh AND k.task_id = p_task;
   PERFORM adopt_inherited(v_old.run_id, v_new, v_at);

@@ -3,8 +3,9 @@
 --
 -- The rules can change between any two statements. So a decision reads them in one statement, and passes them on.
 
--- bound_capabilities is with_rules for a request. If the request lacks a key in force, it gets the other rules,
--- and waits with the hold 'rule'. A refusal would fail its run in the middle of a rollout.
+-- bound_capabilities adds the rules in force, p_required, to the capabilities p of the request p_body. If the request lacks a
+-- field that intent_key or resource_key names, it adds only the other rules, and sets waits. The operation then gets the hold
+-- 'rule', because refusing it would fail its run in the middle of a rollout.
 CREATE OR REPLACE FUNCTION leasehold.bound_capabilities(
   p jsonb, p_required jsonb, p_body jsonb, p_new boolean, OUT capabilities jsonb, OUT waits boolean
 )
@@ -17,7 +18,8 @@ BEGIN
   END IF;
 END $$;
 
--- bind_new_operations returns operations with the rules in force, and the ids of those that lack a key and must wait.
+-- bind_new_operations adds the rules in force to new operations. waiting has the ids of those that need the hold 'rule',
+-- because their request lacks a field that intent_key or resource_key names.
 CREATE OR REPLACE FUNCTION leasehold.bind_new_operations(p leasehold.new_operation[], OUT operations leasehold.new_operation[], OUT waiting text[])
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -89,7 +91,7 @@ BEGIN
     -- Its request has not been found to fit a schema.
     WHEN EXISTS (SELECT FROM operation_holds h, rules_of(p.tool_name) r
                  WHERE h.operation_id = p.operation_id AND h.misfits IS NOT NULL AND r.rules ? 'checks_input') THEN true
-    -- Its request lacks a key that is in force.
+    -- Its request lacks a field that the intent_key or resource_key in force names.
     WHEN (bound_capabilities(p.capabilities, required_of(p.tool_name), p.request_body, true)).waits IS NOT FALSE THEN true
     ELSE is_sealed_otherwise(p.tool_name, p.request_body) END;
 END $$;
@@ -106,8 +108,8 @@ BEGIN
       AND CASE WHEN o.status = 'prepared' THEN NOT still_breaks_rules(o) ELSE true END
     LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED
   LOOP
-    -- Start a pending hold 'failover' now. In the lost history an operator has probably amended this call, and the amendment
-    -- had another idempotency key.
+    -- If the call has a postponed hold 'failover', start that hold now. In the lost history, an operator has probably amended
+    -- the held call. The amended call had another idempotency key, so the tool would not recognize this one as a duplicate.
     IF has_hold(v_id, 'failover') THEN
       PERFORM add_hold(v_id, 'failover');
     END IF;
@@ -115,8 +117,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- is_sealed_otherwise reports, under edition 2, whether a request has an encrypted value in its intent that the rules in
--- force would not have given it. A submitter may have had another rule or digest key, and the call would miss its holder.
+-- is_sealed_otherwise reports, under edition 2, whether a value in a request's intent was encrypted with another rule or digest
+-- key than those in force, for example by a submitter with other settings. The intent would then not match the stored intents,
+-- and once_within would let a repeat through.
 CREATE OR REPLACE FUNCTION leasehold.is_sealed_otherwise(p_tool text, p_body jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = on AS $$
 BEGIN
@@ -130,16 +133,18 @@ BEGIN
     AND fleet_edition() >= 2;
 END $$;
 
--- sealing_is_changing reports, under edition 2, whether a request may have encrypted its intent in another way
--- than the stored intents. A worker checks that for its own requests.
+-- sealing_is_changing reports, under edition 2, whether a request's intent may be encrypted differently from the stored
+-- intents, so that once_within would miss a repeat. That is so if is_sealed_otherwise is true, or if some process reports other
+-- encryption settings than those in force. Workers make this check in Go for their own requests.
 CREATE OR REPLACE FUNCTION leasehold.sealing_is_changing(p_tool text, p_body jsonb) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT is_sealed_otherwise(p_tool, p_body) OR (fleet_edition() >= 2 AND EXISTS (
     SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
 $$;
 
--- begin_relaxation returns relaxed_at for a transaction that shortens or removes a once_within. Until that commits, others
--- still read the old window. A call that got it then would be newer than relaxed_at, and would keep it. The lock prevents that.
+-- begin_relaxation returns the new tool_rules.relaxed_at for a transaction that shortens or removes a once_within. Only calls
+-- registered before that time switch to the new window (relaxed_capabilities). So a later call must not read the old window
+-- before this transaction commits, or it would keep it. The lock makes registrations wait for the commit (await_relaxation).
 CREATE OR REPLACE FUNCTION leasehold.begin_relaxation() RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -159,8 +164,8 @@ EXCEPTION WHEN raise_exception THEN
   NULL;
 END $$;
 
--- relaxed_capabilities returns the capabilities of a waiting repeat. If the once_within in force was shortened or removed
--- after the repeat's registration, they have that change.
+-- relaxed_capabilities returns the capabilities of a waiting repeat. If the once_within in force was shortened or removed after
+-- the repeat was registered, the result has the shorter window, or none.
 CREATE OR REPLACE FUNCTION leasehold.relaxed_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -182,9 +187,10 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- apply_repeat_rules stores the relaxed_capabilities of a locked, waiting repeat, and returns them with the other rules
--- that decide it. It is one statement, because a dismissal ends a window and its dispute together. The old window
--- without its dispute would stop a call that must be sent.
+-- apply_repeat_rules stores the relaxed_capabilities of a locked, waiting repeat, and returns them with the other rules that
+-- decide_repeat needs. It uses one statement, and so one snapshot. Otherwise an operator could dismiss the report with the
+-- longer window between two reads. The caller would see the old window with no shortest_window, and stop a call that must be
+-- sent.
 CREATE OR REPLACE FUNCTION leasehold.apply_repeat_rules(
   p leasehold.tool_operations, OUT capabilities jsonb, OUT shortest_window jsonb, OUT sets_state boolean
 )
@@ -200,8 +206,9 @@ BEGIN
   INTO capabilities, shortest_window, sets_state FROM relaxed r;
 END $$;
 
--- Only bind_prepared, apply_repeat_rules and withdraw_possible_sends change these columns. The function is STABLE, so that it sees
--- the same rules as the UPDATE that it checks.
+-- tool_operations_rules refuses illegal changes of an operation's capabilities, resource_key and intent_key. Only
+-- bind_prepared, apply_repeat_rules and withdraw_possible_sends change them. It is STABLE, so that it sees the same rules as
+-- the UPDATE.
 CREATE OR REPLACE FUNCTION leasehold.tool_operations_rules() RETURNS trigger
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

@@ -1,7 +1,8 @@
 -- How the reports of report.sql combine into the rules in force.
 
--- tool_reports returns each process's report of a tool, or else of the tool's pattern. can_dispute is true for a live
--- process. It is also true for the last process of a stopped role other than the console, which may be restarting.
+-- tool_reports returns each process's report of a tool, or else of the tool's pattern. can_dispute is true if the report counts
+-- when deciding whether the processes disagree on a rule (dispute.sql). It is true for a live process. If all processes of a
+-- role other than the console have stopped, it is also true for the last one, which may be restarting.
 CREATE OR REPLACE FUNCTION leasehold.tool_reports(p_tool text)
 RETURNS TABLE (rules jsonb, name text, role text, started_at timestamptz, live boolean, can_dispute boolean)
 LANGUAGE plpgsql STABLE ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -55,8 +56,8 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.combine_reports(p_actor text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  -- Read the live processes once. If one stops during this call, the stored basis still has it as live, so the next
-  -- call sees a change and combines again.
+  -- Read the live processes once. If one stops during this call, the digest in tool_rules.basis still counts it as live. The
+  -- next call then computes another digest, and combines the reports again.
   v_live uuid[] := ARRAY(SELECT p.process_id FROM process_reports p WHERE p.expires_at > now());
   v      record;
 BEGIN
@@ -69,8 +70,8 @@ BEGIN
             FROM rule_reports r JOIN process_reports p USING (process_id) WHERE r.subject <> '(retention)') d GROUP BY 1
     )
     SELECT tool_name, s.basis FROM subject s FULL JOIN tool_rules t USING (tool_name)
-    -- A tool with an entry of its own, such as 'crm.find', is combined with the reports of 'crm.*'. Its basis does not
-    -- cover those, so it is always combined again.
+    -- A tool with an entry of its own, such as 'crm.find', is combined with the reports of 'crm.*'. Its digest in basis does
+    -- not cover those reports, so it is always combined again.
     WHERE s.basis IS NULL OR s.basis IS DISTINCT FROM t.basis
        OR tool_pattern(tool_name) IN (SELECT x.tool_name FROM subject x UNION SELECT x.tool_name FROM tool_rules x)
     ORDER BY 1 DESC
@@ -109,7 +110,8 @@ BEGIN
     ON CONFLICT (tool_name) DO UPDATE
     SET rules = excluded.rules, required = excluded.required, basis = p_basis, disputed = excluded.disputed, schemas = excluded.schemas,
       intent_changed_at = CASE WHEN t.rules ? 'once_within_ms' AND NOT same_intents(t.rules, v_new.rules) THEN p_at ELSE t.intent_changed_at END,
-      -- A dispute counts as a change, because a task that was created during it may use either process's keys.
+      -- Also update the time if intent_key or resource_key was disputed until now. A task that was created during the dispute
+      -- may have been written for either setting.
       keys_changed_at = CASE WHEN (differing_members(t.rules, v_new.rules) || t.disputed) && v_keys
                                OR (v_new.rules ? 'once_within_ms' AND NOT t.rules ? 'once_within_ms') THEN p_at ELSE t.keys_changed_at END,
       schemas_changed_at = CASE WHEN t.schemas <> v_new.schemas OR 'checks_input' = ANY (t.disputed) THEN p_at ELSE t.schemas_changed_at END,
@@ -127,7 +129,8 @@ CREATE OR REPLACE FUNCTION leasehold.rules_in_force() RETURNS jsonb
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT jsonb_build_object('edition', fleet_edition(), 'tools',
     coalesce(jsonb_object_agg(t.tool_name, t.rules || jsonb_build_object('keys_changed_at',
-      -- While a key is disputed, its time of change is in the future, so that every task counts as older than the key.
+      -- While processes disagree on intent_key or resource_key, report a time in the future. Workers then treat every task as
+      -- created before the change.
       CASE WHEN t.disputed && '{intent_key,resource_key}' THEN now() + interval '1 minute' ELSE t.keys_changed_at END)), '{}'),
     'live_tools', ARRAY(SELECT DISTINCT r.subject FROM rule_reports r JOIN process_reports p USING (process_id) WHERE p.expires_at > now()),
     'live_models', ARRAY(SELECT DISTINCT unnest(w.models) FROM worker_reports w WHERE w.expires_at > now()))

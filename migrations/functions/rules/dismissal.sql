@@ -22,8 +22,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.dismiss_report TO leasehold_operator;
 
--- dismiss_stale_reports drops the reports of stopped processes for p_tool, or all of them if that is empty. Without
--- p_change_intents, it returns the tools whose reports it has kept for their stored intents.
+-- dismiss_stale_reports drops the reports of stopped processes for p_tool, or for all tools if that is empty. Unless
+-- p_change_intents is true, it keeps a report without which once_within might compute intents differently, and so miss repeats
+-- of earlier calls. It returns the tools whose reports it has kept.
 CREATE OR REPLACE FUNCTION leasehold.dismiss_stale_reports(p_tool text, p_change_intents boolean, p_actor text, p_reason text) RETURNS text[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -1,5 +1,5 @@
 -- Which processes differ from the rules in force (combination.sql), and which process reported each rule. A rule is
--- disputed while a live process lacks it. A disputed rule may hold a call, but never end one.
+-- disputed while a live process lacks it. A disputed rule may make a call wait, but never fails or cancels one.
 
 -- differing_members lists the members in which two objects differ. The order within a list does not count.
 CREATE OR REPLACE FUNCTION leasehold.differing_members(p_one jsonb, p_other jsonb) RETURNS text[]

@@ -1,13 +1,15 @@
 -- Masking of results that may contain hidden or encrypted fields.
 
--- first_hidden_run returns a run of p_run's lineage that has an operation with hidden fields, or null.
+-- first_hidden_run returns a run that has an operation with hidden fields (those that a data policy omits from logs), or null.
+-- It searches the runs whose ids have the same timestamp as p_run's (lineage_of), which include p_run's family.
 CREATE OR REPLACE FUNCTION leasehold.first_hidden_run(p_run uuid) RETURNS uuid
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (SELECT o.run_id FROM all_operations o WHERE o.run_id BETWEEN lineage_of(p_run) AND lineage_of(p_run, 'f') AND o.capabilities ? 'hidden' LIMIT 1);
 END $$;
 
--- lineage_is_plain reports whether p_run's lineage is free of hidden fields, purged hidden fields and stopped repeats.
+-- lineage_is_plain reports whether no hidden value can have reached the runs whose ids have the same timestamp as p_run's
+-- (lineage_of). None of them has hidden fields, had any before a purge, or got another call's result as a stopped repeat.
 CREATE OR REPLACE FUNCTION leasehold.lineage_is_plain(p_tenant text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -20,9 +22,9 @@ BEGIN
                     WHERE i.operation_id > p_tenant || '/' || v_first AND i.operation_id < p_tenant || '/' || v_last || '0' AND i.repeats IS NOT NULL);
 END $$;
 
--- value_sources returns the runs whose hidden values may have reached a task. Values pass between the runs
--- of a task, between parents and children, from a run to its compensation, and from the holder of an
--- intent to the repeats that it stops. Children in a plain lineage have no such values, and are left out.
+-- value_sources returns the runs whose hidden values may have reached a task. Values pass between the runs of a task, between
+-- parents and children, from a run to its compensation, and from the holder of an intent to the repeats that it stops. To save
+-- reads, it skips children for which lineage_is_plain rules out such values.
 CREATE OR REPLACE FUNCTION leasehold.value_sources(p_task text) RETURNS SETOF uuid
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
@@ -62,8 +64,9 @@ BEGIN
   RETURN EXISTS (SELECT FROM all_operations o WHERE o.capabilities ? 'hidden') OR EXISTS (SELECT FROM agent_tasks t WHERE t.hidden_purged);
 END $$;
 
--- hides_listed_results reports whether the result that an audit has listed for a lost task must be masked. That task
--- may have copied a hidden value of any tool into it, and nothing is left to say which.
+-- hides_listed_results reports whether results that "failover audit" has fetched from a service for lost tasks must be masked.
+-- It is true if any tool has hidden fields: a lost task may have copied such a value into a call, and no record is left to
+-- check.
 CREATE OR REPLACE FUNCTION leasehold.hides_listed_results() RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -71,9 +74,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hides_listed_results TO leasehold_operator, leasehold_auditor;
 
--- hidden_tasks decides for every view which of the tasks are masked whole: those whose own or ancestor's input is
--- hidden, and those whose value_sources have an operation with hidden fields, or had one that is purged. The
--- operations are read once for each family, from its top. p_tools is that of input_is_hidden.
+-- hidden_tasks returns those of p_tasks whose data every view must mask entirely. A task is masked if its own or an ancestor's
+-- input is hidden, or if one of its value_sources has an operation with hidden fields, or had one before a purge. The
+-- operations are read once for each family, starting at its root. p_tools is passed to input_is_hidden.
 CREATE OR REPLACE FUNCTION leasehold.hidden_tasks(p_tasks text[], p_tools text[]) RETURNS SETOF text
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
@@ -97,7 +100,7 @@ BEGIN
           SELECT x.input FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
         WHERE t.task_id = a.id AND input_is_hidden(t.workflow, r.input, p_tools) OFFSET 0) THEN true
       WHEN NOT v_values OR EXISTS (SELECT FROM child_tasks c WHERE c.task_id = a.id OFFSET 0) THEN false
-      -- One hidden field of the task or a descendant decides, without a walk through the family.
+      -- Fast path: if the task or a descendant has a hidden field, there is no need to walk through value_sources.
       WHEN EXISTS (
         SELECT FROM agent_tasks t, first_hidden_run(t.active_run_id) AS h(run_id) WHERE t.task_id = a.id AND CASE
           WHEN h.run_id IS NOT NULL THEN a.id IN (SELECT run_task(h.run_id) UNION ALL SELECT e.parent FROM parent_edges(run_task(h.run_id)) e) END

@@ -1,7 +1,7 @@
 -- Inputs that may have protected fields before their task has an operation.
 
--- names_tool reports whether an input gives one of the tools, directly or through a pattern, to a step
--- ("tool") or an agent ("tools"). A plan's requests are data, and name none.
+-- names_tool reports whether a task's input mentions one of p_tools, directly or through a pattern, as a step's "tool" or in an
+-- agent's "tools". In a plan, it does not search inside the requests, where such a key is only data.
 CREATE OR REPLACE FUNCTION leasehold.names_tool(p_workflow text, p_input jsonb, p_tools text[]) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -52,8 +52,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.input_is_hidden TO leasehold_operator, leasehold_auditor;
 
--- require_encrypted_v2 refuses, under edition 2, a new task whose submitter has not applied an encrypt rule.
--- Nothing is stored for a task that exists.
+-- require_encrypted_v2 refuses, under edition 2, a new task whose input has plain text in a field that the rules in force
+-- encrypt. It skips a task that already exists, because submitting that again stores nothing.
 CREATE OR REPLACE FUNCTION leasehold.require_encrypted_v2(p_tasks text[], p_workflows text[], p_inputs jsonb[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

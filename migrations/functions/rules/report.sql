@@ -4,8 +4,8 @@
 -- A rule applies from its first report, and stays after its process stops. The report of a stopped process lapses only
 -- after others have reported the same subject for a minute. Time in which no process can report does not count.
 
--- lock_reports serializes changes of reports, and enters the gate. The first report of p_process skips the gate: a restore
--- may have lost the process's rules, and they must be back before the gate opens.
+-- lock_reports serializes changes of reports, and checks that the gate allows writes. The first report of p_process skips that
+-- check: a restore may have lost the process's rules, and they must be back before the gate opens.
 CREATE OR REPLACE FUNCTION leasehold.lock_reports(p_process uuid) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -15,8 +15,9 @@ BEGIN
   END IF;
 END $$;
 
--- report_rules creates or extends a process's report. p_rules has a member for each subject. It returns the
--- subjects in which the process differs from the fleet. A p_ttl_ms of 0 says that the process has stopped.
+-- report_rules creates or extends a process's report. p_rules maps each subject (a tool, a pattern or '(retention)') to its
+-- rules. It returns the subjects in which the process differs from the fleet. A p_ttl_ms of 0 says that the process has
+-- stopped.
 CREATE OR REPLACE FUNCTION leasehold.report_rules(p_id uuid, p_name text, p_role text, p_edition integer, p_rules jsonb, p_ttl_ms bigint)
 RETURNS text[]
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -47,8 +48,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.report_rules TO leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator;
 
--- renew_report is report_rules for a report that is live. It returns null if the process must send its rules.
--- It does not wait for lock_reports, so that a fleet that starts does not let its first reports expire.
+-- renew_report extends a report that has not expired, and returns what report_rules does. It returns null if the process must
+-- send its rules again. It does not wait for the lock of lock_reports: when many processes start at once, their reports could
+-- expire while they wait.
 CREATE OR REPLACE FUNCTION leasehold.renew_report(p_id uuid, p_role text, p_ttl_ms bigint) RETURNS text[]
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '2s' AS $$

@@ -28,8 +28,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.schemas_in_force TO leasehold_worker, leasehold_reconciler, leasehold_operator;
 
--- reported_values returns the distinct values of p_member in a tool's reports. It raises an error for a disputed input
--- schema. A worker of protocol 4 then parks the run, which it would fail if it got the schema.
+-- reported_values returns the distinct values of the JSON key p_member in a tool's reports. It raises an error if only some
+-- processes have an input schema. On that error, a worker of protocol 4 parks the run. Given the schema, it would instead fail
+-- a run whose request does not fit.
 CREATE OR REPLACE FUNCTION leasehold.reported_values(p_tool text, p_member text) RETURNS text[]
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE
@@ -46,9 +47,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.reported_values TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
--- hold_misfit holds a new operation whose request fits no schema. The schemas may have changed since the worker read them,
--- so a reconciler checks the request again (unchecked_misfits). An encrypted request is marked as checked, because the
--- reconciler could not see its invalid value.
+-- hold_misfit holds a new operation whose request fits no schema. The schemas may have changed since the worker read them, so a
+-- reconciler checks the request again (unchecked_misfits). That is skipped for a request with encrypted values: the reconciler
+-- cannot read those, and might let an invalid one pass.
 CREATE OR REPLACE FUNCTION leasehold.hold_misfit(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -1,6 +1,6 @@
--- The sender's contract: what a resend and a proof of absence rely on, such as the class, the key and the addresses.
--- The first claim journals digests of it. p_sender has the members of rules.Sender, and is null for a
--- process that reports nothing. Such a process, and what it has sent, is not checked.
+-- A resend, or a query that finds nothing, can be trusted only if the tool's class, idempotency key settings and addresses are
+-- those of the first send. These settings are the sender's contract, and the first claim journals their digests. p_sender has
+-- the fields of rules.Sender. It is null for a process that reports nothing: that process and its calls are not checked.
 
 -- compare_senders records in operation_senders whether a reconciler's settings differ from those that sent its locked
 -- operations. If they differ, the reconciler must not resend, or take absence as proof. If no attempt was executed, the
@@ -27,7 +27,7 @@ BEGIN
       UPDATE tool_operations o SET next_attempt_at = clock_timestamp() + (0.1 + random()) * interval '1 second' WHERE o.operation_id = v_op.operation_id;
       CONTINUE;
     END IF;
-    -- Up to protocol 4, a sender has only the contract, which covers call and query without their paths.
+    -- Senders up to protocol 4 report no URL paths. For them, compare the contract digest, which covers the other settings.
     v.differs := v.contract IS NOT NULL
       AND (coalesce(v.paths -> 'call' <> v_sender #> '{paths,call}', v.contract <> v_sender ->> 'contract')
            OR has_other_class(v_sender, v_op.capabilities) OR lost_sender_differs(v_op, v_sender)) IS TRUE

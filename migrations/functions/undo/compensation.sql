@@ -2,10 +2,10 @@
 -- that undo them, the transaction that ends the run also creates a compensation task. A run
 -- therefore never ends with effects to undo and no task to undo them.
 --
--- The call is stored in the plan's journal entry, which commits with the operation and never
--- changes: calls[].compensate = {tool, request, digest, inherited}. The workflow withdraws a step's
--- compensation with the event {"discharge": step}, or makes it itself in a call with "undoes":
--- step. effect.sql says what has become of each effect.
+-- The undo is stored in the journal entry that registers the operation, which never changes: calls[].compensate = {tool,
+-- request, digest, inherited}. An inherited undo is also sent if its task succeeds, and an ancestor then fails or is cancelled.
+-- The workflow withdraws a step's undo with the event {"discharge": step}, or sends it itself in a call with "undoes": step.
+-- effect.sql says what has become of each effect.
 
 -- compensation_of returns the active run of the task that compensates p_run, if there is one.
 CREATE OR REPLACE FUNCTION leasehold.compensation_of(p_run uuid) RETURNS TABLE (status text, steps jsonb)
@@ -36,9 +36,9 @@ BEGIN
     WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up');
 END $$;
 
--- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants whose
--- declared undo nothing will send. The run's own effects should never be among them. standing is true for all others,
--- unless a retry has resumed the run, or their undo is about to start.
+-- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants that have a declared
+-- undo which no compensation task will send. The run's own effects should never be among them. The column standing is true for
+-- a descendant's or an earlier run's effect, unless a retry has resumed p_run, or the undo is about to start (late_child.sql).
 CREATE OR REPLACE FUNCTION leasehold.uncompensated_effects(p_run uuid)
 RETURNS TABLE (task_id text, operation_id text, tool text, status text, standing boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -62,11 +62,14 @@ BEGIN
      AND NOT EXISTS (SELECT FROM family_runs(v_task) f WHERE undo_is_unfinished(f.run_id));
 END $$;
 
--- effects_left returns, in the format of family_effects, what keeps a compensated child from counting as undone: effects
--- that were given up, and effects whose inherited compensation has not undone them.
+-- effects_left returns the effects that remain after the child p_task was compensated, in the format of family_effects. These
+-- are the effects whose undo an operator has given up, and those whose inherited undo (see the top of this file) has not
+-- succeeded.
 --
--- For a child that has succeeded, it also returns remaining effects with any compensation, all effects if none was undone,
--- live descendants, and stopped repeats of an effect that still exists outside the family.
+-- If the child had succeeded (p_succeeded), it also returns:
+--   - the remaining effects that declare any undo, or all effects if none was undone;
+--   - the child's live descendants;
+--   - its calls that once_within has stopped as repeats of an effect that still exists outside its family.
 CREATE OR REPLACE FUNCTION leasehold.effects_left(p_task text, p_succeeded boolean) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -87,7 +90,8 @@ BEGIN
       ORDER BY 1, 2 LIMIT 100) x);
 END $$;
 
--- compensate_child undoes a child of p_parent that has succeeded. The lock keeps a retry and archiving away.
+-- compensate_child undoes p_task, a child of p_parent, if that child has succeeded. It locks the child's task, so that the task
+-- is neither retried nor archived meanwhile.
 CREATE OR REPLACE FUNCTION leasehold.compensate_child(p_parent uuid, p_task text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -98,7 +102,7 @@ BEGIN
 END $$;
 
 -- compensate_succeeded undoes p_run, the run of a child of p_parent, if it has succeeded and has no compensation yet.
--- If the parent has ended, it undoes only what that parent would have inherited.
+-- If the parent has ended, it sends only the undos that are marked inherited (see the top of this file).
 CREATE OR REPLACE FUNCTION leasehold.compensate_succeeded(p_run uuid, p_parent uuid, p_parent_ended boolean, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -146,8 +150,9 @@ CREATE OR REPLACE FUNCTION leasehold.compensate_runs(p_runs uuid[], p_at timesta
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN PERFORM start_compensations(p_runs, NULL, p_at); END $$;
 
--- start_compensations creates the compensation runs of ended runs. A run that has succeeded is passed only if its
--- parent wants it undone, and then gets all its undos. With p_ended_parent, it gets only the inherited ones (late_child.sql).
+-- start_compensations creates the compensation runs of ended runs. p_runs includes a run that has succeeded only if its parent
+-- has asked to undo it, and all its undos are then sent. p_ended_parent is set if the parent had already failed or been
+-- cancelled (late_child.sql). Only the undos that are marked inherited are sent then.
 --
 -- The caller holds the locks of the runs, so no run is compensated twice. It has also cancelled their prepared
 -- operations. No operation is locked: the new run polls each operation until it is final, so it misses no result.
@@ -217,8 +222,9 @@ BEGIN
   SELECT children_are_undoing(t.compensates) INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undoes_in_order(t.compensates);
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           -- What an operator or the workflow has compensated is not undone again. While the
-           -- workflow's own call is open, the compensation run waits.
+           -- The worker undoes only a succeeded operation. Report 'cancelled' if the effect is already undone or given up, so
+           -- that the worker skips it. Report 'unknown' while the workflow's own undo is open, or children must be undone
+           -- first, so that it waits.
            CASE WHEN u.state IN ('undone','given_up') THEN 'cancelled' WHEN u.state = 'being_undone' OR v_waits THEN 'unknown' ELSE o.status END,
            o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
     FROM agent_runs r

@@ -74,8 +74,9 @@ BEGIN
     IF state IN ('standing','undo_failed') AND v_task.status IN ('pending','running') THEN
       state := 'being_undone';
     ELSIF state IN ('standing','undo_failed') THEN
-      -- The undo has failed only if no earlier step is left. Steps are undone in order, so for any step after the failed
-      -- one, a backward search normally ends at its first row.
+      -- The compensation has stopped at its first step that is not undone, so only that step is undo_failed. With p_ids, the
+      -- loop skips steps, so search the earlier ones here. The search goes backward, because it then normally ends at its first
+      -- row.
       v_stopped := v_stopped OR (p_ids IS NOT NULL AND EXISTS (
         SELECT FROM generate_series(v_step.index - 1, 0, -1) AS i(n), undo_progress(v_runs, v_task.steps -> i.n) u
         WHERE u.state IN ('standing','undo_failed')));
@@ -103,10 +104,11 @@ BEGIN
   RETURN (v_status <> 'succeeded') IS TRUE;
 END $$;
 
--- declared_undos lists the compensations that the selected runs of a family (see
--- family_runs) have registered, in order of registration. operation_id is the
--- operation to undo, after amendments. call is null once it is discharged.
--- undone_by are the workflow's own calls of the compensation. p_step, if given, selects one step.
+-- declared_undos lists the undos that the selected runs of a family (see family_runs) have declared, in order of registration.
+-- p_step, if given, selects one step.
+--   operation_id  the operation to undo, after amendments
+--   call          the undo's tool and request, or null if the workflow has withdrawn ("discharged") it
+--   undone_by     the operations with which the workflow's own code has sent the undo
 CREATE OR REPLACE FUNCTION leasehold.declared_undos(p_task text, p_lines uuid[], p_through text, p_step text)
 RETURNS TABLE (task_id text, line uuid, operation_id text, call jsonb, undone_by text[], place bigint)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan
@@ -141,14 +143,15 @@ BEGIN
     FROM registered r CROSS JOIN LATERAL find_operation(amended_to(r.operation_id)) o
     LEFT JOIN undo u ON u.line = r.line AND u.undoes = o.step_id
     WHERE r.call ? 'tool' AND ((r.line, o.run_id) IN (SELECT x.line, x.run_id FROM run x)) IS TRUE
-      -- A later version that the workflow asked for itself has its own compensation, or none.
+      -- If the workflow's code, and not an operator, has registered the step's later version, that version declares its own
+      -- undo or none. It does not take over this one.
       AND (o.operation_id = r.operation_id OR NOT EXISTS (SELECT FROM registered x WHERE x.operation_id = o.operation_id));
 END $$;
 
--- selected_effects lists the effects of the selected runs of a family (see family_runs): all of them, or only those
--- that were registered with a compensation. call and place are those of declared_undos. taken_by is
--- the run whose compensation has taken the effect on. An undo is no effect of its own.
--- With p_step, only the compensations of that step are read, and p_all must be false.
+-- selected_effects lists the effects of the selected runs of a family (see family_runs). Unless p_all is true, it lists only
+-- those that declare an undo. Undos themselves are not listed. call and place are those of declared_undos. taken_by is the run
+-- whose compensation task is responsible for undoing the effect, or null. With p_step, only the undos of that step are read,
+-- and p_all must be false.
 CREATE OR REPLACE FUNCTION leasehold.selected_effects(p_task text, p_lines uuid[], p_through text, p_all boolean, p_step text) RETURNS TABLE (
   task_id text, line uuid, operation_id text, step_id text, tool text, status text, created_at timestamptz,
   state text, call jsonb, place bigint, undos text[], taken_by uuid
@@ -176,7 +179,8 @@ BEGIN
       WHERE EXISTS (SELECT FROM registered)
     )
     SELECT c.task_id, c.line, o.operation_id, o.step_id, o.tool_name, o.status, o.created_at,
-           -- After a retry, the workflow can still undo what was given up.
+           -- Do not take 'given_up' from the compensation task: after a task retry, the workflow's code may have undone the
+           -- effect.
            coalesce(nullif(t.state, 'given_up'), state_after_undos(o.operation_id, o.status, c.undone_by)), c.call, c.place,
            -- The undos of the compensation, and then those of the workflow's own code.
            nullif(t.undos || ARRAY(SELECT u.id FROM unnest(c.undone_by) AS u(id) WHERE (u.id = ANY (t.undos)) IS NOT TRUE), '{}'), t.run_id
@@ -246,9 +250,9 @@ GRANT EXECUTE ON FUNCTION leasehold.task_effects TO leasehold_operator, leasehol
 
 -- has_undos_at_stake reports whether a run's failure could start the undo of an operation other than p_except.
 --
--- The failure can spread to every ancestor, and a failed run cancels its live descendants. So the open undos of every
--- live run of the family count, and so do all inherited ones. The undo of an unsent call counts too, because the call may
--- be sent before the failure is stored.
+-- The failure can spread to every ancestor, and a failed run cancels its live descendants. So the unsent undos of every live
+-- run of the family count. So do undos that are marked inherited, which an ancestor's failure starts even after their task has
+-- succeeded. The undo of an unsent call counts too, because the call may be sent before the failure is stored.
 CREATE OR REPLACE FUNCTION leasehold.has_undos_at_stake(p_run uuid, p_except text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

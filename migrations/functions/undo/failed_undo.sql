@@ -26,7 +26,7 @@ CREATE OR REPLACE TRIGGER tool_operations_undo AFTER UPDATE OF status ON leaseho
   FOR EACH ROW WHEN ((new.status = 'failed_final'::text OR new.status = 'cancelled'::text) AND new.step_id ~~ '%.undo'::text)
   EXECUTE FUNCTION leasehold.on_undo_failure();
 
--- forget_own_undos removes the ended runs of a family that have no failed undo left.
+-- forget_own_undos deletes from stopped_compensations the ended runs of p_task's family that have no failed undo left.
 CREATE OR REPLACE FUNCTION leasehold.forget_own_undos(p_task text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

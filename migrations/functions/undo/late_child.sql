@@ -1,10 +1,12 @@
 -- Children that succeed while or after their parent fails or is cancelled.
 --
--- The parent's compensation takes the inherited undos of the children that it sees as succeeded. A child that it
--- sees as live gets a cancellation in child_updates. If that arrives too late, the relay undoes the child instead.
--- Until then the cancellation is pending, so the parent's undos wait for it, and no retry builds on the child.
+-- When a parent fails or is cancelled, its compensation includes the undos that its succeeded children have marked inherited. A
+-- child that is still live gets a cancellation in child_updates instead. If the child succeeds before that arrives,
+-- relay_child_updates_v2 starts those undos. Until then the cancellation is pending, so the parent's undos wait, and the parent
+-- cannot be retried.
 
--- has_inherited_undos reports whether a task has succeeded, and has inherited undos that no compensation has taken.
+-- has_inherited_undos reports whether a task has succeeded, and has undos that an ancestor's failure must start (inherited
+-- undos) and that are not yet part of a compensation task.
 CREATE OR REPLACE FUNCTION leasehold.has_inherited_undos(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -17,7 +19,8 @@ BEGIN
   RETURN EXISTS (SELECT FROM open_compensations(v_run, 'succeeded') c WHERE c.call @> '{"inherited":true}');
 END $$;
 
--- missed_cancellations lists the updates of p_ids that an ended parent has sent to a child which has succeeded.
+-- missed_cancellations lists the rows p_ids of child_updates that came too late: a parent's end has cancelled a child, but the
+-- child has already succeeded.
 CREATE OR REPLACE FUNCTION leasehold.missed_cancellations(p_ids bigint[])
 RETURNS TABLE (update_id bigint, parent_run_id uuid, child_run_id uuid)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -30,7 +33,8 @@ BEGIN
     WHERE u.update_id = ANY (p_ids) AND u.kind = 'cancel' AND u.ended_run_id IS NOT NULL AND r.status = 'succeeded';
 END $$;
 
--- awaits_late_undo reports whether the relay has yet to start the undo of an effect. p_task has made the call, and p_call declares its undo.
+-- awaits_late_undo reports whether undo_late_children has yet to start the undo p_call, which is declared for an effect of
+-- p_task.
 CREATE OR REPLACE FUNCTION leasehold.awaits_late_undo(p_task text, p_call jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -39,10 +43,11 @@ BEGIN
     WHERE u.kind = 'cancel' AND u.ended_run_id IS NOT NULL AND u.task_id IN (SELECT e.child FROM parent_edges(p_task) e));
 END $$;
 
--- undo_late_children applies the missed cancellations among p_ids, and returns how many it has deleted.
+-- undo_late_children starts the undos of the children that succeeded before their cancellation arrived. It handles the rows
+-- p_ids of child_updates, and returns how many it has deleted.
 --
 -- It locks the parent's task, so that the grandparent's retry cannot resume the parent meanwhile. It must not wait for
--- that lock: the relay already holds leases, and other calls lock tasks before leases.
+-- that lock: its caller, relay_child_updates_v2, already holds leases, and other calls lock tasks before leases.
 CREATE OR REPLACE FUNCTION leasehold.undo_late_children(p_ids bigint[]) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -53,7 +58,7 @@ BEGIN
   FOR v_missed IN SELECT * FROM missed_cancellations(p_ids) LOOP
     SELECT * INTO v_parent FROM agent_tasks t WHERE t.task_id = run_task(v_missed.parent_run_id) FOR NO KEY UPDATE SKIP LOCKED;
     CONTINUE WHEN NOT FOUND;
-    -- A run that has resumed the parent uses the child's result.
+    -- Skip the undo if the parent was retried meanwhile, because its new run uses the child's result.
     IF v_parent.active_run_id = v_missed.parent_run_id AND NOT is_discharged(run_task(v_missed.child_run_id), v_parent.task_id) THEN
       PERFORM compensate_succeeded(v_missed.child_run_id, v_missed.parent_run_id, true, clock_timestamp());
     END IF;
@@ -70,8 +75,8 @@ BEGIN
   RETURN EXISTS (SELECT FROM task_runs(p_parent) r, call_entries(r.run_id, NULL) j WHERE j.payload ->> 'discharged_child' = p_child);
 END $$;
 
--- compensation_cause returns the run whose end has caused the compensation of p_run. For a late child that is
--- its parent, and otherwise p_run itself.
+-- compensation_cause returns the run whose end has caused the compensation of p_run. That is p_run itself, or its parent's run
+-- if p_run succeeded while that parent failed or was cancelled.
 CREATE OR REPLACE FUNCTION leasehold.compensation_cause(p_run uuid) RETURNS uuid
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
