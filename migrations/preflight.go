@@ -19,8 +19,8 @@ type Problem struct {
 
 func (p Problem) String() string { return p.Subject + ": " + p.Detail + ". Fix: " + p.Fix }
 
-// Preflight checks the server against what the installed functions need, and returns the features
-// that they do without. It changes nothing, and any login may call it, also on a standby.
+// Preflight checks the server against what the installed functions need. It also returns the features that were
+// disabled at installation. It changes nothing, and any login may call it, also on a standby.
 func Preflight(ctx context.Context, dsn string) (problems []Problem, without Without, err error) {
 	db, err := openReading(dsn)
 	if err != nil {

@@ -29,7 +29,8 @@ func (r run) retryOnContention(ctx context.Context, step func() error) error {
 	}
 	var last error // retry.Do drops it when the context ends
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
-		// An application's transaction may last for hours. Each attempt would stall the workers again.
+		// An application's transaction that submitted a task may hold its locks for hours. Do not retry the step
+		// meanwhile: each attempt would wait for those locks, and the workers' queries would queue behind it.
 		if last != nil && r.hasSlowSubmission(ctx) {
 			r.opts.Log.WarnContext(ctx, "migration step waits for an application's transaction", "error", last)
 			return again(last)

@@ -90,7 +90,8 @@ func detectWithout(ctx context.Context, conn *sql.Conn, want source) (Without, e
 		return w, err
 	}
 	err = onSession(ctx, conn, func(ctx context.Context, conn *pgx.Conn) error {
-		// If roles.sql misses a privilege other than the watchdog's, the installation then reports that.
+		// Any missing privilege disables the watchdog here. If another privilege is missing too, the installation fails
+		// later and names it.
 		w.Watchdog = run{want: want}.tryRoles(ctx, conn) != nil
 		for _, f := range serverFunctions() {
 			problem, err := f.check(ctx, conn)
@@ -115,7 +116,8 @@ func (w Without) refuseChange(ctx context.Context, conn *sql.Conn) error {
 		protocol.ErrInvalid, has.flags(), w.flags())
 }
 
-// The first migration records the server's identity. It is released, so its file cannot change.
+// The first migration calls WAL functions (identitySQL) to record the server's identity. A released file cannot change,
+// so schemaWithoutWAL substitutes unknownIdentitySQL when the file is read.
 const (
 	firstMigration = "0001_create_ledger.sql"
 	identitySQL    = "c.system_identifier::text, left(pg_walfile_name(pg_current_wal_lsn()), 8), pg_postmaster_start_time()\n" +

@@ -74,8 +74,8 @@ func (c *Client) AmendOperation(ctx context.Context, a store.Amendment) (protoco
 	return got.OperationID, err
 }
 
-// AllowRepeat lets the next call with the intent of a succeeded operation through once_within. id is
-// that operation, or a repeat that it has stopped.
+// AllowRepeat lets one more call with the intent of a succeeded operation be sent, although once_within would stop it.
+// id is the succeeded operation, or a call that was stopped as its repeat.
 func (c *Client) AllowRepeat(ctx context.Context, id protocol.OperationID, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "operations", string(id), "allow-repeat")
 }

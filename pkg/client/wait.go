@@ -57,8 +57,8 @@ func (c *Client) TaskResult(ctx context.Context, id TaskID, wait time.Duration) 
 	return do[store.TaskResult](ctx, c, request)
 }
 
-// TaskValue returns a task's latest published value of a name, with one long poll. It waits for a
-// value whose version is not after, for the task's end, or for at most wait.
+// TaskValue returns a task's latest published value of a name, with one long poll. It returns when the value's version
+// differs from the argument after, when the task ends, or when wait has passed.
 func (c *Client) TaskValue(ctx context.Context, id TaskID, name, after string, wait time.Duration) (store.TaskValue, error) {
 	request := get("tasks", string(id), "values", name)
 	request.query = values("wait", min(max(wait, 0), longPoll).String(), "after", after)

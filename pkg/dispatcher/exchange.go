@@ -29,7 +29,7 @@ func (d *Dispatcher) newExchange(ctx context.Context, in sending.Intake, calls *
 				released = append(released, r.tool)
 			}
 		}
-		// Only the first claim of a pass carries the results. A pattern can need several.
+		// ClaimGroups may claim several times, once for each tool of a pattern. Only the first claim stores the results.
 		exchanged := false
 		claim := func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 			if exchanged {

@@ -8,8 +8,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// watchPauses learns when a paused tool has responded to a reconciler's resend. Until a tool responds, this process
-// sends one call at a time, and a slow call would hold up all others. It queries only while a tool is in that state.
+// watchPauses ends the probing of a paused tool once the tool has responded to a reconciler's resend. While probing,
+// this process sends one call at a time, so a slow probe would delay all other calls although the tool is back. The
+// database is queried only while a tool is being probed.
 func (d *Dispatcher) watchPauses(ctx context.Context) {
 	responding := func(probed []string) []string {
 		call, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)

@@ -49,7 +49,7 @@ type annotationStore interface {
 	RecordReadOnlyTools(ctx context.Context, pattern string, tools []string) error
 }
 
-// If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
+// This assertion fails to compile if *store.Store loses an optional method. adaptStore would silently turn that feature off.
 var _ interface {
 	Store
 	ToolFinder

@@ -22,7 +22,7 @@ type MismatchDetail struct {
 	Fields []string `json:"fields,omitempty"`
 	// Sends describes the new call or child that the run would start if it continued.
 	Sends string `json:"sends,omitempty"`
-	// Skips has the recorded effects that stand or may, and that the code has not come to.
+	// Skips has the recorded calls and children that the code has not reached, and whose effect exists or still may.
 	Skips []SkippedEffect `json:"skips,omitempty"`
 	// Repeats is set if the new call is a skipped one under another tool's name. To continue, an operator must allow the repeat.
 	Repeats bool `json:"repeats,omitempty"`

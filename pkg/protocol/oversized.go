@@ -10,7 +10,8 @@ func OversizedResult(limit int) []byte {
 	return fmt.Appendf(nil, `{"limit":%d,"oversized":true}`, limit)
 }
 
-// PostgreSQL adds the spaces. The number is bounded because data policies leave a placeholder unencrypted.
+// oversizedResult matches the placeholder, also with the spaces that jsonb adds. Data policies do not encrypt a
+// placeholder, so the number has at most ten digits, to keep real data from passing as one.
 var oversizedResult = regexp.MustCompile(`^\{"limit": ?(\d{1,10}), ?"oversized": ?true\}$`)
 
 // CheckResultSize returns an error if result is the placeholder for a response that was too large

@@ -20,8 +20,8 @@ const (
 
 // applyRetention makes one pass of purging and one of archiving. A restarted pass just finds less to do.
 func (r *Reconciler) applyRetention(ctx context.Context) (more bool, err error) {
-	// Purging first saves archiving what is due for both. A purge without rules still expires what an
-	// operator's purge has left.
+	// Purge first, so that a task that is due for both is not archived just before it is deleted. Purge even without
+	// retention rules, to expire the records that remain of tasks that an operator has purged.
 	if r.store.purger != nil {
 		err = errors.Join(r.store.purger.SampleStorage(ctx), r.purge(ctx))
 	}

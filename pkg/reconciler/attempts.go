@@ -36,9 +36,9 @@ func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Ste
 	}
 }
 
-// awaitFix keeps a proven absence from failing a write whose last attempt met a bug in its tool, if that could start an undo.
-// Only an operator resends it, because the function may have done half its work. The queries go on, so the call
-// still fails by itself once its run has ended.
+// awaitFix replaces the decision to fail a write with a wait for an operator. It does so if a query has proven the effect absent,
+// the last attempt hit a bug in the tool, and failing the call could start an undo. The call is not resent automatically, because
+// the function may have done half its work. Queries go on, so the call still fails once its run has ended.
 func (r *Reconciler) awaitFix(ctx context.Context, rd round, f tools.Facts, step tools.Step) tools.Step {
 	if step.Do != tools.ActionConcludeFailed || f.Asked != tools.Absent || f.Basis == tools.Rejected || !f.RunLive || r.store.db == nil {
 		return step

@@ -66,8 +66,8 @@ func (rd round) fromLateResponse(d resolution.Decision, late store.LateAnswer) c
 	return c
 }
 
-// concluded returns the conclusion of a round without a resend. reply answers its query or cancellation, if it
-// had one. If rounds go on, the next is after left.
+// concluded returns the conclusion of a round without a resend. reply is the response to the round's query or
+// cancellation, if it made one. left is the delay until the next round, if there is one.
 func (rd round) concluded(f tools.Facts, s tools.Step, reply sending.Verdict, left time.Duration) conclusion {
 	d := resolution.Conclude(tools.Kind(rd.op.LastBasis), f, s)
 	c := rd.decided(d)

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// earlyQueryGap bounds the time between the queries of a call that can still take effect. Beyond ten
-// times that age, the bound is a tenth of the age.
+// earlyQueryGap is the longest time between the queries of a call that can still take effect. Once the attempt is older
+// than ten times this gap, the limit is a tenth of the attempt's age instead.
 const earlyQueryGap = 30 * time.Second
 
 // delay returns the time until the operation's next round. A known wait, such as the time until no
@@ -38,7 +38,8 @@ func (r *Reconciler) resendDelay(rd round, v sending.Verdict) time.Duration {
 	case v.Busy:
 		return r.pollGap(rd.op.UnknownSince)
 	case rd.op.Authorized, v.Kind == tools.InProgress && (rd.capabilities.Query || rd.capabilities.Polls):
-		// The backoff grew while the operation waited for its operator, or for a service that has now started the job.
+		// Restart the backoff. It grew during a wait that is now over: an operator has authorized the resend, or the
+		// service has started the job.
 		return r.firstBackoff()
 	}
 	return r.backoff(rd)

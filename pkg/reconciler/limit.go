@@ -12,12 +12,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// fleetRetry is the delay between requests for a limited grant. A refusal reserves capacity for
-// one second, so it must be well below that.
+// fleetRetry is the delay between requests for a resend that a fleet-wide limit has refused. After a refusal the
+// database reserves capacity for the resend for one second, so the delay must be well below that.
 const fleetRetry = 100 * time.Millisecond
 
-// grantResend requests a resend within the tool's fleet-wide limits. While they leave no room, it waits for a short
-// time. Each refusal proves that the grant starts later, so it advances granted.
+// grantResend requests a resend within the tool's fleet-wide limits. While they leave no room, it retries for a short
+// time. The send deadline counts from *granted, so each refusal moves that to the start of the refused request.
 func (r *Reconciler) grantResend(ctx context.Context, rd round, granted *protocol.Instant) (protocol.Claim, *refusal) {
 	const what = "sending again"
 	limits, limited := r.fleet[rd.op.Tool]

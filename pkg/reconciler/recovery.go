@@ -24,7 +24,7 @@ import (
 type recovery struct {
 	*Reconciler
 
-	// due is what the watch has last seen. While it is false, no statement is made.
+	// due is set if the last poll of Reconciler.watch found recovery work. While it is false, recovery makes no queries.
 	due   atomic.Bool
 	woken chan struct{}
 	// lookups has slots of its own, so that a large recovery delays no unknown operation.
@@ -140,7 +140,8 @@ func (r *recovery) record(ctx context.Context, l dbquery.Lookup, outcome dbquery
 
 // advance passes over the tasks in recovery until ctx ends.
 func (r *recovery) advance(ctx context.Context) {
-	// Thousands of tasks can wait for an answer for hours, so a pass rests for most of its time.
+	// Thousands of tasks can stay under recovery for hours, and each pass reads them again. To limit that load, sleep
+	// restFactor times as long as each call took.
 	const restFactor = 9
 	for after, failures := "", 0; ctx.Err() == nil; {
 		if after == "" {

@@ -103,7 +103,8 @@ func (r *Reconciler) warnOfShortRetentions() {
 	for _, name := range r.tools.Names() {
 		tool, _ := r.tools.Get(name)
 		c := tool.Capabilities
-		// A resend waits for the first claim and max_request, and its whole grant must fit.
+		// A resend can start only after the first claim has expired and max_request has passed. The key must then last
+		// until the resend's grant ends, which takes as long as a claim.
 		needs := 2*toolcall.ClaimLength(tool, r.cfg.ClaimTTL, r.cfg.Margin) + c.MaxRequest()
 		if allowed := tools.Legal(c).Resend; c.Class == tools.ClassIdempotencyKey && c.RetentionMS > 0 && allowed <= needs {
 			r.log.Warn("a tool's retention leaves no time for a resend, so a lost response can need an operator",

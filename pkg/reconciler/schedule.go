@@ -46,7 +46,8 @@ func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
 	return false, nil
 }
 
-// fire handles one schedule. One that fails or times out is postponed, or it would lead every pass.
+// fire handles one schedule. A schedule that fails or times out is postponed. Otherwise it would stay the longest due,
+// and delay the others in every pass.
 func (r *Reconciler) fire(ctx context.Context, st ScheduleStore, d store.DueSchedule) (store.ScheduleOutcome, error) {
 	call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()

@@ -78,7 +78,7 @@ type PurgeStore interface {
 	SampleStorage(ctx context.Context) error
 }
 
-// If the stock store lost an optional method, adaptStore would turn its feature off. This does not compile then.
+// This assertion fails to compile if *store.Store loses an optional method. adaptStore would silently turn that feature off.
 var _ interface {
 	Store
 	ToolFinder

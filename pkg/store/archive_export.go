@@ -60,8 +60,9 @@ type ExportedEntry struct {
 	Purged bool
 }
 
-// A task that is older than its entry and not purged was restored to a time before it was archived.
-// A newer one has reused the id of a forgotten task.
+// t.kept is true if the exported task or run still exists. If the archive lacks it, the database was restored to a time
+// before it was archived, so the entry does not count as purged. A task created after the entry is a different one,
+// which has reused the id of a purged task.
 const findExportedSQL = `SELECT coalesce(f.archived_at, '0001-01-01Z'), coalesce(f.digest, ''),
     f.digest IS NULL AND NOT t.kept AND (e.at <= (SELECT s.purged_through FROM leasehold.retention_state s)) IS TRUE
   FROM unnest($1::text[], $2::uuid[], $3::timestamptz[]) WITH ORDINALITY AS e(task_id, run_id, at, n)

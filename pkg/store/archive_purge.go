@@ -74,7 +74,8 @@ func (p *purgePass) dueAtStart() ruleColumns {
 }
 
 func (p *purgePass) run(ctx context.Context) error {
-	// A family with a long chain is deferred until the chain's segments are gone.
+	// A family with a long continue-as-new chain is deferred until the chain's earlier runs are purged. So scan again
+	// while that makes progress.
 	for again := p.Rules.Purges(); again; {
 		before := p.done.Runs
 		deferred, err := p.scan(ctx)
@@ -181,8 +182,8 @@ func (p *purgePass) expireRecords(ctx context.Context) error {
 type Erased struct {
 	Purged
 
-	// CopiedTo lists up to 100 other tasks that keep a result of the family, because it stopped their
-	// repeats of an intent.
+	// CopiedTo lists up to 100 other tasks that still have a copy of a result of the erased family. They got it when
+	// once_within stopped their calls as repeats.
 	CopiedTo []protocol.TaskID `json:"copied_to,omitempty"`
 }
 

@@ -36,13 +36,14 @@ type EffectVerdict struct {
 	TaskID protocol.TaskID
 	// RecordedAs is the operation that already accounts for the effect, if any.
 	RecordedAs protocol.OperationID
-	// SameCall reports whether the operation with the effect's id is proven to be its call.
+	// SameCall reports whether the ledger's operation with the effect's id is proven to have caused this effect.
 	SameCall bool
 	// Records reports whether that operation is marked succeeded.
 	Records bool
-	// Keeps reports whether the effect is stored. It holds its family's writes until an operation accounts for it.
+	// Keeps reports whether the effect is stored in lost_effects. While it is there and no operation accounts for it,
+	// the writes of its task family are not sent.
 	Keeps bool
-	// RestoresIntent reports whether the effect gets its intent back, and so stops repeats.
+	// RestoresIntent reports whether the effect's intent is recorded again, so that once_within stops repeats of the effect.
 	RestoresIntent bool
 }
 

@@ -113,11 +113,12 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 
 const releaseHoldsSQL = `SELECT leasehold.release_failover_holds_v2($1, $2, $3, $4)`
 
-// ReleaseFailoverHolds ends the wait for lost history of a tool's present and future operations, or
-// of all tools' if tool is "". Other holds remain, and so do those that [Store.AuditEffect] has caused.
-// It returns the number of operations whose wait it has ended.
+// ReleaseFailoverHolds lifts the holds that a lost history puts on a tool's present and future operations, or on those
+// of all tools if tool is "". Other holds remain, and so do those that [Store.AuditEffect] has caused. It returns the
+// number of operations whose hold it has lifted.
 //
-// Unlike "leasehold failover release", it also covers the tasks that are still catching up.
+// Unlike "leasehold failover release", it also covers the tasks that are still catching up: those that are runnable, or
+// have a call that is in progress or newer than the last audit.
 func (s *Store) ReleaseFailoverHolds(ctx context.Context, tool string, by Actor) (int64, error) {
 	return s.releaseHolds(ctx, tool, false, by)
 }
@@ -148,8 +149,8 @@ type FailoverView struct {
 	Unknown int64 `json:"unknown"` // unknown operations
 }
 
-// Each count matches a partial index. Evidence records the status that it found, so that of an
-// orphan has none.
+// Each count matches a partial index. The third finds evidence about operations that the ledger does not have. Evidence
+// records its operation's status in from_status, so that column is null for those.
 const failoverViewSQL = `SELECT
   (SELECT count(*) FROM leasehold.held_by_lost_history()),
   (SELECT count(*) FROM leasehold.failover_tasks),

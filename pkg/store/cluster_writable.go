@@ -66,8 +66,8 @@ func (r *recheck) due() bool {
 	return true
 }
 
-// replaceReadOnlySessions reconnects, because a session stays read-only after the default of its
-// database or login has been reset. An idle process makes no write whose refusal would do that.
+// replaceReadOnlySessions reconnects, because a session stays read-only after the read-only default of its database or
+// login has been removed. A refused write also causes a reconnection, but an idle process makes no writes.
 func (s *Store) replaceReadOnlySessions() {
 	if s.reconnect.due() {
 		s.resetPools()

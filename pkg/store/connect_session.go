@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A pooler reports a process id of its own at login. Behind one, the setting would reach only
-// some of the server's sessions, so it is left to the login's defaults.
+// The WHERE clause skips the setting behind a pooler, which reports its own process id ($1) instead of the server's.
+// There the setting would reach only some of the server's sessions, so the login's default applies.
 const setIsolationSQL = `SELECT set_config('default_transaction_isolation', 'read committed', false)
   WHERE pg_backend_pid() = $1::bigint`
 

@@ -83,7 +83,8 @@ func newNotifier(s *Store) *notifier {
 	return &notifier{stop: stop, batcher: batch.New(batch.Config[notification]{
 		Flush: func(_ context.Context, list []notification, _ bool) { s.flushNotifications(ctx, list) },
 		Size:  func(notification) (items, bytes int) { return 0, 0 }, // merging bounds the payload
-		// The long pauses of progress must not delay the notifications that start work.
+		// Progress notifications are delayed longer (see pacing). They get their own queue, so that they do not delay
+		// the notifications that start work.
 		Partition: func(n notification) string { return strconv.FormatBool(n.channel == dbconn.ChannelProgress) },
 	})}
 }

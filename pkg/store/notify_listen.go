@@ -132,8 +132,8 @@ func (s *Store) listen(ctx context.Context, channels []string) error {
 	if err := s.echo(wait, c); err != nil {
 		return err
 	}
-	// Subscribe only after the echo. An undetected pooler then keeps only the private channel, which
-	// is never notified again.
+	// Listen to the real channels only after echo has succeeded. Behind an undetected pooler, a LISTEN stays on a
+	// backend that other clients use. That is harmless for echo's private channel, which is never notified again.
 	for _, channel := range channels {
 		if _, err := c.Exec(wait, "LISTEN "+channelIdentifier(channel)); err != nil {
 			return err

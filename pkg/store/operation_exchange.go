@@ -22,7 +22,7 @@ func (s *Store) CompleteAndClaim(ctx context.Context, results []OperationResult,
 		completed []completedRow
 		claimed   []claimRow
 	)
-	// Results may wait for a lock, so they come before the claim has taken any.
+	// Store the results first. They may wait for a row lock, and the claim must not hold its own locks during that wait.
 	batch.Queue(completeOperationsSQL, completeArgs(results)...).Query(func(rows pgx.Rows) (err error) {
 		completed, err = pgx.CollectRows(rows, scanCompletedRow)
 		return err

@@ -10,9 +10,9 @@ import (
 // laneMarks remembers the lanes (see order/lane.sql) that each tool was last served from.
 // This serves tenants round robin across claims, and lets a claim skip dead index entries.
 //
-// A commit can become visible after newer operations were claimed. So a bound keeps
-// some slack, and periodic sweeps use a wider bound or none. A commit that took longer
-// than the slack delays its operations until the next sweep.
+// For each lane, a claim reads only the operations from a lower time bound on. An operation whose commit was slow can
+// appear behind that position. So the bound is set back by slack, and periodically a claim sets it back further or uses
+// none (see sweeps). An operation whose commit took longer than slack waits for that claim.
 type laneMarks struct {
 	mu     sync.Mutex // guards tools and serial
 	tools  map[string]*toolMarks
@@ -36,7 +36,8 @@ const (
 	maxLanes = 8
 	// priorityLen is the length of the priority at the start of a lane's name.
 	priorityLen = 8
-	// slack is 1,000 dead index entries at 10,000 operations a second.
+	// slack is how far before a lane's head a claim starts to read. At 10,000 operations a second, the claim then
+	// passes 1,000 dead index entries.
 	slack = 100 * time.Millisecond
 )
 

@@ -26,9 +26,10 @@ func (s *Store) AuthorizeResend(
 
 const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation_v2($1, $2, $3, $4, $5, $6, $7)`
 
-// SettleOperation records that an effect has been undone in another way, or that its undo is given up. The
-// operation is unknown, or has succeeded and has a compensation or a failed or cancelled task. It keeps its status.
-// A compensation that has failed at it goes on. The errors are those of [Store.AuthorizeResend].
+// SettleOperation records that an effect has been undone in another way, or that its undo is given up. The operation
+// must be unknown or succeeded, and keeps its status. A succeeded one must have a compensation, or belong to a failed
+// or cancelled task. If a compensation run has failed to undo this effect, it continues with the remaining ones. The
+// errors are those of [Store.AuthorizeResend].
 func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
 	return s.operatorAction(ctx, fmt.Sprintf("settle operation %s", q.OperationID), settleOperationSQL,
 		string(q.OperationID), int64(q.Revision), string(q.CompensatedBy), q.External, q.GiveUp, q.Actor.Name, q.Actor.Reason)

@@ -21,7 +21,8 @@ type lastServed struct {
 
 func newLastServed() *lastServed { return &lastServed{last: map[string]map[int]string{}} }
 
-// acquireKey includes SkipLarge, so that small runs do not reset the round robin of the large runs that they pass.
+// acquireKey identifies the requests that share a position in the queue. It includes SkipLarge: a request that skips
+// large runs would otherwise move the round-robin position past the tenants of those runs.
 func acquireKey(r AcquireRequest) string {
 	return strings.Join(slices.Concat(r.Workflows, r.Queues, []string{strconv.FormatBool(r.SkipLarge)}), " ")
 }
@@ -37,7 +38,8 @@ func (s *lastServed) of(r AcquireRequest) json.RawMessage {
 	return text
 }
 
-// record notes the last run of an acquisition. Owners are used in round-robin order.
+// record notes the tenant that an acquisition served last. The database assigns r.Owners in the order in which it
+// serves runs, so the last run is the one whose owner comes last.
 func (s *lastServed) record(r AcquireRequest, runs []offeredRun) {
 	if r.Edition < 2 || len(runs) == 0 {
 		return

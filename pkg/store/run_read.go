@@ -238,8 +238,8 @@ func (s *Store) ReadCompensated(ctx context.Context, lease protocol.Lease) ([]Op
 
 const readWriterShapeSQL = `SELECT leasehold.read_writer_shape($1, $2, $3, $4)`
 
-// ReadWriterShape returns the JSON fields of the type that the writer of a run's input had, or the writer of
-// a child's result if child is not empty. It returns nil if they are not known. The error wraps ErrLeaseLost
+// ReadWriterShape returns the JSON field paths of the type from which a run's input was encoded. If child is not empty,
+// it returns those of that child's result instead. It returns nil if they are not known. The error wraps ErrLeaseLost
 // if the lease is no longer held.
 func (s *Store) ReadWriterShape(ctx context.Context, lease protocol.Lease, child protocol.TaskID) ([]string, error) {
 	rows, err := query(ctx, s, retried("read the writer's shape", readWriterShapeSQL,

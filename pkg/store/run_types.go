@@ -54,14 +54,14 @@ type RetryTask struct {
 	// effects that were not undone. If there are any, RepeatEffects and Actor.Reason must be
 	// set.
 	Fresh bool
-	// RepeatEffects also allows the retry of a child whose parent has acted on its outcome, or still may,
-	// that of a call of the MCP endpoint, and that of a failure after which the code undid an effect.
+	// RepeatEffects also allows three retries that are otherwise refused: of a child whose parent has acted on its outcome or still
+	// may, of a task that the MCP endpoint created, and of a run whose code undid an effect after the failure.
 	RepeatEffects bool
 	Actor         Actor
 	// KeepSignals moves the old run's unreceived signals to the new run.
 	KeepSignals bool
-	// Steps, unless nil, chooses the failed steps to repeat, by [RetryStep.StepID]. Unclear steps that it
-	// does not name keep their failure.
+	// Steps, unless nil, chooses the failed steps to repeat, by [RetryStep.StepID]. A step with [RetryStep.Unclear]
+	// that is not listed keeps its recorded failure.
 	Steps *[]protocol.StepID
 }
 

@@ -66,7 +66,7 @@ type RetryPlan struct {
 
 // RetryStep is a step in a [RetryPlan].
 type RetryStep struct {
-	// StepID of a child's step follows that of the child, as in "ship/label".
+	// StepID is the step's id. For a step inside a child, the child's own step id comes first, as in "ship/label".
 	StepID protocol.StepID `json:"step_id"`
 	Action string          `enum:"reuse,send_again,restart,run_again,keep_failure" json:"action"`
 	// Target is the tool of a call, or the workflow of a child.

@@ -116,7 +116,7 @@ func (p RetryPlan) describeUnclear(step string) string {
 func (o retryOutcome) command(r RetryTask, plan RetryPlan) string {
 	switch o.Outcome {
 	case "unclear":
-		// With an outdated step, neither choice is always safe.
+		// Suggest nothing if a step is [RetryStep.Outdated]. Neither repeating that step nor keeping its outcome is always safe.
 		if plan.Total == 0 || len(plan.outdatedSteps()) > 0 {
 			return ""
 		}

@@ -102,12 +102,12 @@ type CallQuery struct {
 	Receipt string
 }
 
-// FoundCall has either the call that answers a [CallQuery], or the task to create for it. It is zero if
-// the receipt is not one of the request's intent.
+// FoundCall has either the existing call that a [CallQuery] matches, or the id of the task to create for it. It is zero
+// if [CallQuery.Receipt] does not name a call with the request's intent.
 type FoundCall struct {
 	Existing *CallView
 	NextTask protocol.TaskID
-	// Follows is the operation of the receipt.
+	// Follows is the operation of the call that [CallQuery.Receipt] names.
 	Follows protocol.OperationID
 	// Approval reports that an operator may have amended the same request, in a call that is purged.
 	Approval bool

@@ -23,7 +23,7 @@ type EffectView struct {
 	OperationID protocol.OperationID `json:"operation_id"`
 	StepID      protocol.StepID      `json:"step_id"`
 	Tool        string               `json:"tool"`
-	// State is not_sent for a call that a failed run had started, and that its end has cancelled.
+	// State is not_sent for a call that was still unsent when its run failed, and was cancelled for that reason.
 	State string `enum:"possible,standing,being_undone,undone,undo_failed,given_up,not_sent" json:"state"`
 	// UndoOperationID is the last call to undo the effect, and UndoTaskID the compensation that has taken it on.
 	UndoOperationID protocol.OperationID `json:"undo_operation_id,omitempty"`
@@ -33,7 +33,7 @@ type EffectView struct {
 
 const taskEffectsSQL = `SELECT e FROM leasehold.task_effects($1) e`
 
-// TaskEffects reads the effects of a task's family. A compensation has those of the task that it undoes.
+// TaskEffects reads the effects of a task's family. For a compensation task, it reads those of the task being undone.
 // The error wraps ErrNotFound.
 func (s *Store) TaskEffects(ctx context.Context, id protocol.TaskID) (TaskEffects, error) {
 	list, err := query(ctx, s, retried("read effects", taskEffectsSQL, string(id)), pgx.RowTo[TaskEffects])

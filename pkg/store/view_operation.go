@@ -31,7 +31,7 @@ type OperationFilter struct {
 	Unassigned bool
 	// Awake excludes snoozed operations.
 	Awake bool
-	// UndoFailed keeps only operations at whose undo a compensation has stopped.
+	// UndoFailed keeps only operations whose undo has failed and so has stopped a compensation run.
 	UndoFailed bool
 }
 

@@ -103,9 +103,11 @@ func Converge(c Capabilities, f Facts) Step {
 		// if only a callback can resolve it, since the callback may be lost, or if this round's
 		// query was inconclusive.
 		working := f.Asked == InProgress || f.Asked == "" && f.Basis == InProgress && (c.Query || c.Polls || !c.CallsBack)
-		// A call with attempts ends by itself while its query answers, however many rounds that takes.
+		// If the tool sets Attempts and the query found nothing, no operator is needed: the call is resent until it
+		// succeeds or has used its attempts, however many rounds that takes.
 		retrying := c.Attempts > 0 && !c.ReadOnly && f.Asked == Absent
-		// A grant uses an authorization up. So if one is still there, the database may be refusing the resend.
+		// The database clears an operator's authorization when it grants the resend. If the authorization is still set,
+		// the database may be refusing the resend.
 		refused := f.Authorized && s.Do == ActionResend
 		if f.Rounds >= RoundsBeforePerson && (refused || !working && !retrying) {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)

@@ -11,8 +11,8 @@ import (
 // MaxResponseBytes. The plan workflow is one, because its result contains them all.
 type responseLimiter interface{ MaxResponseBytes() int }
 
-// busyResponseBytes is how much of its budget a run must use within ParkAfter to stay unparked.
-// A parked run would notice the limit only after its last call. The budget bounds the delay.
+// A run that receives busyResponseBytes of responses within ParkAfter is not parked. A parked run reads no responses, so it would
+// notice that it has exceeded its budget only after its last call. The budget limits how long the run can stay unparked.
 const busyResponseBytes = 1 << 20
 
 func (w *Worker) assignBudgets(runs []store.Acquired) {

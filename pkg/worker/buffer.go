@@ -17,7 +17,7 @@ import (
 // refused. The session replays the run without a buffer, so that the entry's own step gets the error.
 var errBufferRefused = errors.New("buffered entries were refused")
 
-// sharedEntries is the number of buffered entries that always justifies a transaction of their own.
+// From sharedEntries buffered entries on, they are always written together in one transaction. See commitBuffered.
 const sharedEntries = 16
 
 // writeBuffer lets the consecutive starts and child results of a fan-out share a write. The first

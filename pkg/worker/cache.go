@@ -104,8 +104,8 @@ func (c *cache) awaits(h store.Hint) bool {
 	return h.Any() && len(c.awaited) > 0
 }
 
-// maxHosted bounds the number of an app's executions. Their fixed overhead has an allowance of its own, as large as
-// the limit. A thousand idle chats would otherwise fill the default cache before their first message.
+// maxHosted returns how many executions of a Python app may be cached. Their fixed overhead does not count against c.limit, but has
+// a second allowance of the same size. Otherwise a thousand idle chats would fill the default cache before their first message.
 func (c *cache) maxHosted() int64 {
 	return min(max(c.appRoom.Load(), minAppRoom), c.limit/executionOverhead)
 }

@@ -127,8 +127,8 @@ func (w *chunkWriter) add(t *textStream, piece string) {
 	}
 }
 
-// addProgress drops the oldest pending lines of a step that reports too many. A reply instead loses its end,
-// which appears when it is stored.
+// addProgress appends lines of workflow.Progress. If a step reports too many, the oldest pending lines are dropped. A
+// model's reply is treated differently: its end is not streamed, and appears when the reply is stored.
 func (t *textStream) addProgress(lines string) {
 	t.pending = append(t.pending, lines...)
 	t.overflowed = t.overflowed || t.isFull()

@@ -7,20 +7,21 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// earlyCongestion divides ParkAfter where there is other evidence that calls will wait long.
+// earlyCongestion shortens the delay that counts as congestion to ParkAfter/earlyCongestion. It applies if the worker
+// is stalled or the tool is rate-limited.
 const earlyCongestion = 10
 
-// congestion finds the calls that will wait long for a dispatcher. Those are in a queue with a call that
-// has been unsent for ParkAfter.
+// congestion finds the calls that will wait long for a dispatcher, so that their runs can park. A queue here is the
+// unsent calls of one tool and priority. It is congested if one of its calls has been unsent for ParkAfter.
 //
-// A shorter delay is normal at full throughput, which parking would lower. It counts only if
-// the worker is stalled, or a rate limit sets the throughput. Without a rate limit, no delay counts in a queue
-// that the calls of parked runs leave fast.
+// A shorter delay is normal at full throughput, and parking would lower the throughput. So a shorter delay counts only
+// if the worker is stalled or the tool is rate-limited. A queue without a rate limit is never congested while the calls
+// of parked runs are leaving it fast; see outflow.
 type congestion struct {
 	parkAfter time.Duration
 	slots     int
-	// markers has an unsent call of each queue. Its run may have parked. Reading it by id is cheap, whereas
-	// a search for the oldest call passes the index entries of all that were sent since the last vacuum.
+	// markers has one unsent call of each queue, whose age shows the queue's delay even after its run has parked. Reading that call
+	// by id is cheap. A search for the oldest call would pass the index entries of all calls sent since the last vacuum.
 	markers map[string]protocol.OperationID
 	// stalled is set if calls finish so slowly that one for each slot would take longer than ParkAfter.
 	stalled bool
@@ -65,7 +66,8 @@ func (c *congestion) delayed(calls []dbquery.WaitingCall) (delayed []dbquery.Wai
 	return delayed
 }
 
-// renewMarkers replaces each marker that has left its queue with the newest call, which will stay longest.
+// renewMarkers chooses the call whose age shows each queue's delay. It keeps a marker that is still unsent. It replaces
+// one that has left the queue with the newest call, which will stay longest and so needs replacing least often.
 func (c *congestion) renewMarkers(calls []dbquery.WaitingCall) {
 	chosen := map[string]dbquery.WaitingCall{}
 	for _, call := range calls {

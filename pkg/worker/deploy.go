@@ -20,7 +20,8 @@ func (e *execution) RecordedRequest(id protocol.OperationID) (json.RawMessage, e
 	return dbquery.ReadRecordedRequest(s.ctx, s.worker.store.load, s.lease.Lease, id)
 }
 
-// LiveWriterShape is WriterShape for a continued input, if another worker wrote it and is still alive. Otherwise it is nil.
+// LiveWriterShape returns the field paths of the type that wrote the run's input at a continue-as-new. It returns nil
+// unless another worker wrote that input and is still alive.
 func (e *execution) LiveWriterShape() ([]string, error) {
 	s := e.session.Load()
 	if s.worker.store.load == nil {
@@ -43,7 +44,8 @@ func (e *execution) WarnOfLostFields(value reflect.Value) {
 	s.worker.lostFields.Check(s.log, value)
 }
 
-// IsLastAttempt is also true if the answer cannot be read, because a needless block ends by itself.
+// IsLastAttempt reports whether the run has no attempt left after this one. It is also true if the query fails. The
+// caller then blocks the run instead of risking its failure, and a blocked run is tried again later.
 func (e *execution) IsLastAttempt() bool {
 	s := e.session.Load()
 	if s.worker.store.load == nil {

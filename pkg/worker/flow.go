@@ -5,12 +5,12 @@ import (
 	"time"
 )
 
-// flow is a moving average of the rate of some calls. The rate is fast from one call for each slot in ParkAfter:
-// such calls free the slots sooner than the parks at ParkAfter would.
+// flow is a moving average of the rate of some calls. It counts as fast at a rate of at least one call for each slot in
+// each ParkAfter. At that rate, finishing calls free the slots sooner than parking after ParkAfter would.
 type flow struct {
 	parkAfter time.Duration
 	slots     int
-	// level was the rate at the time of the last add, as a multiple of the fast one.
+	// level is the rate at the last add, scaled so that 1 is the threshold for fast.
 	level float64
 	at    time.Time
 }

@@ -65,8 +65,9 @@ func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*w
 	return len(parked) > 0
 }
 
-// takeUnchecked returns some open operations of each wait that has lasted for age, and again at growing intervals.
-// It leaves out a race between operations, which one that is not held may end.
+// takeUnchecked returns open operations to check for holds: up to 16 of each wait that has lasted for age. It returns
+// the same wait again at growing intervals. It skips a wait for the first of several operations, because one held
+// operation does not show that such a wait will be long.
 func (w *waiter) takeUnchecked(age time.Duration) map[protocol.OperationID]*wait {
 	const perWait = 16
 	waits := map[protocol.OperationID]*wait{}

@@ -24,7 +24,7 @@ type journalState struct {
 	// lastPark is the park that preceded this session. It is zero if the run has made progress
 	// since, or if the journal was not read.
 	lastPark parkRecord
-	// wrote is set by the first accepted write other than a retry. That write ends a takeover.
+	// wrote is set by the first accepted write other than a retry. Metrics.TakenOver measures the time until that write.
 	wrote bool
 	// progressed is set by the first accepted write that resets the run's attempts.
 	progressed bool

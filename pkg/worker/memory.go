@@ -19,7 +19,8 @@ const (
 	largeRun = 256 << 10
 	// For shortageMemory after a refusal, a worker asks only for as many runs as would fit.
 	shortageMemory = 10 * time.Second
-	// suspectAttempt is the first attempt of a run that is tried apart, as in order/suspect_run.sql.
+	// suspectAttempt is the earliest attempt at which a run is suspected of killing its worker. A worker executes such
+	// runs one at a time; see order/suspect_run.sql.
 	suspectAttempt = 3
 )
 

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// samplesPerRound is the number of samples among as many parked calls as the worker has slots.
+	// samplesPerRound sets the sampling rate: of every Config.Slots parked calls, about this many are sampled.
 	samplesPerRound = 10
 	// readSamples bounds the samples of a queue that one check reads.
 	readSamples = 32
@@ -75,7 +75,8 @@ func (o *outflow) recordRead(read []protocol.OperationID, waiting []dbquery.Wait
 	for _, call := range waiting {
 		delete(left, call.ID)
 	}
-	// Nothing is read without a backlog, so the samples may have left long ago.
+	// Samples are read only while the worker has a backlog. After a long gap they may have left long ago, and say
+	// nothing about the current rate.
 	stale := time.Since(o.readAt) > longWait*o.parkAfter
 	o.readAt = time.Now()
 	for name, q := range o.queues {

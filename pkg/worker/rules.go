@@ -28,8 +28,8 @@ func (w *Worker) adoptable(tool string, inForce rules.InForce) []rules.Field {
 	})
 }
 
-// seal is Config.Seal with the adopted rules. The journal records their fields as it does the worker's
-// own, so a replay does not need the rules.
+// seal is Config.Seal plus the encrypt rules that only other processes have reported (see adoptable). The journal
+// records which fields were encrypted, so a replay does not need those rules.
 func (e *execution) seal(tool, document, tenant string, request json.RawMessage, as *protocol.Sealing, template bool) (
 	json.RawMessage, *protocol.Sealing, error,
 ) {
@@ -66,8 +66,8 @@ func enclosesReference(template json.RawMessage, field string) bool {
 	return len(refs) > 0 && notWhole != nil
 }
 
-// ownRules returns the worker's rules for a tool. A worker that reports nothing has only its Config:
-// the keys, and those of the wanted data rules that Config.Seal applies.
+// ownRules returns the rules that this worker has for a tool. A worker may have a Config but report no rules, so they are completed
+// from Config: once_within, intent_key, resource_key, and each rule in wanted whose field Config.Seal encrypts.
 func (w *Worker) ownRules(tool string, wanted []rules.Field) rules.Tool {
 	own := w.store.rules.Own(tool)
 	c, _ := protocol.LookupTool(w.cfg.Tools, tool)

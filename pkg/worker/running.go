@@ -58,7 +58,8 @@ func (w *Worker) unreportedSteps() (steps []*runningStep, reports []dbquery.Step
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for s := range w.sessions {
-		// In this order, a step is never paired with the revision of its own result.
+		// Read the revision before the step. Otherwise the step could finish in between, and be reported as running at
+		// the revision that stored its result.
 		revision := s.journal.revision()
 		step := s.step.Load()
 		if step == nil || time.Since(step.began) < stepReportInterval {

@@ -24,7 +24,8 @@ var errParked = errors.New("run is parked")
 // runs, and the latter before and afterwards. The heartbeat runs beside both. It uses only fields
 // that are constant or synchronized.
 type session struct {
-	// unsealedTool is a tool whose request could not get the rules in force. The session then registers no call.
+	// unsealedTool is set to a tool whose request could not be encrypted as the rules in force require. The session
+	// then registers no call.
 	unsealedTool atomic.Pointer[string]
 
 	worker   *Worker

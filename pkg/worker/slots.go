@@ -22,8 +22,8 @@ func (w *Worker) capacity() (free int, healthy bool) {
 	return max(w.cfg.Slots-len(w.sessions)+w.borrowed+min(w.stuck, w.cfg.Slots), 0), w.stuck <= w.cfg.Slots
 }
 
-// nextOffer offers the free slots. Without any, it lends those of model calls to the workflows that have made
-// none. Lending them to all workflows would only start more model calls.
+// nextOffer returns what the next acquisition asks for: one run for each free slot. If none is free, it borrows the slots of runs
+// that wait for a model, but only for workflows that have never called a model. Other workflows would only start more model calls.
 func (w *Worker) nextOffer(free int) offer {
 	o := offer{runs: free, workflows: w.names}
 	w.mu.Lock()

@@ -22,7 +22,8 @@ type toolSnapshot struct {
 	// ifReadOnly applies instead if the tool's server annotates it as read-only. It is nil unless
 	// that server is trusted.
 	ifReadOnly *toolSnapshot
-	// keyless leaves the keys and once_within to the database. It is nil if the tool has none.
+	// keyless is this snapshot without intent_key, resource_key, once_within and sets_state; see snapshotFor. It is nil
+	// if the tool has none of them.
 	keyless *toolSnapshot
 }
 
@@ -61,8 +62,8 @@ func (w *Worker) tool(ctx context.Context, name string) *toolSnapshot {
 	return t
 }
 
-// snapshotFor returns the snapshot for a new operation. If a rollout has brought a key that the request
-// lacks, the database holds the call, where a refusal would fail the run.
+// snapshotFor returns the snapshot for a new operation. A rollout may add an intent_key or resource_key that an older run's request
+// has no value for. Refusing that request would fail the run. So it gets the keyless snapshot, and the database holds the call.
 func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 	t := s.worker.tool(s.ctx, in.Tool)
 	if t.keyless != nil && checkKeys(in, t.Capabilities) != nil &&
@@ -72,7 +73,8 @@ func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 	return t
 }
 
-// storedSnapshot adds the signature that the caller knew. The sender's entry may be of another release, and proves nothing.
+// storedSnapshot returns the snapshot to store, with the digest of the tool's function signature as the calling code
+// knew it. The sender cannot take that from its own configuration, which may belong to another release.
 func (s *session) storedSnapshot(in workflow.Intent) json.RawMessage {
 	stored := s.snapshotFor(in).stored
 	signature := cmp.Or(in.Signature, s.worker.store.rules.Own(in.Tool).Signature)

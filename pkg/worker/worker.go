@@ -196,6 +196,7 @@ func (w *Worker) onRuns(store.Hint) {
 
 func (w *Worker) onResults(h store.Hint) {
 	w.waiter.notify(h)
+	// A follower normally leaves polling to the elected leader (package leader), but it polls itself for a run that it has cached.
 	// The leader cannot acquire a run that is reserved for this worker, and would have to replay any other cached run.
 	if w.election.Following() && w.cache.awaits(h) {
 		signal(w.runsQueued)

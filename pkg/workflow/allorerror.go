@@ -36,7 +36,8 @@ func (e *PartialError) Error() string { return e.Err.Error() }
 // Unwrap returns Err.
 func (e *PartialError) Unwrap() error { return e.Err }
 
-// Is matches [ErrMayTakeEffect] if Sent is not empty. Wrapping that error would look like a second cause to a task retry.
+// Is matches [ErrMayTakeEffect] if Sent is not empty. Unwrap does not return that error, because a task retry would
+// then see a second cause of the failure, which belongs to no step.
 func (e *PartialError) Is(target error) bool { return target == ErrMayTakeEffect && len(e.Sent) > 0 }
 
 // untilFailure resolves futures until one fails. It journals that one as the winner of a select. If none
@@ -46,7 +47,8 @@ func (r *Run) untilFailure(ctx context.Context, id protocol.StepID, futures []*f
 		return err
 	}
 	defer r.leave()
-	// Run.take would mistake a step without an entry for new code.
+	// Call use, not take. This step has no journal entry if all futures succeed, so take would treat it as newly added
+	// code on every replay.
 	if err := r.use(id); err != nil {
 		return err
 	}

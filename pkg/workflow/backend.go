@@ -77,10 +77,9 @@ func (in Intent) operation(run protocol.RunID) Operation {
 	return Operation{ID: in.ID, RunID: run, Step: in.Step, Version: in.Version, Tool: in.Tool, Digest: in.Digest, Status: protocol.OperationPrepared}
 }
 
-// Seal applies a tool's data policy to a request or a compensation template. If
-// the request is already registered, as is its original encryption and overrides
-// the policy. Seal returns the request and the encryption used, which is nil if
-// there was none.
+// Seal applies a tool's data policy to a request or a compensation template. For a request that is already registered,
+// the parameter "as" describes its original encryption, and overrides the policy. Seal returns the request and the
+// encryption used, which is nil if there was none.
 type Seal func(tool, document, tenant string, request json.RawMessage, as *protocol.Sealing, template bool) (
 	json.RawMessage, *protocol.Sealing, error)
 

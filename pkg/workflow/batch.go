@@ -46,7 +46,7 @@ type pendingCall struct {
 	intent, sealed Intent
 	repeat         bool
 	follows        protocol.OperationID
-	// span is taken before the step's failed operations are forgotten.
+	// span is the step's span in the journal. It is computed before forgetFailed drops the operations that it is derived from.
 	span span
 	// op is the call's operation. Its ID is empty until the call is matched or registered.
 	op operation
@@ -100,7 +100,8 @@ func (b *batch) start(ctx context.Context) error {
 		if err := b.checkInput(ctx, c); err != nil {
 			return err
 		}
-		// The repeat's own timeout must not end the block. The code would hear that nothing was sent.
+		// Check this before ctx.Err below. If this call's own timeout were returned instead, the code would be told
+		// that nothing was sent, although the earlier, identical call may take effect.
 		if err := b.checkTimedOutRepeat(ctx, c); err != nil {
 			return err
 		}
@@ -131,7 +132,8 @@ func (b *batch) match(ctx context.Context, c *pendingCall) error {
 		return nil
 	}
 	if latest.rejected() && j.retried[in.Step] > latest.position {
-		// The code acted on this rejection before it returned it.
+		// An earlier execution returned this rejection as its error, and the step is now retried. Calls recorded after
+		// the rejection may be a reaction to it, so the replay must not skip them.
 		b.strictAfter = min(b.strictAfter, latest.position)
 	}
 	j.forgetFailed(in.Step, b.planned[latest.RunID])
@@ -157,8 +159,9 @@ func (b *batch) match(ctx context.Context, c *pendingCall) error {
 	return b.matchEarlierVersion(ctx, c, latest)
 }
 
-// matchEarlierVersion answers a call whose version was raised with the outcome of an earlier
-// version, unless that one had no effect and no consequence.
+// matchEarlierVersion handles a call whose Version the code has raised. The call gets the outcome of an earlier version
+// that succeeded, or whose rejection the code has handled. Otherwise, or with Call.Repeat, c.op stays empty and the new
+// version is registered.
 func (b *batch) matchEarlierVersion(ctx context.Context, c *pendingCall, latest operation) error {
 	if latest.Status != protocol.OperationPrepared {
 		earlier := &batch{Run: b.Run, calls: []pendingCall{{op: latest}}}
@@ -257,8 +260,8 @@ func (b *batch) checkSettled() error {
 	return nil
 }
 
-// wentOnAfter reports whether an earlier execution has passed the current step since op ended. A released
-// worker may have done so without an error that this one would give.
+// wentOnAfter reports whether an earlier execution continued past the current step after op had ended. A worker of an
+// earlier release gave the code no error for a settled operation, so the replay must not give one either.
 func (r *Run) wentOnAfter(op operation) bool {
 	return !r.live.Load() && r.state.Journal[r.journal.end-1].CreatedAt.After(op.UpdatedAt)
 }
@@ -309,8 +312,8 @@ func (b *batch) rejection(op operation, response json.RawMessage, continued bool
 	case !continued || returned || b.async || b.journal.cancels[op.Step].position > 0:
 		b.pending = append(b.pending, note{step: op.Step, Rejected: true})
 	default:
-		// A worker of journal format 1 handled it. Its error text had no reason, and may be
-		// part of a recorded request.
+		// The code continued past this rejection, but there is no note of that, so a worker of journal format 1 executed it. That
+		// worker's error text had no reason. Omit it here too, because the code may have put the text into a recorded request.
 		err.Reason = ""
 		if op.RunID != b.state.RunID && b.journal.reused[op.Step] == 0 {
 			b.pending = append(b.pending, note{step: op.Step, Reused: true})

@@ -58,8 +58,9 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 	return nil
 }
 
-// isBehindEarlierRun reports whether the replay after a task retry has yet to reach something that it must. A checkpoint
-// would follow that in the journal, so an execution that resumed from it could skip a refund unnoticed.
+// isBehindEarlierRun reports whether the replay after a task retry has yet to reach a call, child or signal of an
+// earlier run. No checkpoint may be stored until it has. An execution that resumed from the checkpoint could skip that
+// step, such as a refund, without being blocked.
 func (r *Run) isBehindEarlierRun() bool {
 	if r.journal.inherited == 0 {
 		return false

@@ -95,7 +95,8 @@ func (r *Run) Discharge(ctx context.Context, id StepID) error {
 	return r.saveEvent(ctx, step, record{Discharge: id, DischargedChild: child.TaskID}, nil)
 }
 
-// errNoCompensation is no bug if the step has failed. Correct code may clean up a call that timed out before it was registered.
+// errNoCompensation returns the error for a step that has no compensation. It marks the error as a bug unless the step
+// has failed: correct code may try to undo a call that timed out before it was registered.
 func (r *Run) errNoCompensation(id protocol.StepID) error {
 	err := fmt.Errorf("%w: step %q has registered no call with a compensation", protocol.ErrInvalid, id)
 	if _, failed := r.sequels.before[id]; !failed {

@@ -82,7 +82,8 @@ func (r *Run) withDeadline(ctx context.Context, id protocol.StepID, waits bool) 
 	}
 	r.restoreDeadlines(r.journal.timeouts[id])
 	if depth := r.journal.expired[id]; depth > 0 && depth <= len(d.scopes) {
-		// The first execution found the context ended after this step, and could read its cause.
+		// In the first execution, this deadline passed during the step, and the code could then see ctx.Err and its
+		// cause. End the context now, so that the replay sees the same.
 		s := d.scopes[depth-1]
 		put(&d.fixed, s.key, earlier(cmp.Or(d.fixed[s.key], s.end), time.Now()))
 		contexts.Expire(s.ctx)

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// stepFailure is what one call of the handle returned to the code as errors.
+// stepFailure holds the errors that one call of a Run method returned to the workflow, and their steps.
 type stepFailure struct {
 	steps []protocol.StepID
 	errs  []error
@@ -84,7 +84,8 @@ type explicitCancel struct {
 	after int
 }
 
-// noteCancelled makes a task retry start a cancelled step again, if it repeats a failure that came before the cancellation.
+// noteCancelled records that the code has cancelled a step. If a task retry repeats a step that failed before this
+// cancellation, it also starts the cancelled step again.
 func (r *Run) noteCancelled(id protocol.StepID) {
 	if !r.journal.escapedCancel(id) {
 		r.cancels = append(r.cancels, explicitCancel{id, len(r.failures)})

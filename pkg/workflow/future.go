@@ -50,8 +50,8 @@ type future struct {
 	source source
 	// startFailure is set if the step failed to start in this execution.
 	startFailure *stepFailure
-	// refusedAt is Run.actions when the step failed to start, if later calls or children would block
-	// another attempt. Otherwise it is nil.
+	// refusedAt is the value of Run.actions when a call or child failed to start. It is nil for a call without strict
+	// replay, which another attempt can start even if later calls are recorded.
 	refusedAt *int
 	// resolvedAt is Run.actions when the outcome became available to the code.
 	resolvedAt int
@@ -122,7 +122,8 @@ func (f *future) resolve(ctx context.Context) {
 	if f.kind == "Signal" && f.err == nil {
 		r.sequels.count++
 	}
-	// The journal has the error before those calls, as if the code had reacted to it.
+	// Date the failure from the failed start, not from this wait. The journal has the error before any calls that were
+	// started in between, so a replay treats those as a reaction to it.
 	if n := len(r.failures); f.refusedAt != nil && n > before && r.failures[n-1].expiry == nil {
 		r.failures[n-1].actions = *f.refusedAt
 	}

@@ -31,23 +31,24 @@ var errRehearsalEnded = errors.New("the rehearsal has ended")
 // newRehearsalSteps bounds how far a rehearsal goes beyond the journal.
 const newRehearsalSteps = 10_000
 
-// prepareRetry finds the milestones that a resumed run may leave for later. If the replay would
-// only fail again, it returns that outcome instead, so that nothing is restarted on the way.
+// prepareRetry runs before the replay of a task retry. It sets r.independent to the recorded steps that seem unrelated
+// to the failure, so that the failed step may be repeated before the code reaches them. If the replay would only fail
+// again, it returns that outcome instead, so that nothing is restarted on the way.
 func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails bool) {
 	j := r.journal
 	if _, hosted := wf.(hostedWorkflow); hosted || j.inherited == 0 || r.state.Edition >= 2 || j.chosen == j.inherited {
 		return Outcome{}, false
 	}
 	if j.inherited == j.length && len(j.errors)+len(j.rejections) > 0 && !r.state.DryRun {
-		// A real execution is needed to block code that has left the recorded path, or to journal
-		// which steps the next retry repeats.
+		// Fail at once only if the rehearsal reached every recorded step and needs no retry note. Otherwise the code
+		// must really execute, to block the run or to journal which steps the next retry repeats.
 		if run, err := rehearse(ctx, wf, r.state, false); run != nil && err != nil && len(run.journal.unvisited) == 0 {
 			if retry, permanent := run.judgeReturned(err); retry == nil {
 				return failedAttempt(err, permanent), true
 			}
 		}
 	}
-	// A step that never started has no tool or workflow until a rehearsal starts it.
+	// Compare only step ids before the rehearsal. A step that never started has no recorded tool or workflow to compare.
 	if len(j.laterRounds(j, roundID)) == 0 {
 		return Outcome{}, false
 	}
@@ -64,8 +65,9 @@ func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails
 	return Outcome{}, false
 }
 
-// laterRounds returns the signals after the first retried failure, and the calls and children there
-// that have the key of a retried step. A step that never started has its key from rehearsed.
+// laterRounds returns the recorded steps after the first retried failure that look like later iterations of a loop: all
+// signals, and the calls and children for which key returns the same as for a retried step. If a retried step never
+// started, its key is computed from the journal of the rehearsal.
 func (j *journal) laterRounds(rehearsed *journal, key func(*journal, protocol.StepID) string) map[protocol.StepID]milestone {
 	retried := map[string]bool{}
 	for id := range j.resumed {

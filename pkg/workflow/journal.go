@@ -41,10 +41,11 @@ type journal struct {
 	compensations map[protocol.OperationID]*Undo
 	sealed        map[protocol.OperationID]*protocol.Sealing
 
-	// positions has the last entry of each step. end is the last entry that shows progress of the code,
-	// and ends that of each run.
-	// Invariant: ends[run] <= end <= length. An adoption, an early Do or an ignored signal moves none of them, nor does
-	// a note other than an error or a wait for a signal.
+	// positions has the position of each step's last entry. end is the position of the last entry that shows how far
+	// the code got, and ends has the same for each run. These entries count for none of the three: a retry's adoption
+	// of a child, a Do with record.Early, an ignored signal, and any note other than an error or a wait for a signal.
+	//
+	// Invariant: ends[run] <= end <= length.
 	positions map[protocol.StepID]int
 	end       int
 	ends      map[protocol.RunID]int
@@ -73,8 +74,8 @@ type journal struct {
 	// errors has the errors that a replay returns.
 	// Invariant: errors[id].position > retried[id], because a retry removes the error.
 	errors map[protocol.StepID]journaledError
-	// These have the last note of each kind.
-	// Invariant: a retry removes none. A rejection is withdrawn if retried[id] is greater.
+	// These have the position of each step's last note with Rejected, Reused and Retry. A retry deletes no element: a
+	// rejection no longer counts as handled if retried[id] is greater.
 	rejections, reused, retried map[protocol.StepID]int
 	// overtaken has the steps of the notes with Overtaken, by their [SafeID].
 	overtaken map[protocol.StepID]protocol.StepID
@@ -85,8 +86,8 @@ type journal struct {
 	// Invariant: each key is in retried, and each position is at most inherited, or else math.MaxInt.
 	resumed      map[protocol.StepID]resumedStep
 	firstResumed int
-	// final is the last entry so far, if that is a final retry note. finalRun wrote it.
-	// Invariant: it has not been applied. Once the journal is built, only the current run's can be left.
+	// final is the last entry read so far, if that is a note with Final. finalRun wrote it. applyFinal applies and
+	// clears it when the entries of the next run begin, so a built journal has one only from the current run.
 	final    note
 	finalRun protocol.RunID
 	// chosen is the position of an operator's last choice of steps.
@@ -332,7 +333,7 @@ func (j *journal) addRetry(n *note, position int, resumed bool) {
 	}
 	firstSeen := math.MaxInt
 	for _, id := range n.Retry {
-		// What precedes the step's last retry has been dealt with.
+		// recent ignores a position before the step's previous retry, which has already handled that failure.
 		recent := func(at int) int {
 			if at > j.retried[id] {
 				return at
@@ -349,7 +350,8 @@ func (j *journal) addRetry(n *note, position int, resumed bool) {
 			delete(j.steps, id+compensateSuffix)
 		}
 		j.firstRetried = min(j.firstRetried, cmp.Or(j.errors[id].position, math.MaxInt))
-		// A wait in the handling of the error has had no consequence.
+		// The code may have begun to wait for a signal while it handled the error. If it received none, the retry need
+		// not reach that wait.
 		maps.DeleteFunc(j.unvisited, func(_ protocol.StepID, m milestone) bool { return m.waiting && m.position > seen })
 		delete(j.errors, id)
 		put(&j.retried, id, position)
@@ -386,15 +388,16 @@ func (j *journal) startOf(id protocol.StepID) int {
 	return max(j.children[id].position, j.steps[id].position, j.waits[id].position)
 }
 
-// span is the part of the journal that was written by code which had started a step. It is zero for a new step.
+// span is the range of journal positions during which a recorded step was in progress. Other steps in that range were
+// started after it, so a retry may repeat the step before it reaches them. The span of a new step is zero.
 type span struct{ first, last int }
 
 func (s span) contains(position int) bool {
 	return s.first > 0 && s.first < position && position <= s.last
 }
 
-// spanOf ends a call's span with the last run that registered it, or returned its rejection. Any other
-// run that went on without registering it again may have replaced it.
+// spanOf returns the span of a step. A call's span ends with the last run that registered the call or returned its rejection. A
+// later run that went on without the call may have made another in its place, and a retry must not pass that one.
 func (j *journal) spanOf(id protocol.StepID) span {
 	op, ok := j.latest(id)
 	switch {

@@ -125,8 +125,9 @@ func (r *Run) skipped() []milestone {
 	})
 }
 
-// skippedBefore is skipped without what still lies ahead of a step that a task retry repeats: what
-// an operator or a guess takes to be independent, and what was started within the step's span but before the code saw a failure.
+// skippedBefore is skipped, for the step with span s. If a task retry repeats that step, some milestones rightly come
+// after it, and are left out: those that an operator's choice or edition 1's guess takes to be independent of the
+// failure, and those that started within s before the code saw any failure.
 func (r *Run) skippedBefore(s span) []milestone {
 	return slices.DeleteFunc(r.skipped(), func(m milestone) bool {
 		_, independent := r.independent[m.Step]
@@ -139,8 +140,8 @@ func (j *journal) precedesChoice(m milestone) bool {
 	return j.firstResumed < m.position && m.position < j.chosen
 }
 
-// checkRenamedAhead blocks a new step that asks for the same as such a milestone. The choice has allowed
-// the code to reach that later, but not under another step id.
+// checkRenamedAhead blocks a new step that repeats the request of an unreached milestone for which precedesChoice is
+// true. The operator's choice lets the code reach that milestone later, but only under its recorded step id.
 func (r *Run) checkRenamedAhead(s span, requested func() string, same func(milestone) bool) error {
 	if r.journal.chosen == 0 || s.first > 0 {
 		return nil
@@ -187,8 +188,8 @@ const (
 	reasonReacted     = "a failure that was followed by other calls is retried"
 )
 
-// isOvertaken reports whether a new step takes the place of a start that a bug had prevented. The calls and
-// children that overtook it are still ahead, and so do not count as skipped.
+// isOvertaken reports whether a step is being started again after a bug kept it from starting (see overtakenStarts).
+// The calls and children that started in the meantime come later in the code, so they do not count as skipped.
 func (j *journal) isOvertaken(id protocol.StepID) bool {
 	original, ok := j.overtaken[id]
 	_, failedAgain := j.errors[original] // later code may have handled that error

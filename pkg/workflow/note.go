@@ -69,7 +69,8 @@ type note struct {
 	result reflect.Type
 }
 
-// expiry names the context whose deadline passed: the step that was given it, and its depth there.
+// expiry identifies the context whose deadline passed. Step was called with it or with a context derived from it. Depth
+// is its place among that step's nested deadlines, counted from 1 for the outermost.
 type expiry struct {
 	Step  protocol.StepID `json:"step_id"`
 	Depth int             `json:"depth"`

@@ -110,7 +110,8 @@ func (j *journal) returned(op operation) bool {
 	return j.retried[op.Step] > max(op.position, j.rejections[op.Step])
 }
 
-// binding returns the operation of a step that a replay has to reach.
+// binding returns the step's operation that a replay must not skip: one that may have an effect, or else the newest, if
+// it belongs to this run or is a rejection that the code has handled.
 func (j *journal) binding(id protocol.StepID) (operation, bool) {
 	if op, ok := j.find(id, operation.mayHaveEffect); ok {
 		return op, true

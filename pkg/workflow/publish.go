@@ -49,7 +49,8 @@ func (r *Run) publishesAgain(id protocol.StepID) bool {
 	if _, failed := j.errors[id]; !done.outdated || r.state.DryRun && !failed {
 		return false
 	}
-	// A released worker may have replayed this step, and gone on to publish a newer value.
+	// A worker of an earlier release does not publish again. It may have replayed this step and then published a newer
+	// value of the same name, which this step must not overwrite.
 	newest := j.published[done.Publish]
 	_, reached := r.used[newest]
 	return reached || j.steps[newest].outdated || j.steps[newest].position <= r.checkpoints.resumedAt

@@ -13,7 +13,8 @@ type record struct {
 	Do json.RawMessage `json:"do,omitempty"`
 	// Millis is how long Do took.
 	Millis int64 `json:"ms,omitempty"`
-	// NoProgress marks a Do that only records a takeover, or publishes again. It does not reset the attempts.
+	// NoProgress marks a Do that does not reset the run's attempts. Such a step only records that a model call was lost
+	// with its worker, or publishes a value again after a retry.
 	NoProgress bool `json:"no_progress,omitempty"`
 	// Early marks a Do that newer code has put before recorded calls or waits. Its place in the journal is not its
 	// place in the code, and the older code never reaches it.
@@ -22,9 +23,10 @@ type record struct {
 	Extends bool `json:"extends,omitempty"`
 	// Publish is the name under which the result of a Do is published.
 	Publish string `json:"publish,omitempty"`
-	// Role marks a Do or a received signal for the task's stream and other views. Replay ignores it.
+	// Role says that a Do or a received signal is a user's message, a request to a model, or a model's reply. The
+	// task's stream and other views read it. Replay ignores it.
 	Role stepctx.Role `json:"role,omitempty"`
-	// Model repeats the role of a reply for released programs.
+	// Model is set if the step holds a model's reply. Earlier releases read this field, because they do not know Role.
 	Model bool         `json:"model,omitempty"`
 	Sleep *sleepRecord `json:"sleep,omitempty"`
 	Calls []callRecord `json:"calls,omitzero"` // empty but present in a plan of plain calls
@@ -87,8 +89,8 @@ type cancelRecord struct {
 
 type sleepRecord struct {
 	Millis int64 `json:"ms"`
-	// Backoff is stored even if false, because a sleep without it is interpreted by its id.
-	// Replay ignores it and Retry.
+	// Backoff marks a pause between two attempts. It is stored even if false, because views guess from the step id if
+	// the member is missing. Replay ignores Backoff and Retry.
 	Backoff bool          `json:"backoff"`
 	Retry   stepctx.Retry `json:"retry,omitzero"`
 }

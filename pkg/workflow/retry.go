@@ -32,8 +32,9 @@ func (s *sequels) mark(ids ...protocol.StepID) {
 
 func (s *sequels) forget(id protocol.StepID) { delete(s.before, id) }
 
-// countValue notes, under edition 2, that a local step has given the code a value of type t. A retry replays that
-// value, although it may rest on an earlier failure. It is no action, so the run's own attempts go on.
+// countValue counts, under edition 2, a local step's result of type t as a possible reaction to an earlier failure. A
+// task retry would replay that result although it repeats the failed step, so an operator must choose. Run.actions does
+// not change, so the run's automatic attempts continue.
 func (r *Run) countValue(ctx context.Context, t reflect.Type) {
 	if r.state.Edition >= 2 && t.Size() > 0 && stepctx.MayReact(ctx) {
 		r.sequels.count++
@@ -95,8 +96,10 @@ func sortedSet[T ~string](values []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(values)))
 }
 
-// unclearSteps lists the wrapped failures that something has followed. If a part of the error comes from
-// no step, it may be any other failure in other words. ends reports that the run gets no further attempt.
+// unclearSteps lists the failed steps that a task retry repeats only if an operator chooses them. wrapped indexes the
+// failures that the returned error wraps, and each is unclear if the code may have reacted to it. If explained is
+// false, a part of the error comes from no step. That part may be a reworded form of any other failure, so those are
+// unclear too. ends reports that the run gets no further attempt.
 func (r *Run) unclearSteps(wrapped []int, explained, ends bool) (steps []protocol.StepID) {
 	isWrapped := map[protocol.StepID]bool{}
 	for _, i := range wrapped {

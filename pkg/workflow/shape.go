@@ -237,7 +237,8 @@ func (r *Run) checkRenamed(v storedValue, before []string, t valueType) error {
 	return r.blockWith(m, v.unreadable)
 }
 
-// unreadable gives only the kind of the value, because no data rule applies to it there.
+// unreadable returns the detail for a value that does not fit the code's type. It gives only the JSON kind of the
+// value, because operators see that text without masking.
 func (v storedValue) unreadable() protocol.MismatchDetail {
 	d := protocol.MismatchDetail{Unreadable: true}
 	if v.tool != "" {

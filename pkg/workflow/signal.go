@@ -94,7 +94,8 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		Step: id, Signal: src.name, Text: strings.ReplaceAll(question, "\x00", "\ufffd"), Example: example, Problem: run.journal.invalid[id],
 	}
 	src.check = func(e protocol.Event) error {
-		// The API and signal_task cannot refuse a signal that precedes its question.
+		// The API and signal_task refuse a submitter's answer to an open question. A signal that was sent before the
+		// question was asked passes that check, so check again here.
 		if question != "" && e.FromSubmitter {
 			return fmt.Errorf("it was sent by %s, and only an operator can answer a question", e.Sender)
 		}

@@ -23,8 +23,8 @@ func SafeID(text string) StepID {
 	return StepID(hex.EncodeToString(sum[:16]))
 }
 
-// use reserves a step id for this execution. Under edition 2 an id that dooms the attempt ends it at once.
-// Code that dropped the error would otherwise cause more effects, only to have them undone.
+// use reserves a step id for this execution. Under edition 2, an id that is used twice or cannot be stored ends the attempt at
+// once. The attempt cannot succeed, and code that ignored the error would cause more effects, only to have them undone.
 func (r *Run) use(id protocol.StepID) error {
 	if _, repeated := r.used[id]; repeated {
 		err := fmt.Errorf("step %q: %w", id, ErrStepRepeated)

@@ -54,8 +54,8 @@ type Election struct {
 	ready bool
 	// taken counts the items since the last announcement.
 	taken int
-	// peers are the replicas that can be appointed, this one included, longest silent first. An appointment
-	// removes its replica until that makes an announcement, so a dead one is appointed only once.
+	// peers are the replicas that a leader can pass the lead to, this one included, ordered by their last announcement.
+	// A replica that is given the lead leaves the list until it next announces, so a dead one is chosen only once.
 	peers []string
 	// takeover is not nil from a notification until some replica takes the lead.
 	takeover *time.Timer
@@ -135,7 +135,8 @@ func (e *Election) receive(names []string) {
 	}
 	sender, leader := names[1], names[2]
 	e.peers = append(e.peers, sender)
-	// A replica that is not among the peers keeps its timer, so that the others hear of it again.
+	// The sender polled before it took the lead, so this replica can cancel its own takeover. If this replica is
+	// missing from peers, the takeover goes ahead, because its announcement puts it back in every replica's list.
 	if sender == leader && e.takeover != nil && slices.Contains(e.peers, e.self) {
 		e.takeover.Stop()
 		e.takeover = nil

@@ -69,8 +69,8 @@ type entry[T any] struct {
 	item  T
 	size  int
 	tries int // failures of this item
-	// alone gives it a call of its own. In a batch it would wait while holding other rows, or
-	// make them fail.
+	// alone makes the item be written in a call of its own. In a batch, it could wait for a lock while the other items'
+	// rows stay locked, or make the whole batch fail.
 	alone bool
 }
 

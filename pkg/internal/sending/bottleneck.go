@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// limitWaits measures how long each limit kept each tool out of offers.
+// limitWaits measures how long each limit kept each tool's operations from being claimed.
 type limitWaits struct {
 	current []store.Bottleneck // the limits in effect at the last offer
 	since   time.Time

@@ -24,7 +24,8 @@ var ErrDrain = errors.New("the process is stopping")
 // the adapter, and the verdict is NotSent and Local.
 func Call(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	tool.Guard = toolcall.GuardFor(tool, req)
-	// A guard may mask part of the result, and keep the only copy of it in the evidence.
+	// Brief evidence omits the copy of the result. A data policy (Guard) may mask part of the result, and the evidence
+	// is then the only place that has it.
 	req.BriefEvidence = req.Attempt == 1 && tool.Guard == nil
 	return invoke(ctx, log, tool, req, d, forCall, usercall.Traced(tool, log))
 }

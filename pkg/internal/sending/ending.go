@@ -18,8 +18,9 @@ type attemptFacts struct {
 	Busy     bool `json:"busy,omitempty"`
 }
 
-// window says how long an attempt under a long claim can still take effect. Without it, a call with a timeout of
-// ten minutes that fails at once would wait twenty for its resend. The SQL function send_window_end reads it.
+// window says how long an attempt can still take effect, for a tool whose long timeout has lengthened its claim.
+// Otherwise a resend would wait for the whole claim and then max_request: twenty minutes for a call with a timeout of
+// ten, even if it failed at once. The SQL function send_window_end reads the window.
 type window struct {
 	// LeftMS counts from when the result is stored.
 	LeftMS int64 `json:"left_ms"`

@@ -48,7 +48,8 @@ func ClaimGroups(
 		if group == name || left <= 0 || ctx.Err() != nil {
 			continue
 		}
-		// Each tool is offered all that is left, so that a short total proves that the group is idle.
+		// Ask each tool for all the slots that its pattern has left. If slots remain at the end, no tool of the pattern
+		// has more work.
 		claimed, err := claim(ctx, map[string]int{name: left})
 		if err != nil {
 			return got, err

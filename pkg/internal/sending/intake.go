@@ -136,9 +136,9 @@ func (in Intake) refill(ctx context.Context) error {
 	return err
 }
 
-// TryWith makes one pass with claim in place of Claim, unless another pass is in progress. claim
-// must free a resource or fleet slot of each released tool. TryWith discards errors; Run reports
-// those of its own passes.
+// TryWith makes one pass with claim in place of Claim, unless another pass is in progress. released names the tools for
+// which claim frees a resource or fleet slot, by storing results in the same transaction. TryWith discards errors; Run
+// reports those of its own passes.
 func (in Intake) TryWith(ctx context.Context, released []string, claim ClaimFunc) {
 	if in.ClaimMu.TryLock() {
 		defer in.ClaimMu.Unlock()

@@ -18,7 +18,8 @@ func statusOf(o tools.Outcome) int {
 	return response.Status
 }
 
-// pauseReason has none of the service's words. They may quote a value that the call's task hides, and other tasks show the reason.
+// pauseReason says why a tool is paused, without quoting the service's response. Other tasks show the reason, and the
+// response may contain a value that this call's data policy hides.
 func pauseReason(v Verdict, o tools.Outcome) string {
 	if v.Kind == tools.NotSent {
 		return v.Detail

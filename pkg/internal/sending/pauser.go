@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Pauser stops new calls to tools that are unreachable, have requested a delay, or keep stranding
-// calls. An operation that was claimed then would only become unknown. One that stays
-// prepared can still be cancelled, and a dispatcher sends it when the tool recovers.
+// Pauser stops new calls to tools that are unreachable, have requested a delay, or keep leaving outcomes unknown (see
+// [Verdict.Stranded]). An operation that was claimed then would only become unknown. One that stays prepared can still
+// be cancelled, and a dispatcher sends it when the tool recovers.
 type Pauser struct {
 	cfg PauserConfig
 
@@ -36,7 +36,8 @@ type PauserConfig struct {
 	Share func(ctx context.Context, tool string, d time.Duration, reason string) error
 	// Tenants does that for one tenant. If it is nil, only whole tools are paused.
 	Tenants TenantPauser
-	// Suspects, if not nil, is told of each pause for stranded calls.
+	// Suspects, if not nil, records that a pause was caused by unknown outcomes. The oldest calls may then be bad
+	// requests, so the database also picks the newest call as a probe.
 	Suspects dbquery.Database
 	// Paused is called for each pause that this process starts or extends.
 	Paused func(tool string, d time.Duration)
@@ -55,9 +56,10 @@ func NewPauser(cfg PauserConfig) *Pauser {
 }
 
 const (
-	// strandedBeforePause is how many calls in a row must be stranded before their tool is paused.
+	// strandedBeforePause is how many calls in a row must end as [Verdict.Stranded] before their tool is paused.
 	strandedBeforePause = 5
-	// skippedBackoffs are left out of such a pause, because each failed probe strands a call.
+	// skippedBackoffs is how many of the shortest backoff steps that pause skips. Each failed probe leaves one more
+	// call unknown, so probes must be rare.
 	skippedBackoffs = 3
 )
 
@@ -100,7 +102,8 @@ func (p *Pauser) EndProbing(responding func(probed []string) []string) (raised b
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, tool := range names {
-		// A failure during the query is newer than that response.
+		// Keep probing if the pause changed during the query. A call has then failed here, possibly after the tool
+		// responded to the other process.
 		if t := p.tools[scope{tool: tool}]; t != nil && t.until.Equal(probed[tool]) {
 			delete(p.tools, scope{tool: tool})
 			raised = true
@@ -147,8 +150,8 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 	return max(p.pause(ctx, whole, v, began), v.RetryAfter)
 }
 
-// observeStranded counts a stranded call against its tenant and against its tool. The tool is paused
-// even with PauseByTenant, because an outage would otherwise cost several decisions for each tenant.
+// observeStranded counts a call with [Verdict.Stranded] towards a pause of its tenant and of the whole tool. The whole tool can be
+// paused even with PauseByTenant. Otherwise an outage would leave several unknown calls of every tenant for an operator to decide.
 func (p *Pauser) observeStranded(ctx context.Context, whole, own scope, v Verdict, began time.Time) {
 	switch {
 	case own == whole || !v.PauseByTenant:

@@ -13,8 +13,8 @@ import (
 // Slots computes how many calls may start now, from the per-tool slots, the total slots and
 // optionally the tools' rate limits.
 //
-// A tool whose last claim came back short is idle. Offers leave it out until it is woken, so that
-// the total is not spent on tools without work.
+// An offer is the number of operations of each tool that the next claim asks for. A tool is idle if its last claim returned fewer
+// than that. Offers leave it out until it is woken, so that the total is not spent on tools without work.
 type Slots struct {
 	freed chan struct{}
 	// group returns the name whose slots a tool uses. All fields below are keyed by such names.
@@ -318,7 +318,8 @@ func (s *Slots) wake(tool string, released bool) {
 	}
 }
 
-// maxDeferral bounds how long a tool whose backlog was cancelled counts as waiting.
+// maxDeferral limits how long Defer keeps a tool out of offers. If the tool's queued operations are cancelled
+// meanwhile, it would otherwise still be reported as held back by a limit.
 const maxDeferral = 5 * time.Second
 
 // Defer keeps a tool out of offers for d, because a fleet-wide limit held it back. If that was a tenant's

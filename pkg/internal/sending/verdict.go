@@ -54,8 +54,8 @@ type Verdict struct {
 	PauseReason string
 	// ClientError is set if the outcome is unknown, but a 4xx shows that the service is up.
 	ClientError bool
-	// Stranded is set for any other unknown outcome that costs its call more than time. Unless the call
-	// took effect, it fails, needs an operator, or has used one of its attempts.
+	// Stranded is set if the outcome is unknown, ClientError is not set, and the call cannot simply be resent for free.
+	// Unless it took effect, the call will fail, need an operator, or have used one of its limited attempts.
 	Stranded bool
 	// AwaitsFix is set for a read that has used up its attempts, but is resent because its tool has a bug.
 	AwaitsFix bool

@@ -18,7 +18,7 @@ func IsReadOnly(ctx context.Context, tool string) bool {
 	return ok && check(tool)
 }
 
-// Extender is the result of a local step that workers of journal format 4 may misread.
+// Extender is implemented by a local step's result that an older worker, which knows only journal format 4, may misread.
 type Extender interface {
 	// ExtendsFormat reports whether this result must keep the run from those workers.
 	ExtendsFormat() bool
@@ -29,7 +29,8 @@ type NamedIntent struct{ Tool, Value string }
 
 type togetherKey struct{}
 
-// WithTogether returns the context for calls that count as started together, whatever steps come between them.
+// WithTogether returns a context whose calls count as one group, whatever steps come between them. Within a group, a
+// second call with the same tool and intent_key value needs approval.
 func WithTogether(ctx context.Context) context.Context {
 	return context.WithValue(ctx, togetherKey{}, map[NamedIntent]struct{}{})
 }

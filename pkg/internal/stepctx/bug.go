@@ -32,8 +32,8 @@ type appError interface {
 // maxBugText bounds an error and a traceback, which are journaled each time that the blocked run is tried again.
 const maxBugText = 4 << 10
 
-// DescribeBug returns the block for a workflow that has returned err. ok is false unless that is a programming error.
-// The mismatch has no recorded step, so an operator cannot let the run continue past it.
+// DescribeBug returns the mismatch with which to block a run whose workflow returned err. ok is false unless err is a
+// programming error. The mismatch has no recorded step, so an operator cannot let the run continue past it.
 func DescribeBug(workflow string, err error) (m protocol.Mismatch, d protocol.MismatchDetail, ok bool) {
 	var kind string
 	if bug, ok := errors.AsType[*BugError](err); ok {

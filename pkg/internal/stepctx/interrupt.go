@@ -14,8 +14,9 @@ const InterruptEvent = "interrupt/"
 type InterruptPoint struct {
 	// Step is the id under which an interrupt is journaled.
 	Step protocol.StepID
-	// Before is the step that follows if there is no interrupt. Once that is journaled, the point finds none.
-	// A wait needs no such step, because it finds none once its futures are ready.
+	// Before is the step that follows if there is no interrupt. If the journal has that step, an earlier execution
+	// found no interrupt here, so a replay must not look for one. A point that waits for futures can leave it empty,
+	// because it stops looking once they are ready.
 	Before protocol.StepID
 }
 

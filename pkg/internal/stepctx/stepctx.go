@@ -40,12 +40,13 @@ func WithProgress(ctx context.Context, progress bool) context.Context {
 // IsProgress reports whether the step of ctx resets the run's attempts.
 func IsProgress(ctx context.Context) bool { return ctx.Value(noProgressKey{}) == nil }
 
-// WithoutReaction returns the context for local steps whose values do not make an earlier failure unclear.
+// WithoutReaction marks local steps whose results cannot depend on an earlier step's failure. A task retry can then
+// repeat the failed step without asking an operator, although these steps followed it.
 func WithoutReaction(ctx context.Context) context.Context {
 	return context.WithValue(ctx, noReactionKey{}, true)
 }
 
-// MayReact reports whether the value of the step of ctx may rest on an earlier failure.
+// MayReact reports whether the result of the step of ctx may depend on an earlier step's failure. See [WithoutReaction].
 func MayReact(ctx context.Context) bool { return ctx.Value(noReactionKey{}) == nil }
 
 // Role is what a step does in an exchange with a model. The SQL function entry_role reads it from the journal.
@@ -69,7 +70,8 @@ func RoleOf(ctx context.Context) Role {
 	return role
 }
 
-// Retry is what follows a backoff. It is zero for a model call, whose attempts are shown separately.
+// Retry names the steps that run again after a backoff, and their attempt. It is zero for a model call, whose attempts
+// are shown separately.
 type Retry struct {
 	Steps   []protocol.StepID `json:"steps,omitempty"`
 	Attempt int               `json:"attempt,omitempty"`

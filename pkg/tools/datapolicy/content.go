@@ -11,9 +11,10 @@ import (
 
 var textBlock = regexp.MustCompile(`^/content/\d+/text$`)
 
-// liftText brings protected fields into the reach of their rules. An MCP result is its JSON text if that comes
-// alone, but {"content": [...]} if an image or another text follows. The members of such a text move to the
-// top of the result. If one of their names is taken, the protected fields are masked in the text instead.
+// liftText makes data rules apply to JSON inside an MCP text block. An MCP result is normally that JSON itself, but it
+// is {"content": [...]} if an image or another text follows, and the rules' pointers would then match nothing. So
+// liftText moves the JSON's members to the top level of the result. If one of their names is already in use there, it
+// masks the protected fields inside the text instead.
 func liftText(result json.RawMessage, rules map[string]Action, known *secrets) json.RawMessage {
 	var top map[string]json.RawMessage
 	if len(rules) == 0 || json.Unmarshal(result, &top) != nil || len(top) != 1 || top["content"] == nil {

@@ -85,14 +85,16 @@ func (g *guard) Keep(id protocol.OperationID, o tools.Outcome) tools.Outcome {
 }
 
 func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o tools.Outcome) tools.Outcome {
-	// The placeholder holds no data. Sealed, a workflow would pass it on as the result.
+	// Do not encrypt the placeholder of an oversized response. It holds no data, and a workflow that could not
+	// recognize it would pass it on as the real result.
 	if protocol.CheckResultSize(o.Result) == nil {
 		o.Result = g.apply(g.policy.Result, id, tenant, "result", liftText(o.Result, g.policy.Result, known), known)
 		o.Result = known.hidden.document(o.Result)
 	}
 	o.Answer = g.apply(g.policy.evidence(), id, tenant, "evidence", o.Answer, newSecrets())
 	o.Answer = known.all.document(o.Answer)
-	// The detail is logged, and no rule can find its field in a quotation.
+	// Detail is logged and may quote the response as free text, where rules cannot locate their fields. So replace it
+	// with OwnDetail, which quotes nothing.
 	o.OwnDetail = known.all.text(o.OwnDetail)
 	if o.OwnDetail == "" && o.Detail != "" {
 		o.OwnDetail = withheldDetail

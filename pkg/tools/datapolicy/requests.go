@@ -43,10 +43,9 @@ func (r *Requests) inIntent(tool, field string) bool {
 	return c.OnceWithinMS > 0 && intentkey.Overlaps(c.IntentKey, field)
 }
 
-// Seal applies a tool's policy to a request. If the request is already registered,
-// as is its original encryption and overrides the policy. Encrypted values are
-// left unchanged, as are references if template is set. The returned Sealing is
-// nil if nothing was encrypted.
+// Seal applies a tool's policy to a request. For a request that is already registered, the parameter "as" describes its
+// original encryption, and overrides the policy. Encrypted values are left unchanged, and so are references if template
+// is set. The returned Sealing is nil if nothing was encrypted.
 func (r *Requests) Seal(
 	tool, document string, tenant string, body json.RawMessage, as *protocol.Sealing, template bool,
 ) (json.RawMessage, *protocol.Sealing, error) {

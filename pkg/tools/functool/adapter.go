@@ -77,8 +77,9 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 	return out
 }
 
-// otherSignature answers a request that fitted another release of the tool, which may yet take it. As with a Python app,
-// the status 409 makes the call back off alone, and gives it its cause.
+// otherSignature is the outcome of a request that was written for another release's input type. It is "not executed",
+// because a process of that release may still accept a resend. The status 409, which a Python app also uses, makes only
+// this call back off, and tells operators why the run is stuck.
 func otherSignature(err error) tools.Outcome {
 	return refusal(http.StatusConflict, "the request was written for another input type than this process has", err)
 }
@@ -144,7 +145,7 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 	return verdict.Decision{Kind: tools.Succeeded, Reason: "the function succeeded"}.Outcome(body, verdict.Fields{})
 }
 
-// returned adds to o that the function has returned. The sender ignores that if the call was cancelled or reached its timeout.
+// returned records in o how the function ended. The sender ignores that if the call was cancelled or reached its timeout.
 func returned(o tools.Outcome, how tools.Ending) tools.Outcome {
 	o.Ended = how
 	return o

@@ -19,7 +19,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// input is a tool's input type. It also serves as the tool's settings, which have no keys, because those are all that a worker builds.
+// input describes a tool's input type. It is also the tool's config value, although it has no settings: a worker builds
+// only the config and never the adapter, so this is how it learns the type.
 type input[In any] struct{ signature string }
 
 var _ engine.InputType = (*input[int])(nil)
@@ -94,8 +95,9 @@ func withoutSealed(value json.RawMessage) json.RawMessage {
 	return value
 }
 
-// decodeRequest lets an undo drop the fields that another release has added to its call's result. A rollback would otherwise
-// stall the undo. A result that also lacks a field may have renamed it, and is refused.
+// decodeRequest decodes a request, and normally refuses unknown fields. The exception is an undo whose request is the original
+// call's result. Another release may have added fields to that result, and refusing them would stall the undo after a rollback. If
+// the result also lacks a field of In, that field may have been renamed, so the request is refused.
 func decodeRequest[In any](req tools.Request) (In, error) {
 	in, err := decode[In](req.Body)
 	if err == nil || req.Signature != engine.ResultSignature {

@@ -63,8 +63,8 @@ func isEmptyList(b verdict.Body) bool {
 
 func isList(value json.RawMessage) bool { return len(value) > 0 && value[0] == '[' }
 
-// envelopeRules are tried on the whole response before the effect is examined.
-// They can only withhold a verdict: a "status" beside a list describes the query.
+// envelopeRules returns the rules to try on a query's whole response, before the effect inside it is examined. Only rules that mean
+// unknown or in progress apply, because a field such as "status" beside a list describes the query, not the operation.
 func (e endpoint) envelopeRules(x response, v values, effect verdict.Body) []verdict.Rule {
 	var rules []verdict.Rule
 	for _, r := range e.rules {
@@ -87,7 +87,8 @@ func (e endpoint) judgeMiss(x response, v values, miss verdict.Decision) verdict
 	}
 	var rules []verdict.Rule
 	for _, r := range e.rules {
-		// With an owner, a rule without a pointer would match others' entries.
+		// If the query has owner conditions, the response may list other clients' effects. A rule without a pointer
+		// could match their text, so skip it.
 		if r.means == tools.Succeeded || !r.reads && e.owner != nil {
 			continue
 		}

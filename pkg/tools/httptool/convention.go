@@ -24,7 +24,8 @@ func (s *spec) addConventions(cfg *Config) {
 		return
 	}
 	p, _ := findPreset(cfg.Preset)
-	// For a read, a failed or unfinished resource is the result.
+	// Only a write is judged by the state of the resource in its response. For a read, a failed or unfinished resource
+	// is a valid result.
 	var states []convention
 	if !s.caps.ReadOnly && s.call.method != http.MethodGet && s.call.method != http.MethodHead {
 		states = slices.Concat(p.failures, []convention{provisioningState, multiStatus})

@@ -69,7 +69,8 @@ type evidence struct {
 
 	// AppError says that the body is {"error": text} from a Python app. Views show that text without the status.
 	AppError bool `json:"app_error,omitempty"`
-	// Traceback has no exception's text, so that a data rule for the body covers all that may be data.
+	// Traceback has a Python function's stack without the exception's message. The message may contain data, so it is
+	// only in the body, where data rules apply.
 	Traceback string `json:"traceback,omitempty"`
 }
 

@@ -57,7 +57,8 @@ func (c *checker) paramList(key string, list []Param, allowed []string, header b
 			made.secret, err = newCredential("value", p.ValueEnv, p.ValueFile)
 			c.add(at, err)
 		}
-		// Otherwise a missing field could take the idempotency key out of the request.
+		// A missing optional field omits the whole parameter. That would also drop any other placeholder in it, such as
+		// the idempotency key.
 		if made.value.hasOptional() && len(made.value.placeholders()) > 1 {
 			c.refuse(at+".value", "an optional placeholder must be the only one")
 		}

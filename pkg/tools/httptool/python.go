@@ -29,7 +29,8 @@ const (
 	// remoteIDHeader has the service's id for a job, percent-encoded. A response has it, even if empty, when the function
 	// says that the job is in progress. A request has it from then on.
 	remoteIDHeader = "Leasehold-Remote-Id"
-	// busyHeader has the seconds for which a busy resource delays its call. With Retry-After, a released sender would pause the tool.
+	// busyHeader has the seconds for which a busy resource delays its call. Retry-After is not used, because a sender
+	// of an earlier release would then pause the whole tool.
 	busyHeader = "Leasehold-Busy-For"
 )
 
@@ -85,9 +86,9 @@ func declaredOutcome(kinds []string, statusDecides func(status int) bool) conven
 	}
 }
 
-// foreignRefusal follows declaredOutcome. A refusal without the header comes from another server, as behind a wrong port,
-// and says nothing about the request. The app itself sends 413 and 422 without it. Like any "not executed", this covers
-// only its own attempt, so a resend is judged as a first attempt is.
+// foreignRefusal turns a rejection without outcomeHeader into "not executed". Such a response comes from another server, for
+// example on a wrong port, and says nothing about the request. The exceptions are 413 and 422, which the app itself sends without
+// the header. Resends are judged like first attempts, because "not executed" covers only one attempt.
 func foreignRefusal(x response) verdict.Rule {
 	kind, _ := byHTTP(x.Status, tools.ClassNone, 1)
 	apps := x.Status == http.StatusRequestEntityTooLarge || x.Status == http.StatusUnprocessableEntity

@@ -186,7 +186,7 @@ func (a *adapter) finish(x exchange, o tools.Outcome, brief bool) tools.Outcome 
 	o.RetryAfter = x.after
 	o.Answer, _ = json.Marshal(e) // plain values always encode
 	if x.status >= http.StatusMultipleChoices {
-		// Detail has the status from the SDK's error, which is a quotation.
+		// Detail already has the status, inside the SDK's error text. OwnDetail omits that text, so add the status here.
 		o.OwnDetail += fmt.Sprintf(" (HTTP %d)", x.status)
 	}
 	o.OwnDetail = known.Line(o.OwnDetail)

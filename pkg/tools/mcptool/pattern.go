@@ -35,8 +35,8 @@ func (a *adapter) remoteName(req tools.Request) string {
 	return cmp.Or(a.cfg.Tool, name)
 }
 
-// withImages adds the images that structured content lacks as its member "$images", so that an agent's
-// model sees them. A single entry's result is released without that member.
+// withImages adds the member "$images" to a result, with the images that its structured content lacks, so that an agent's model
+// sees them. Only the tools of a pattern get it. The result format of other tools must stay as it was released.
 func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
 	images := slices.DeleteFunc(slices.Clone(content), func(c mcp.Content) bool {
 		image, ok := c.(*mcp.ImageContent)
@@ -70,7 +70,7 @@ func (a *adapter) admit(ctx context.Context, it *session, tool string, req tools
 	}
 	readOnly = a.caps.ReadOnly || a.caps.TrustAnnotations && annotatedReadOnly(listed[tool])
 	if req.AnnotatedReadOnly && !readOnly {
-		// The ledger would resend this operation freely.
+		// The operation was registered as read-only, so it could be resent at any time, but the tool may now have an effect.
 		return false, notOffered{fmt.Errorf("the tool %q is no longer trusted to be read-only", tool)}
 	}
 	return readOnly, nil

@@ -12,8 +12,8 @@ import (
 // pingTimeout limits the delay that a busy server adds to a call.
 const pingTimeout = 3 * time.Second
 
-// getLive is get, but it first replaces an HTTP session that the server has forgotten, as after a restart.
-// Some servers say so with 400. For a call that would not prove that the handler was skipped, so a ping goes first.
+// getLive is get, but it first replaces an HTTP session that the server has forgotten, as after a restart. Some servers report that
+// with status 400, which would leave a call's outcome unknown. So getLive tests the session with a ping first.
 func (s *shared) getLive(ctx context.Context, sl *slot, limit time.Duration) (*session, error) {
 	for began := time.Now(); ; {
 		it, err := s.get(ctx, sl)

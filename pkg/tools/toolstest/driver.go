@@ -43,7 +43,8 @@ func (tr *trial) call(late bool) tools.Outcome {
 	case late && arrived > 0:
 		tr.violate("the request left although the right to send was over")
 	case arrived > 1 && tr.order.Fault == ThrottledResend && identified(tr.tool.Capabilities) && o.Kind == tools.Unknown:
-		// The remote recognises the resend, and the dispatcher's guard has kept the outcome open.
+		// The HTTP client sent the request again by itself. That is tolerated here: the remote deduplicates it, and
+		// usercall.Traced has made the outcome unknown.
 		tr.arrivedBefore += arrived - 1
 	case arrived > 1:
 		tr.violate("one call sent %d requests", arrived)

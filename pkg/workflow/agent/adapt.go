@@ -23,7 +23,7 @@ type probe struct {
 	req  request
 	// lastResort is set if no fallback could take the whole request instead.
 	lastResort bool
-	// refusal is the first response that was one, and spent is the usage of all that were discarded.
+	// refusal is the first response in which the model refused to answer. spent is the usage of all discarded responses.
 	refusal *Response
 	spent   Usage
 	// estimated is set if the usage of a response was estimated.

@@ -126,7 +126,7 @@ type agent struct {
 	usage               Usage
 	// longestReply is the most output tokens of one reply so far.
 	longestReply int
-	// unanswered has the errors of sub-agents that no reply has followed.
+	// unanswered has the errors of failed sub-agents that the model has not yet reacted to. A task retry resumes those sub-agents.
 	unanswered []error
 }
 

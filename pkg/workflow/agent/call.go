@@ -30,8 +30,8 @@ const (
 // retries is what the failed calls of a turn mean for the next one. A round tries the model and then
 // each fallback. A backoff separates rounds.
 type retries struct {
-	// fallback is the model to call, or "" for the first of a round. It is the task's own model when that is
-	// called again at the end of a round, to set aside what it has rejected.
+	// fallback is the model to call, or "" for the first of a round. In a conversation whose own model rejected the
+	// request, that model is called again after all fallbacks, and may then leave out the rejected content.
 	fallback string
 	// transient reports that a model of this round may recover.
 	transient bool

@@ -58,7 +58,7 @@ func Complete(ctx context.Context, run *workflow.Run, id workflow.StepID, model 
 
 // newCompleter returns an agent whose history and functions are the caller's.
 func newCompleter(cfg Config, run *workflow.Run, model string, req Request) *agent {
-	// The workflow can pass the reply to any tool, so all policies count.
+	// List every configured tool, so that all data policies apply. The workflow can pass the reply to any of them.
 	a := &agent{cfg: cfg, run: run, in: Input{Model: model, Tools: slices.Sorted(maps.Keys(cfg.Tools))}, history: newHistory(Input{}, req.Tools)}
 	for _, f := range req.Tools {
 		if f.Parameters == nil {

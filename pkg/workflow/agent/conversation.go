@@ -162,8 +162,9 @@ func (a *agent) encodeState() (json.RawMessage, error) {
 	return doc, err
 }
 
-// decodeState returns nil for a task's first run. Not every way to submit a task refuses the member,
-// so a state must offer nothing beyond the input, which a token's scope has checked.
+// decodeState decodes the input's member "continued", and returns nil for a task's first run. A submitter could forge
+// that member, and a token's scope is checked only against the rest of the input. So decodeState refuses a state with a
+// tool or sub-agent that the input does not name.
 func decodeState(continued json.RawMessage, in Input) (state *carriedState, err error) {
 	if continued == nil {
 		return nil, nil

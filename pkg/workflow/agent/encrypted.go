@@ -126,8 +126,8 @@ func looseValues(text string) (values []string) {
 	return slices.DeleteFunc(values, func(value string) bool { return len(value) < minSecretLength })
 }
 
-// redact removes copies of secrets from a reply's text, reasoning and refused calls. A suspect
-// may be only a part of a value, so a text that contains one is removed whole.
+// redact removes copies of secrets from a reply's text, reasoning and refused calls. suspects come from suspectValues.
+// Each may be only a part of a secret, so a text that contains one is removed whole.
 func redact(reply *Reply, secrets, suspects []string) {
 	if len(secrets)+len(suspects) == 0 {
 		return

@@ -9,7 +9,8 @@ import (
 // minViewBytes leaves enough of a result to tell its outcome.
 const minViewBytes = 400
 
-// compactsInstead reports whether a compaction answers an overflow. A fallback's window must not shrink the history.
+// compactsInstead reports whether a request that exceeded the context window is handled by a compaction. It is false
+// for a fallback model: a compaction is permanent, and the task's own model may have a larger window.
 func (p *probe) compactsInstead() bool {
 	h := p.history
 	if p.name != p.in.Model || !h.canShrink(p.req) {

@@ -90,7 +90,8 @@ func (a *agent) listServers(ctx context.Context) error {
 			servers = append(servers, o.Server)
 		}
 	}
-	// A replayed problem means a task retry, which needs new lists.
+	// If a replay finds a journaled Problem, the run failed with it and the task was retried. The next iteration then
+	// asks the servers again, under new step ids.
 	for n, suffix := 2, ""; len(servers) > 0; n, suffix = n+1, fmt.Sprint(":", n) {
 		var futures []workflow.Future[protocol.ToolDescription]
 		for _, server := range servers {

@@ -36,7 +36,8 @@ func (r relayAgent) Describe(run *workflow.Run, id workflow.StepID, fixed []stri
 	return cmp.Or(text, "(empty)")
 }
 
-// relayer is a framework's conversation. Its agent has no history, so no request is ever adapted.
+// relayer passes the model calls of an agent framework in a Python app on to a configured model. The framework keeps
+// the history, so the embedded agent has none and never changes a rejected request.
 type relayer struct {
 	*agent
 

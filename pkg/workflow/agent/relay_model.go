@@ -25,13 +25,15 @@ type relayedModel struct {
 	retriesMalformed bool
 }
 
-// maxMalformed is how often such a reply is requested again. Many frameworks raise on one, and each attempt of the run would
-// replay it. The next is passed on, because other frameworks tell the model its mistake.
+// maxMalformed is how often a reply with a malformed tool call is requested again. Many frameworks raise an exception
+// on such a reply, and once it is journaled, every attempt of the run would replay it. After maxMalformed tries the
+// reply is passed on, because other frameworks tell the model its mistake.
 const maxMalformed = 2
 
 func (m relayedModel) Info() ModelInfo { return infoOf(m.Model) }
 
-// Complete fails for a whole reply where the built-in agent would refuse one call, because the framework would make them all.
+// Complete fails the whole reply if one of its tool calls is unsafe. The built-in agent would refuse only that call,
+// but a framework executes every call that it gets.
 func (m relayedModel) Complete(ctx context.Context, req Request) (Response, error) {
 	if len(req.Messages) > 0 {
 		return m.Model.Complete(ctx, req)

@@ -34,8 +34,8 @@ type offer struct {
 	protocol.ToolDescription
 	// Describe says that the tool is asked for the missing parts of its description.
 	Describe bool `json:"describe,omitempty"`
-	// Server is the pattern of the server that must still list Target, which may be that pattern.
-	// Without a Kind, Target is from [Input.Approve] and only has to exist.
+	// Server is set, to a pattern such as "fs.*", until that server has listed its tools. Target is then one of those tools, or the
+	// pattern itself. An offer without a Kind is not shown to the model: it only checks that a tool in [Input.Approve] exists.
 	Server string `json:"server,omitempty"`
 	// Encrypts and Hides are those of the [Tool] when the run started. They still protect the model's
 	// arguments on a worker that lacks the tool or its policy.

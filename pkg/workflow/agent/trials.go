@@ -31,7 +31,8 @@ func (p *probe) trials() (list []trial) {
 	suspects := p.refusedByOthers()
 	add(suspects, "")
 	combined := suspects
-	// A refusal is about what was said, and each try is paid for.
+	// Skip the changes of format if the model refused to answer. It objected to the content, so they would not help,
+	// and each try costs tokens.
 	if p.refusal == nil {
 		for _, what := range []part{partSchemas, partReasoning, partForeign, partImages, partTools} {
 			whole := p.change(what, 0, newest)

@@ -21,7 +21,8 @@ func (e rejectedError) Error() string { return string(e) }
 
 var _ engine.OwnCause = rejectedError("")
 
-// IsOwnCause keeps a task retry from asking about failed tool calls, which the model has been told of.
+// IsOwnCause marks this error as the run's only cause of failure. A task retry then does not ask an operator about
+// earlier failed tool calls, which the model has already been told of.
 func (rejectedError) IsOwnCause() {}
 
 // nextReply calls the model until the turn has a reply. It waits at a limit, retries, and compacts the history.
@@ -95,7 +96,8 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 			failure := rejectedError(fmt.Sprintf("model %q: %s", a.orOwn(reply.Fallback), reply.Error))
 			return adaptedReply{}, workflow.Fail(errors.Join(append([]error{failure}, a.unanswered...)...))
 		case reply.isFinal():
-			// A replay is a task retry, after the operator has removed the cause.
+			// This failure comes from the journal, so it has already failed a run and an operator has retried the task.
+			// Call the model again, from a clean state.
 			tried, overflows = retries{}, 0
 		default:
 			if err := a.prepareRetry(ctx, at.step("backoff"), stored, &tried); err != nil {

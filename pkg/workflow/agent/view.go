@@ -118,7 +118,7 @@ func (a *agent) adaptMessage(e exchange, m Message, c adaptation) Message {
 		m = m.withoutExtra()
 		m.Content = "[The text of this reply cannot be shown.]"
 	case m.Role != RoleTool && (m.Role != RoleUser || !a.in.Conversation):
-		// A task is better failed than done from a part of its prompt.
+		// Outside a conversation, change only tool results. Failing the task is better than running it with a part of its prompt.
 	case c.Part == partImages:
 		return m.withoutImages("the model's server refused the request with images; tell the user")
 	case c.Part == partSize && !a.isUsersAnswer(e, m):

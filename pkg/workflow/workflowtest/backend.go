@@ -169,9 +169,9 @@ func (b backend) park(ctx context.Context, w *workflow.Awaited) error {
 	return errStopped
 }
 
-// virtual converts a deadline to the virtual clock. The time that is left lacks the real time that this
-// execution has used, so the result moves to a timer that is due that much later. Otherwise the next
-// execution could use up the rest, and the timer would fire early.
+// virtual converts a real deadline to the virtual clock. Real time has passed during this execution, so the result can
+// be too early by that much. If one of the run's timers is due within that margin, virtual returns the timer's time
+// instead. Otherwise the run would wake just before the timer, which could then fire early in virtual time.
 func (b backend) virtual(deadline time.Time) time.Time {
 	at := b.env.now.Add(time.Until(deadline) + time.Millisecond)
 	latest := at.Add(time.Since(b.began))

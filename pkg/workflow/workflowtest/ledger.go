@@ -258,7 +258,8 @@ type compensation struct {
 	delayed bool
 }
 
-// planCompensation mirrors the SQL function start_compensations. No child is late here, because a cancellation reaches it at once.
+// planCompensation mirrors the SQL function start_compensations. It omits the case of a child that succeeds after its
+// parent has ended, because here a cancellation reaches the child at once.
 func (l *line) planCompensation() {
 	ops := l.compensable(false)
 	for _, below := range l.succeededBelow() {

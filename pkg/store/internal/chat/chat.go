@@ -27,7 +27,7 @@ type event struct {
 	Subject string `json:"subject"`
 	Detail  string `json:"detail"`
 	URL     string `json:"url"`
-	// Lost is set if a lost history may have sent the call.
+	// Lost is set if the call is held after a failover or restore, because the lost commits may include its send.
 	Lost bool `json:"lost"`
 	// Response is nil unless the event is about an unknown operation whose response may be quoted.
 	Response *textfmt.LatestEvidence `json:"response"`

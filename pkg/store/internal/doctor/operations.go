@@ -48,8 +48,8 @@ const preparedOnEndedRunSQL = `
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)
   WHERE o.status = 'prepared' AND r.status NOT IN ('pending','running')`
 
-// prepared-on-ended-run reports prepared operations. The two conditions on unknown match the
-// partial indexes.
+// This check leaves prepared operations to the check prepared-on-ended-run. The conditions on next_attempt_at and
+// attention let it use the partial indexes of unknown operations.
 const openOnSucceededRunSQL = `
   SELECT o.operation_id, 'is ' || o.status || ', its run succeeded at ' || coalesce(r.finished_at::text, '(none)')
   FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)

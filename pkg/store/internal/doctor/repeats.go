@@ -7,9 +7,11 @@ const intentUnguardedSQL = `
   WHERE o.capabilities ? 'once_within_ms' AND o.status <> 'cancelled'
     AND (i.operation_id IS NULL OR (i.turn IS NULL) <> (o.hold IS NOT DISTINCT FROM 'repeat'))`
 
-// Skip an earlier operation that was settled. Skip one that has a compensation, because only a search of its family shows
-// whether that ran. An operation gets its turn no later than its first send. A deliberate repeat of a
-// purged operation cannot be checked.
+// repeatSentSQL finds operations that were sent although once_within should have stopped them. It compares each with
+// the previous sent operation of its intent. The column turn numbers the successive holders of an intent.
+//
+// It skips an earlier operation that was settled. It skips a succeeded one that has a compensation, because only a
+// search of its family shows whether that ran. A deliberate repeat of a purged operation cannot be checked.
 const repeatSentSQL = `
   WITH sent AS NOT MATERIALIZED (
     SELECT * FROM leasehold.all_operations o WHERE o.first_send_at IS NOT NULL AND o.status <> 'failed_final' AND o.settled_at IS NULL)

@@ -65,7 +65,8 @@ const allRowsSQL = `WITH checked_runs AS NOT MATERIALIZED (SELECT * FROM leaseho
 
 const inRange = `x.run_id >= $4 AND x.run_id < $5`
 
-// A table's name followed by inRangeOrOpen, its name again and ofOpenRun selects its rows by its index on run_id.
+// These fragments are used as TABLE + inRangeOrOpen + TABLE + ofOpenRun. The result selects the table's rows of the
+// runs in the range and of open_runs, through its index on run_id.
 const (
 	inRangeOrOpen = ` x WHERE ` + inRange + ` UNION ALL SELECT y.* FROM open_runs r CROSS JOIN LATERAL (SELECT * FROM `
 	ofOpenRun     = ` x WHERE x.run_id = r.run_id OFFSET 0) y OFFSET 0`

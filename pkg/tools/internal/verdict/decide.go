@@ -93,7 +93,7 @@ func (d Decision) Outcome(b Body, f Fields) tools.Outcome {
 		o.Result = b.data
 	default:
 		var err error
-		// A missing value is null for the workflow. An unreadable one must not be.
+		// A missing result reaches the workflow as null. An unreadable one must not pass for null, so the outcome becomes unknown.
 		if o.Result, err = b.Lookup(f.Result); err != nil && d.Kind == tools.Succeeded {
 			o.Kind = tools.Unknown
 			Append(&o, ", but result cannot be read", err)

@@ -80,7 +80,7 @@ type call struct {
 	hasFields bool
 	edition   int
 	resp      *http.Response
-	// exchange is set for a framework's request.
+	// exchange is set if the request comes from an agent framework in a Python app; see package relay.
 	exchange *relay.Exchange
 }
 
