@@ -34,7 +34,8 @@ func HashPassword(password string) (string, error) {
 	return HashWithSalt(password, salt), nil
 }
 
-// HashWithSalt is for replicas that hash the same password. A session is valid only with the hash that began it.
+// HashWithSalt is HashPassword with a given salt, so that all replicas get the same hash of a
+// password. With different hashes, one replica would refuse the sessions that another began.
 func HashWithSalt(password string, salt []byte) string {
 	key := argon2.IDKey([]byte(password), salt, hashTime, hashMemory, 1, hashSize)
 	enc := base64.RawStdEncoding

@@ -19,8 +19,8 @@ const (
 	Admin
 )
 
-// Submitter creates tasks, sends signals and reads results, through the API only. It is below every
-// other role, so a comparison with one of them refuses it. Session cookies store the other values.
+// Submitter creates tasks, sends signals and reads results, through the API only. It is below every other role, so it
+// fails any check for a minimum role. It is negative because session cookies store the numbers of the other roles.
 const Submitter Role = -1
 
 var roleNames = map[Role]string{Submitter: "submitter", Viewer: "viewer", Operator: "operator", Admin: "admin"}

@@ -39,8 +39,8 @@ func markOf(u User) string {
 	return fingerprint(append([]string{u.Name, u.Role.String(), u.Hash}, u.Scope.Tenants.List()...))
 }
 
-// mark returns a fingerprint of the tenant settings, or "" if there are none. Sessions end when it
-// changes. A release that knows no tenants accepts only "", so it refuses a limited session.
+// mark returns a fingerprint of the tenant settings, or "" if there are none. Sessions end when it changes. An
+// older release without tenant limits accepts only "", so it refuses the session of a user whom it could not limit.
 func (p *provider) mark() string {
 	if p.cfg.TenantClaim == "" {
 		return ""

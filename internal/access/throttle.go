@@ -42,7 +42,7 @@ func (t *throttle) allow(remote netip.Addr, user string) bool {
 	if len(t.tries) > maxTriesRemember {
 		t.forget()
 	}
-	// In this order, a throttled address adds no entries.
+	// Check the address first, so that a throttled client cannot fill t.tries by trying many user names.
 	return t.limiter(throttleKey{network: network(remote)}, everyByAddress, triesByAddress).Allow() &&
 		t.limiter(userKey(remote, user), everyByUser, triesByUser).Allow()
 }

@@ -51,7 +51,7 @@ type API struct {
 
 	mux  *http.ServeMux
 	huma huma.API
-	// streams counts the open streams. They end with serving.
+	// streams counts the open event streams. They all end when the context serving is cancelled.
 	streams    *streamLimit
 	serving    context.Context
 	endStreams context.CancelFunc

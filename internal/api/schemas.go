@@ -53,7 +53,7 @@ func describeSchemas(api *huma.OpenAPI) error {
 				continue
 			}
 			p.Description = cmp.Or(p.Description, docs[t.String()].Fields[key])
-			// Requests are validated by these schemas, and must not get stricter.
+			// Add no enum to a request's schema. huma validates requests by it, and would refuse values that it accepts today.
 			if requests[s] {
 				continue
 			}

@@ -25,7 +25,7 @@ func servesAgent(workflows []workflow.Workflow, cfg *config.Config, linked map[s
 // agentConfig returns the models and tools of the agent workflow and of agent.Complete.
 func agentConfig(cfg *config.Config, factories []tools.Factory, linked map[string]agent.Model, tokens *telemetry.Tokens) (agent.Config, error) {
 	if len(cfg.Models)+len(linked) == 0 {
-		// An app can list the tools. An error would only concern agents, so it must not stop this worker.
+		// Even without a model, a Python app can list the tools. Ignore an error: it affects only agents, and must not stop this worker.
 		described, _ := cfg.AgentTools(factories)
 		return agent.Config{Tools: described}, nil
 	}

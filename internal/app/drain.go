@@ -8,11 +8,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// drainTimes returns the drain timeout of a dispatcher or reconciler with the given settings, and how much longer
-// than the configured one its drain can take.
+// drainTimes returns the drain timeout of a dispatcher or reconciler, and the time by which its drain can exceed configured.
 //
-// The role itself waits for calls whose claims exceed ttl. A timeout such as 50s fits the default claim, but
-// not dispatcher.drain_timeout, so the role's drain timeout grows to it.
+// A tool whose timeout needs a claim longer than ttl adds only to extra, because the role waits for such
+// calls by itself. A tool's timeout can also fit the claim but exceed dispatcher.drain_timeout, as 50s does
+// by default. The drain timeout is then raised to the tool's, so that a shutdown does not cut the call off.
 func drainTimes(cfg config.Dispatcher, reg *tools.Registry, configured, ttl time.Duration) (timeout, extra time.Duration) {
 	timeout = configured
 	for _, name := range reg.Names() {

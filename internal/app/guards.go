@@ -35,7 +35,8 @@ func guarded(cfg *config.Config, factories []tools.Factory, deps tools.Deps, kms
 	return reg.Guarded(guards).WithDescribeTool(), keys, nil
 }
 
-// adopting returns reg with guards that also apply the stored data rules, and lets the process claim the calls that need them.
+// adopting returns reg with guards that also apply the data rules which only other processes have
+// configured. It also lets this process claim the calls that need those rules.
 func adopting(process *rules.Process, cfg *config.Config, reg *tools.Registry, keys *datapolicy.Keys) *tools.Registry {
 	process.AdoptAsSender(keys.Opens())
 	guards := map[string]tools.Guard{}
@@ -46,7 +47,8 @@ func adopting(process *rules.Process, cfg *config.Config, reg *tools.Registry, k
 	return reg.Guarded(guards)
 }
 
-// adoptingGuard is a tool's own guard, which toolcall.GuardFor replaces for each call.
+// adoptingGuard embeds the guard of a tool's configured data policy. For each call, toolcall.GuardFor
+// uses ForCall instead, which adds the fleet's data rules.
 type adoptingGuard struct {
 	tools.Guard
 

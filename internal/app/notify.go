@@ -22,8 +22,8 @@ func notificationRoutes(cfg *config.Config, reg *tools.Registry) ([]store.Notifi
 		scheme = "https://"
 	}
 	console := strings.TrimSuffix(cmp.Or(cfg.Console.PublicURL, scheme+cfg.Console.Listen), "/")
-	// The database knows a policy only from the first operation with it. A question or an error may
-	// hold a protected value before that.
+	// Send brief notifications if any tool has a data policy. A question or an error may quote a protected
+	// value before the tool's first operation, from which the database learns the policy.
 	brief := slices.ContainsFunc(cfg.Tools, func(t config.Tool) bool { return t.Data != nil })
 	routes := make([]store.NotificationRoute, len(cfg.Notify))
 	for i, n := range cfg.Notify {

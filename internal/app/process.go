@@ -174,7 +174,8 @@ func (p *process) work(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// The role is built after the first report, because liveness expects its loops to run from then on.
+	// Build the role only after the process has reported its rules. Building registers the role's loops
+	// with the liveness check, which would fail if they then had to wait for the report.
 	role := func(ctx context.Context, reporter *rules.Process) error {
 		run, err := p.made.Start(Env{
 			Store: st, Rules: reporter, Log: p.log, Registry: p.registry, Metrics: p.metrics, Health: p.health, Tracer: tracer,

@@ -96,7 +96,7 @@ func startReconciler(
 	env.Health.Loop("fire schedules", 2*rc.SweepEvery+slack)
 	env.Health.Loop("measure ledger", 2*rc.StatsEvery+slack)
 	if rc.Retention.Ends() || rc.Retention.Purges() {
-		// A step may spend ten minutes on each of several large tasks, and a restart would only repeat it.
+		// Allow two more hours. One batch may take ten minutes for each of several large tasks, and a restart would only repeat it.
 		env.Health.Loop("archive tasks", 2*rc.ArchiveEvery+slack+2*time.Hour)
 	}
 	return func(ctx context.Context) error {
@@ -150,9 +150,8 @@ func reconcilerConfig(c *config.Config) (reconciler.Config, error) {
 	rc.SweepEvery = c.Reconciler.Interval
 	rc.SweepLimit = c.Reconciler.Batch
 	rc.StuckAfter = c.Reconciler.WatchdogAfter
-	// A client that stalls just after one poll is seen by the next, at about its time limit. A lock
-	// is therefore held at most 25% longer than WatchdogAfter, which is within 2 s by default, even
-	// on a busy machine.
+	// Poll once per WatchdogAfter. If a client stalls just after one poll, the next finds it at about its time limit. So a
+	// stalled client holds its locks at most 25% longer than WatchdogAfter: by default under 2 s, even on a busy machine.
 	rc.WatchEvery = c.Reconciler.WatchdogAfter
 	rc.StatsEvery = c.Reconciler.StatsInterval
 	rc.DrainTimeout = c.Reconciler.DrainTimeout

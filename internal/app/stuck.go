@@ -16,7 +16,7 @@ import (
 
 const (
 	surveyTimeout = 30 * time.Second
-	// surveyRest is how many times as long as a survey the pause after it lasts at least.
+	// surveyRest limits the load of slow surveys. The pause after a survey is at least its duration times surveyRest, up to 2 minutes.
 	surveyRest = 30
 )
 

@@ -122,7 +122,7 @@ func (e *env) localUsers(ctx context.Context, cfg *config.Config, log *slog.Logg
 		log.WarnContext(ctx, "cannot read the tokens; requests with a token are refused", "error", err)
 		c.Tokens = nil
 	}
-	// Released scripts send a made-up token, because --server needs one.
+	// Edition 1 treats an unknown token like no token. Existing scripts send a made-up one, because --server requires a token.
 	ignoreUnknown := cfg.Edition < 2 && err == nil
 	return func(role access.Role) func(*http.Request) (access.Person, bool) {
 		local := console.Alone(access.Person{Name: e.actor, Role: role})

@@ -34,7 +34,8 @@ func (e *env) withBulk(cmd *cobra.Command, r *store.BulkRequest) *cobra.Command 
 
 	checkID, runOne := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		// Except for a cancellation, the action on one id has a dry run too.
+		// Without filters, the command acts on one id. So it does with an id and only --dry-run, except that a
+		// cancellation of one id has no dry run.
 		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 && action != store.BulkCancel {
 			return checkID(cmd, args)
 		}

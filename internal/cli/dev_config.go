@@ -13,7 +13,8 @@ import (
 	"github.com/leasehold/leasehold/internal/text/document"
 )
 
-// These files in dev's folder have the same text. Commands find theirs only once the children are ready.
+// These files in dev's folder have the same text. dev's child processes read childrenConfig. Other
+// leasehold commands read commandsConfig, which is written only once the children are ready.
 const (
 	commandsConfig = "leasehold.yaml"
 	childrenConfig = "processes.yaml"

@@ -70,7 +70,7 @@ func (d *devSession) reload(ctx context.Context) (err error) {
 	return nil
 }
 
-// freeToolsPort has an old process of the tools close its listener. It still answers its running calls.
+// freeToolsPort stops the tool servers of earlier loads, and waits until their port is free. They still finish their running calls.
 func (d *devSession) freeToolsPort(ctx context.Context) error {
 	for _, group := range d.retired {
 		group.Stop(appTools)

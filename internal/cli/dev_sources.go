@@ -16,7 +16,7 @@ type devSources struct {
 	list string
 	// loaded maps each path to the version that is in use.
 	loaded map[string]string
-	// neighbors are the Python files that were beside those at the last reset.
+	// neighbors are the Python files that were in the folders of the loaded files at the last reset.
 	neighbors []string
 	// pending has the changes that the last poll found.
 	pending map[string]string
@@ -31,7 +31,7 @@ func newDevSources(dir, configFile string) *devSources {
 	return s
 }
 
-// environ has a process of the app list its modules. s may be nil.
+// environ returns the variable that makes a process of the app append its modules to s.list. s may be nil.
 func (s *devSources) environ() []string {
 	if s == nil {
 		return nil
@@ -39,7 +39,8 @@ func (s *devSources) environ() []string {
 	return []string{"_LEASEHOLD_SOURCES=" + s.list}
 }
 
-// reset precedes a load. Known files stay watched, because a load that fails does not reach all of them.
+// reset records the current version of each watched file. Call it before loading the app. Known files
+// stay watched, because a load that fails does not import all of them.
 func (s *devSources) reset() {
 	_ = os.Remove(s.list) // an outdated line causes one needless reload at most
 	for path := range s.loaded {

@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 )
 
-// After a tool's error, its service may still be working, so a resend waits for minutes. A stub has no service. A shorter
-// max_request would also cancel slow stubs. So the fixture's own database ends the wait when a stub has raised, and no
-// production setting can do that.
+// stubbedWindowSQL lets a test resend a call as soon as its stub has raised an error. Normally a resend waits for minutes,
+// because the service may still be working on the request. A shorter max_request would end that wait too, but would also
+// cancel slow stubs. The SQL is applied only to the pytest fixture's database, so no production setting can skip the wait.
 const stubbedWindowSQL = `ALTER FUNCTION leasehold.send_window_end RENAME TO service_window_end;
   CREATE FUNCTION leasehold.send_window_end(p leasehold.tool_operations) RETURNS timestamptz LANGUAGE sql STABLE AS $$
     SELECT least(leasehold.service_window_end(p),

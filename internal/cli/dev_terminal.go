@@ -60,7 +60,8 @@ func (t *devTerminal) share(cmd *exec.Cmd) {
 	}
 	cmd.Env = append(cmd.Env, variable+t.lock.Name())
 	cmd.ExtraFiles = []*os.File{t.tty}
-	// Another process group of dev's session would be stopped when it reads. Another session is not.
+	// Start the app in its own session. As a background process group of dev's session, it would be
+	// stopped by SIGTTIN when a breakpoint reads the terminal.
 	cmd.SysProcAttr = supervisor.ChildAttributes()
 	cmd.SysProcAttr.Setpgid = false
 	cmd.SysProcAttr.Setsid = true

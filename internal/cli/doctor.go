@@ -130,7 +130,7 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 		unchecked = errors.Join(unchecked, err)
 	}
 	service := e.service(st)
-	// A CLI often has only a DSN, so its own configuration says nothing about a fleet of edition 2.
+	// Warn only if the fleet is at edition 1. A CLI often has only a DSN, so it may lack the edition although the fleet has set 2.
 	if cfg, err := e.load(""); err == nil && service.Edition(ctx) == 1 {
 		e.warnOfUnsetEdition(cfg)
 		if cfg.Edition >= 2 {

@@ -101,7 +101,8 @@ func (s failoverState) acknowledgeable() bool {
 // lost reports whether an acknowledgement is pending, and commits may be missing.
 func (s failoverState) lost() bool { return s.Loss != nil && s.Loss.Verdict != contract.LossNone }
 
-// superseded reports whether this is an old primary, or its acknowledgement has reached only the witness.
+// superseded reports whether the witness has a newer incarnation than this database. Either this
+// server is an old primary, or an acknowledgement was interrupted after it had updated the witness.
 func (s failoverState) superseded() bool {
 	return s.Water != nil && s.Water.Incarnation > s.Contract.Incarnation && s.Contract.Difference == ""
 }

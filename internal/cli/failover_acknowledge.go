@@ -112,8 +112,8 @@ func (e *env) acknowledge(ctx context.Context, st *control.Service, s failoverSt
 		return store.Acknowledged{}, fmt.Errorf("%w: there is nothing to acknowledge", protocol.ErrConflict)
 	}
 	if s.Contract.Stuck {
-		// The commit would block until it is cancelled, and then be visible only on this
-		// server, with none of the later steps done.
+		// No standby confirms commits. The acknowledgement would block until it is cancelled, and then be
+		// visible only on this server, with none of the later steps done.
 		return store.Acknowledged{}, fmt.Errorf("%w: %s", protocol.ErrGateClosed, contract.Stuck)
 	}
 	if err := e.checkLedger(ctx, st); err != nil && !a.despiteDoctor {

@@ -89,7 +89,8 @@ Exits with code 1 if a listing or a query fails.`,
 	return cmd
 }
 
-// auditsInJob is true in the console's pod of the chart. Without its variables, a Go tool could ask another service and find nothing.
+// auditsInJob reports whether this is the Helm chart's console pod, where audits must run in a separate Job. The pod
+// lacks the tools' environment variables, so a Go tool could query the wrong service and report that an effect is absent.
 func auditsInJob() bool { return os.Getenv("_LEASEHOLD_AUDIT_IN_JOB") != "" }
 
 // remotes builds the configured tools, with their credentials.

@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The next steps. Operators paste these, so none confirms, answers or releases anything in a recovery.
+// The commands that are suggested as the next step. Operators paste them, so none makes a decision of
+// a recovery: none confirms it, answers a question or releases held calls.
 const (
 	nextStatus      = "failover status"
 	nextAcknowledge = "failover acknowledge --fenced --reason 'the primary was replaced'"
@@ -70,7 +71,8 @@ func nextFailoverStep(s failoverState, p dbquery.Progress) failoverStep {
 	case s.lost(), s.Loss != nil && p.Unfinished && !p.Confirmed:
 		return failoverStep{fence, nextRecover}
 	case s.Loss != nil && c.Durability == store.DurabilityPlatform && !c.Drained:
-		// The provider's promise does not cover a restore, which can have the last heartbeat too.
+		// Only the operator can tell these cases apart. The provider keeps every commit through its own
+		// failovers, but not through a restore, and a restored copy can contain the last heartbeat too.
 		return failoverStep{fence + `. After the provider's own restart or failover, run "failover acknowledge --fenced". ` +
 			`On a restore, a clone, a read replica or in another region, run "failover recover --fenced --assume-loss"`, ""}
 	case s.Loss != nil:

@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/loops"
 )
 
-// maxListed is the number of subjects that the list of questions shows for each.
+// maxListed is how many operations, tasks or tools are listed under each question.
 const maxListed = 10
 
 func (e *env) failoverQuestions() *cobra.Command {
@@ -117,8 +117,8 @@ func (e *env) applyAnswer(ctx context.Context, st *control.Service, a control.Re
 	return open, nil
 }
 
-// awaitQuestions waits until no run or lookup is under way, or none has got further for the time of wait.
-// Calls that reach the same point are then asked about together.
+// awaitQuestions waits until no run or lookup of the recovery is pending, or until their number has not fallen
+// for the duration wait. Waiting lets one question cover all the calls that are held for the same reason.
 func awaitQuestions(ctx context.Context, st *control.Service, wait time.Duration) (control.RecoveryState, error) {
 	const pause = 200 * time.Millisecond
 	var progressed time.Time

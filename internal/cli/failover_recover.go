@@ -130,7 +130,8 @@ func (e *env) acknowledgeIfNeeded(ctx context.Context, st *control.Service, reg 
 			return false, context.Cause(ctx)
 		}
 	}
-	// A switchover in the middle of a recovery loses nothing, but must not open the gate.
+	// Keep dispatch stopped if commits may be lost, or if an earlier recovery is still unconfirmed. A
+	// switchover during that recovery loses nothing itself, but must not let calls be sent.
 	o.noDispatch = s.lost() || earlier.Unfinished && !earlier.Confirmed
 	o.deferSuccess = true
 	_, err = e.acknowledge(ctx, st, s, w, o.acknowledgement)

@@ -73,7 +73,8 @@ and the values of encrypted fields are not compared.`,
 	return cmd
 }
 
-// checkAddress is the preferred address of the app's server. That of a worker's app may be in use.
+// checkAddress is the preferred address of the app server that a check starts. It differs from the
+// address of a worker's app, which may be running on this machine.
 const checkAddress = "127.0.0.1:9123"
 
 // checkConnections serve the replays and the list of runs.
@@ -156,8 +157,8 @@ func (e *env) checkRuns(
 	return service.CheckRuns(ctx, q, code)
 }
 
-// startCheck runs the check of `leasehold dev` until stopCheck. It prints only findings, and decides nothing: a
-// release that some runs do not fit may be the rollback that the others need.
+// startCheck replays the live runs against the loaded code in the background, until stopCheck. It only prints its
+// findings, and never refuses the code: a version that breaks some runs may be the rollback that other runs need.
 func (d *devSession) startCheck(ctx context.Context) {
 	ctx, cancel := context.WithCancel(ctx)
 	var check sync.WaitGroup

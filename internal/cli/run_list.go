@@ -66,7 +66,7 @@ func (e *env) listStuck(ctx context.Context, l ledger, flags stuckFlags, filter 
 	return e.printRuns(runs, false)
 }
 
-// printRuns prints a list of runs. The rows of a table lead with the task, unless all are of one.
+// printRuns prints a list of runs. A table's first column is the task, or the run if all runs belong to one task.
 func (e *env) printRuns(list []store.RunView, oneTask bool) error {
 	rows := make([][]string, len(list))
 	if !e.table() {

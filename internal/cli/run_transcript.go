@@ -32,7 +32,8 @@ func (w *runWatch) newSteps(ctx context.Context, run store.RunView, entries []st
 	return slices.DeleteFunc(steps, func(st store.StepView) bool { return !committed[st.StepID] || st.Kind != "do" && !isInTranscript(st) }), err
 }
 
-// mayBeInTranscript cannot go by an entry's role, because a listed entry has no payload.
+// mayBeInTranscript reports whether a journal entry may be a model's reply or a user's message. It
+// guesses from the kind and the step id, because listed entries lack the payload that would tell.
 func mayBeInTranscript(run store.RunView, e store.JournalEntry) bool {
 	if run.Workflow != agent.Name {
 		return e.Kind == string(store.WriteStep)

@@ -115,8 +115,8 @@ func (s *installation) loadFor(role config.Role, set []string) (*config.Config, 
 	return config.Load(o)
 }
 
-// requireServeExec refuses a plain command in the environment of serve, such as one that a message has advised.
-// It would connect as the owner and know no tool, so an audit would look nothing up.
+// requireServeExec refuses a command that runs in the environment of `serve` without `serve exec`, as when an operator pastes
+// it from a message. The command would connect as the database's owner and know no tools, so an audit would query no service.
 func (e *env) requireServeExec() error {
 	if e.served != nil || e.file() != "" || e.appFile() != "" || os.Getenv(config.SecretVariable)+os.Getenv(config.SecretFileVariable) == "" {
 		return nil

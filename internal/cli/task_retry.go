@@ -119,7 +119,8 @@ func retryNote(s store.RetryStep) string {
 	return ""
 }
 
-// listRisks prints the effects that a retry repeats, and what followed the failures that it repeats.
+// listRisks prints the effects that a retry would repeat. For each failed step that would run again,
+// it also prints the steps that followed the failure.
 func (e *env) listRisks(r store.RetryTask, plan store.RetryPlan) {
 	for _, step := range plan.Steps {
 		if step.Outdated && step.Action == "keep_failure" {
@@ -150,7 +151,7 @@ func adviseRepeat(refusal error, r store.RetryTask, plan store.RetryPlan) error 
 	return fmt.Errorf("%w. To repeat them: %s", refusal, command)
 }
 
-// warnOfGuesses names what edition 2 would have asked about.
+// warnOfGuesses warns about the steps for which edition 1 guesses whether to repeat them. Edition 2 would make the operator choose.
 func (e *env) warnOfGuesses(r store.RetryTask, plan store.RetryPlan) {
 	for _, s := range plan.Steps {
 		switch {

@@ -29,8 +29,8 @@ type offering struct {
 	server  mcptool.Server // the parsed settings
 	section *yaml.Node     // the settings as written
 	names   map[string][]string
-	// patterns has the exclusions of each entry such as fs.*, and overrides the server's names of
-	// their overrides.
+	// patterns maps each entry such as fs.* to the tools that it excludes. overrides lists the tools that
+	// those entries override, by the server's name for each.
 	patterns  map[string][]string
 	overrides []string
 }

@@ -19,7 +19,8 @@ func (t Tool) PolicyWith(adopted []rules.Field) *datapolicy.Policy {
 		maps.Copy(p.Result, t.Data.Result)
 		p.Evidence = t.Data.Evidence
 	}
-	// Views apply an omitted field of the evidence. Here, it would end the protection of the whole response.
+	// Adopt no rules for the evidence: views hide its omitted fields anyway. Any rule in p.Evidence would
+	// turn off the default, which encrypts or masks the whole response.
 	parts := map[string]map[string]datapolicy.Action{"request": p.Request, "result": p.Result}
 	for _, f := range adopted {
 		if part := parts[f.Part]; part != nil && part[f.Field] != datapolicy.ActionEncrypt {

@@ -82,7 +82,7 @@ type RoleDSN struct {
 
 // Worker configures run execution.
 type Worker struct {
-	// Concurrent runs, excluding parked ones and those that borrow the slot of a model call.
+	// Concurrent runs, excluding parked ones. A run that waits for a model can lend its slot to one more run.
 	Slots int `yaml:"slots"`
 	// Workflows to run. Empty means all that are linked in, and those of the app.
 	Workflows []string `yaml:"workflows"`
@@ -99,8 +99,7 @@ type Worker struct {
 	// How early a worker stops trusting its lease. Covers scheduling delay; clock skew is
 	// irrelevant.
 	TrustMargin time.Duration `yaml:"trust_margin"`
-	// How long a waiting run keeps its slot. A call keeps a slot that no other run needs five times
-	// as long.
+	// How long a waiting run keeps its slot. A run that waits for a call keeps it five times as long if no other run needs it.
 	ParkAfter time.Duration `yaml:"park_after"`
 	// MiB of parked executions kept in memory to save their replay. 0 disables the cache.
 	CacheMiB int `yaml:"cache_mib"`

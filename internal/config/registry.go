@@ -166,8 +166,8 @@ func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, er
 	return f, settings, err
 }
 
-// presetDefaults returns the settings that replace a factory's defaults for this tool, or nil. The HTTP adapter derives
-// a Python tool's timeout if that is zero. It could not tell its general default from an explicit setting of that value.
+// presetDefaults returns the settings that replace a factory's defaults for this tool, or nil. A Python tool's timeout defaults to
+// zero, which makes the HTTP adapter derive one. With the usual default, the adapter could not tell whether the user had set it.
 func (t Tool) presetDefaults() *yaml.Node {
 	if t.Kind != "http" || t.Config == nil || scalarUnder(t.Config, "preset") != "python" {
 		return nil

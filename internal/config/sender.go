@@ -38,7 +38,7 @@ func contractSettings(kind string) []string {
 func (t Tool) sender(c tools.Capabilities, factories []tools.Factory) (rules.Sender, error) {
 	s := rules.Sender{Contract: "read_only", Capabilities: c.Snapshot(), Protects: []rules.Field{}}
 	for _, f := range t.Rules(c).Protected {
-		// Every action keeps its field out of the log.
+		// Each rule also satisfies omit-from-logs for its field, because every action keeps the field out of the log.
 		s.Protects = append(s.Protects, f, rules.Field{Part: f.Part, Field: f.Field, Action: string(datapolicy.ActionOmit)})
 	}
 	if c.ReadOnly {
@@ -93,7 +93,7 @@ func (t Tool) Mapping(factories []tools.Factory) string {
 // LocalToolsVariable is private to `leasehold serve`. It tells the roles at which origin their replica serves the app's tools.
 const LocalToolsVariable = EnvPrefix + "SERVE_LOCAL_TOOLS"
 
-// logicalOrigin stands for those origins in digests. Nothing connects to it.
+// logicalOrigin replaces the origin in LocalToolsVariable when a tool's settings are digested. Nothing connects to it.
 const logicalOrigin = "http://serve.invalid"
 
 // withLogicalOrigin gives a tool of the app the same url on every replica of `leasehold serve`, whatever its port.

@@ -74,8 +74,8 @@ func describeFailure(message string) string {
 	})
 }
 
-// exceptionBehind returns the last exception of the call that a run's failure names, unless the failure quotes it.
-// After a lookup or an operator has found no effect, the failure says only that.
+// exceptionBehind returns the last exception of the call that a run's failure names, unless the failure already quotes
+// it. If a lookup or an operator has found that the call had no effect, the failure does not say what the tool raised.
 func exceptionBehind(failure string, rows []stepRow) string {
 	for _, row := range rows {
 		if row.Exception != "" && strings.Contains(failure, string(row.OperationID)+" ") && !strings.Contains(describeFailure(failure), row.Exception) {

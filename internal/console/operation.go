@@ -51,8 +51,8 @@ type cardPage struct {
 	Running string
 }
 
-// Repeatable reports whether the page offers to allow a repeat. An archived holder has no
-// capabilities here, so its stopped repeats offer it too.
+// Repeatable reports whether the page offers to allow a repeat. It does for a succeeded operation with once_within, and for a repeat
+// that was stopped. The second case is needed because the original may be archived, and its page then does not know of once_within.
 func (p cardPage) Repeatable() bool {
 	o := p.Operation
 	return o.Repeats != "" && o.Hold == "" || p.Promises.OnceWithinMS > 0 && o.Status == protocol.OperationSucceeded && !o.RepeatAllowed

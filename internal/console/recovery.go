@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// addRecovery adds the questions of a recovery to the inbox, and returns the items that they do not replace.
-// The questions span tenants, so a limited operator keeps one row for each call.
+// addRecovery adds the questions of a recovery to the inbox, and returns items without the calls that those questions cover.
+// A question can span tenants, so an operator who is limited to tenants gets no questions and keeps one row for each call.
 func (c *Console) addRecovery(q *request, p *inboxPage, items []store.InboxItem) ([]store.InboxItem, error) {
 	if control.IsLimited(q.Context()) {
 		return items, nil

@@ -182,7 +182,7 @@ func (q *request) back() string {
 	if err != nil || u.Host != q.Host || q.Method != http.MethodPost {
 		return "/inbox"
 	}
-	// A revealed question has no URL, so its form leads back to the run.
+	// /reveal accepts only POST, so a link cannot return to it. Return to the run's page instead.
 	if run, ok := strings.CutSuffix(u.Path, "/reveal"); ok && strings.HasPrefix(run, "/runs/") {
 		return run
 	}

@@ -17,7 +17,8 @@ type retryOffer struct {
 	Task  protocol.TaskID
 	Run   protocol.RunID
 	Fresh bool
-	// Chosen has the ticked steps and an empty value, or is nil before a choice.
+	// Chosen has the ids of the ticked steps, or is nil until the operator has chosen. The form adds an
+	// empty value, so that choosing no step is not nil.
 	Chosen []string
 	// Compensated reports that the task cannot resume.
 	Compensated bool

@@ -11,7 +11,7 @@ import (
 type runTable struct {
 	Runs       []store.RunView
 	Rejections rejections
-	// Roots is set for the list of root tasks. Only that has a column for Effects, and InInbox.
+	// Roots is set for the list of root tasks. Effects and InInbox are filled only for that list.
 	Roots   bool
 	Effects map[protocol.TaskID]effectCounts
 	// InInbox has the tasks of any family that need an operator.

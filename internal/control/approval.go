@@ -61,8 +61,8 @@ func (s *Service) Approvals(ctx context.Context, tool string, p store.Page) (Pag
 	return page, nil
 }
 
-// AwaitsOnlyRecovery reports whether a call is held after a loss, and needs no approval. An approver cannot know
-// whether it has happened.
+// AwaitsOnlyRecovery reports whether a call is held only because a failover or restore may have lost the record of
+// its send. Such a call is not offered for approval, because an approver cannot know whether it was already sent.
 func AwaitsOnlyRecovery(o store.OperationView) bool {
 	return slices.Contains(o.Holds, "failover") && !slices.Contains(o.Holds, "approval") && !slices.Contains(o.Holds, "intent")
 }

@@ -52,7 +52,7 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 	if err != nil {
 		return store.BulkBatch{}, err
 	}
-	// This follows the page's read, so that a task which continues meanwhile is in one of the two.
+	// Look for continued tasks after reading the page. A task that continues as new in between is then found by one of the two reads.
 	continued, err := s.cancelContinued(ctx, r)
 	if slices.ContainsFunc(continued, func(item store.BulkItem) bool { return item.Error == "" }) {
 		return store.BulkBatch{Items: continued, Next: r.Filter.After}, nil // an error that persists ends the next batch
@@ -80,7 +80,8 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 	return batch, nil
 }
 
-// cancelContinued cancels a batch of the tasks that have got past the request's cursor by continuing as new.
+// cancelContinued cancels a batch of the tasks that paging would miss. A task that continues as new
+// during a bulk cancellation gets a run that is newer than the cursor, so no later page has it.
 func (s *Service) cancelContinued(ctx context.Context, r store.BulkRequest) (items []store.BulkItem, err error) {
 	if r.Action != store.BulkCancel || r.DryRun || r.Filter.After.IsZero() {
 		return nil, nil
@@ -100,7 +101,7 @@ func (s *Service) cancelContinued(ctx context.Context, r store.BulkRequest) (ite
 	return items, err
 }
 
-// continuedPast returns up to a page of matching runs that are newer than the cursor, while their tasks are not.
+// continuedPast returns up to a page of matching runs that were created after the cursor, for tasks that were created before it.
 func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]store.RunView, error) {
 	cursor := r.Filter.After.At
 	r.Filter.After = store.Cursor{}
@@ -129,9 +130,11 @@ func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]sto
 	}
 }
 
-// keepContinued drops the runs that descend from a retry after the cursor, which no preview has shown.
+// keepContinued keeps the runs that lead back, through continue-as-new, to a run from before the
+// cursor. The others come from a later task retry, which the operator's preview did not show.
 func (s *Service) keepContinued(ctx context.Context, runs []store.RunView, cursor time.Time) (kept []store.RunView, _ error) {
-	// maxLinks bounds the reads for a task. One that has continued more often is kept, so that no loop escapes.
+	// maxLinks bounds the reads for a task. A task with a longer chain is kept, so that one that continues
+	// in a fast loop is still cancelled.
 	const maxLinks = 20
 	for _, run := range runs {
 		link := &run.RunID

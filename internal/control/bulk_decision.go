@@ -42,7 +42,7 @@ type BulkDecision struct {
 	ValidFor        time.Duration // for an approval
 	Actor           store.Actor
 
-	// awaited has the operations that a repeat waited for when the batch began.
+	// awaited has the operations whose result an unsent repeat was waiting to reuse when the batch began.
 	awaited map[protocol.OperationID]bool
 }
 
@@ -141,7 +141,8 @@ func changedAt(o store.OperationView) time.Time {
 func (b *BulkDecision) versionOf(o store.OperationView) string {
 	approved := cmp.Or(o.ApprovedUntil, &o.CreatedAt).UnixMicro()
 	state := fmt.Appendln(nil, o.Revision, o.Digest, approved, o.Holds, o.LastBasis, o.Attention != "")
-	// A message that arrives after the dry run may object to the call.
+	// A user may send the agent a message that objects to the call after the operator has seen the dry
+	// run. Counting the unread messages changes the version, so that Apply does not approve the call.
 	if n := unreadCount(o); n > 0 && b.Decision == tools.DecideApprove {
 		state = fmt.Appendln(state, n)
 	}

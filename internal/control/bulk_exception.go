@@ -10,7 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// checkRoutine refuses an operation that is not settled by what the operator knows about its tool's calls in general.
+// checkRoutine refuses an operation that the operator must review and decide by its id, because a
+// decision by filter would overlook a risk that is specific to it.
 func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.OperationView) error {
 	run, err := d.GetRun(ctx, o.RunID)
 	if err != nil {
@@ -26,7 +27,8 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 		return fmt.Errorf("%w: it is held as a possible duplicate: see leasehold failover questions", protocol.ErrNotAllowed)
 	case slices.Contains(o.Holds, "intent"):
 		why = "it is held as a possible duplicate"
-	// Only a hold with a reason of its own is journaled, such as that of a refund of 900 for a charge that became 90.
+	// An ordinary approval writes no "hold" event. The event means that the approver must read a specific
+	// reason, for example that a refund of 900 undoes a charge that was amended to 90.
 	case b.Decision == tools.DecideApprove && slices.ContainsFunc(events, func(e store.OperationEvent) bool { return e.Kind == "hold" }):
 		why = "its history has a reason for the hold"
 	case b.Decision == tools.DecideApprove:
@@ -45,8 +47,8 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
 }
 
-// checkUnamended refuses the calls of undos, and of retries after an amendment. One that was registered before an upgrade
-// has no journaled reason for its hold.
+// checkUnamended refuses a call whose request may not reflect an operator's earlier amendment: any call of an undo, of a run with
+// an amended call, or of a retry after an amendment. checkRoutine can miss these, because older releases wrote no "hold" event.
 func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	// A workflow can also undo a call in its own run.
 	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: run.RunID, Status: protocol.OperationCancelled}, store.Page{Limit: All})
@@ -66,7 +68,8 @@ func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	return nil
 }
 
-// checkUnread refuses a call whose result a retry would read. A single decision only warns of that.
+// checkUnread refuses a call whose result a retry of its plan would read, because a decision by filter
+// stores a null result. A decision by id only warns of that.
 func checkUnread(ctx context.Context, d Decider, id protocol.OperationID) error {
 	choices, err := d.Choices(ctx, id)
 	if len(choices) > 0 && choices[0].ResultFields != "" {
@@ -75,7 +78,8 @@ func checkUnread(ctx context.Context, d Decider, id protocol.OperationID) error 
 	return err
 }
 
-// findAwaited sets awaited for a decision that stores a null result.
+// findAwaited sets b.awaited if the decision marks operations as succeeded. That stores a null result,
+// which a waiting repeat would reuse.
 func (b *BulkDecision) findAwaited(ctx context.Context, d Decider) error {
 	if b.Decision != tools.DecideHappened {
 		return nil
@@ -88,8 +92,8 @@ func (b *BulkDecision) findAwaited(ctx context.Context, d Decider) error {
 	return err
 }
 
-// wasResent reports whether an attempt after an operator's authorization may have been executed. A repeated
-// command selects the operations whose resend has become unknown too, and must not send them a third time.
+// wasResent reports whether a resend that an operator authorized may have been executed. If that resend's outcome is
+// unknown too, running the same bulk command again selects the operation again, and must not send it a third time.
 func wasResent(events []store.OperationEvent) bool {
 	first := slices.IndexFunc(events, func(e store.OperationEvent) bool { return e.Kind == "authorize" })
 	return first >= 0 && slices.ContainsFunc(events[first:], func(attempt store.OperationEvent) bool {

@@ -113,7 +113,7 @@ func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) 
 	if err != nil {
 		return Call{}, err
 	}
-	// Each further round means that another caller has created the task first.
+	// The loop repeats only if another caller has created the task first.
 	for {
 		found := dbquery.FoundCall{NextTask: protocol.TaskID(callPrefix + uuid.NewString())}
 		if !tool.Capabilities.ReadOnly {
@@ -173,8 +173,8 @@ func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r 
 	return q, err
 }
 
-// sealCall uses one purpose for all calls of a tool. Equal arguments then have equal digests, by which a
-// retry is recognized.
+// sealCall encrypts a request with the same context for all calls of a tool, instead of the call's own
+// id. Equal arguments then have equal digests, by which a client's retry is recognized.
 func (s *Service) sealCall(ctx context.Context, q dbquery.CallQuery) (json.RawMessage, error) {
 	cfg, err := s.options.Config()
 	if err != nil {
@@ -219,7 +219,7 @@ func newCallTask(tool Tool, q dbquery.CallQuery, found dbquery.FoundCall) store.
 		Follows  protocol.OperationID `json:"follows,omitempty"`
 		Approval bool                 `json:"approval,omitempty"`
 	}
-	// The arguments are inserted by a reference, so that a member of theirs named $ref is none.
+	// The step refers to the arguments instead of containing them. Otherwise the plan would take an argument named $ref for a reference.
 	input, _ := json.Marshal(struct { // its members are JSON
 		Arguments json.RawMessage `json:"arguments"`
 		Digest    string          `json:"digest"`
@@ -239,7 +239,7 @@ func (s *Service) readCall(ctx context.Context, tenant, id string) (dbquery.Call
 	return s.readPolledCall(ctx, tenant, id, watchState{})
 }
 
-// readPolledCall is readCall without a query, if the poll has brought the call.
+// readPolledCall is like readCall, but skips the query if the watcher's poll has already returned the call.
 func (s *Service) readPolledCall(ctx context.Context, tenant, id string, polled watchState) (dbquery.CallView, error) {
 	absent := invalidField("call", "there is no such call, or it has been purged")
 	tenant, err := callerOf(ctx).admitTenant(tenant)
@@ -284,7 +284,8 @@ func (s *Service) AwaitCall(ctx context.Context, tenant, id string, until time.T
 	return c, err
 }
 
-// awaitCallEnd also returns the poll that has found the end, if one has.
+// awaitCallEnd waits until the call is no longer open, or until the given time. If a poll found the
+// end, it also returns that poll's state.
 func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (dbquery.CallView, watchState, error) {
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()

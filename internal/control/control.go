@@ -25,7 +25,8 @@ type Options struct {
 	Tools []Tool
 	// Config returns the configuration that holds the tools' data policies.
 	Config func() (*config.Config, error)
-	// LacksTools says that Config may omit an undo, which inherits the data rules of a tool that it has.
+	// LacksTools is set if the Python app could not be imported. Config may then omit the app's undo
+	// tools, and the data rules that they inherit from the tools that they undo.
 	LacksTools bool
 	// Cancelled is called after a run has been cancelled.
 	Cancelled func(context.Context, protocol.RunID)

@@ -24,8 +24,8 @@ func CheckResolution(d store.Decision, noRemoteID bool) (warning, err error) {
 	)
 }
 
-// DecideOperation resolves an unknown operation, or marks one as succeeded that a lost history has sent.
-// d.Result must pass CheckResult, and the tool's data policy applies to it.
+// DecideOperation resolves an unknown operation. It can also mark a prepared one as succeeded, if a failover or
+// restore has lost the record of its send. d.Result must pass CheckResult, and the tool's data policy applies to it.
 func (s *Service) DecideOperation(ctx context.Context, d store.Decision) (protocol.Revision, error) {
 	ctx, err := s.admitOperation(ctx, d.OperationID)
 	if err != nil {

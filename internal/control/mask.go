@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// maskOperation redacts encrypted values, the fields that the data policy hid when the
-// operation was planned, and copies of those fields and of its family's.
+// maskOperation redacts encrypted values, and the fields that the data policy hid when the operation was
+// planned. It also redacts copies of those fields' values, and of the hidden values of the task's family.
 func maskOperation(o store.OperationView, family familyMask) store.OperationView {
 	h := hiddenFields(o)
 	copies := hiddenValues(o, h)

@@ -28,7 +28,8 @@ type responseMask struct {
 	found *datapolicy.Copies
 }
 
-// cutEvidence is cut for evidence. It also hides the given result fields, which a response has even if it gave no result.
+// cutEvidence redacts the family's hidden values in evidence. It also hides resultFields in the raw
+// response, which can contain them even if the call stored no result.
 func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string) json.RawMessage {
 	evidence = m.cut(evidence) // first, because a copy is not found once a part of it is hidden
 	response, err := protocol.Lookup(evidence, "/answer")
@@ -92,7 +93,7 @@ func (m responseMask) next(d *jsontext.Decoder, text string) (string, error) {
 	return m.scalar(raw, token.String()), nil
 }
 
-// scalar redacts a string or number that is a copy, or a string that holds JSON.
+// scalar redacts a string or number that equals a hidden value. If a string holds JSON, it redacts inside that JSON.
 func (m responseMask) scalar(raw, value string) string {
 	if string(m.family.cut(json.RawMessage(raw))) == cutValue {
 		return cutValue

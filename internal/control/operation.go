@@ -151,7 +151,8 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 	if err != nil {
 		return Review{}, err
 	}
-	// The send fence can refuse a resend that was authorized as safe. The operator may then accept a duplicate.
+	// An authorized resend counts as pending only if the database will allow it. One that was safe when it was authorized
+	// may no longer be, as when its key has expired. The operator can then authorize it again, and accept a duplicate.
 	pending := d.Authorized && (limits.AcceptedDuplicate || !limits.SkipsOnceWithin && (d.NoneExecuted || d.RetentionLeft > 0))
 	choices := tools.Choices(caps, tools.Desk{
 		Status: string(d.Status),
@@ -208,7 +209,8 @@ func afterLostHistory(d store.Desk, choices []tools.Choice) []tools.Choice {
 			choices[i].AcceptDuplicate, choices[i].Why = true, lost+", so a resend can cause a second effect"
 		case c.Decision == tools.DecideApprove && slices.Contains(d.Holds, "failover") && slices.Contains(d.Holds, "approval"):
 			choices[i].Why = lost + ", so the call then still waits for the recovery"
-		// A call whose hold has not started is sent with its key, so its approval repeats nothing.
+		// An approval gets this warning only if the call has the hold "failover". Until that hold starts, the
+		// call's key lets the service recognize a repeat.
 		case d.LostHistory && d.Status == protocol.OperationPrepared && (c.Decision != tools.DecideApprove || slices.Contains(d.Holds, "failover")):
 			choices[i].Why = lost + ": choose this only if the remote service does not have the effect"
 		}

@@ -90,8 +90,8 @@ func restoreRequest(op store.OperationView, family familyMask, edited json.RawMe
 	return datapolicy.Restore(op.Request, edited, fields...)
 }
 
-// restoreCopies restores the strings in which copies were cut. One that was changed or moved is
-// refused, because the tool would get the asterisks.
+// restoreCopies restores the strings in which a hidden value was shown as ***. It refuses such a
+// string if the operator has changed or moved it, because the tool would get the asterisks.
 func restoreCopies(stored, shown, edited json.RawMessage) (json.RawMessage, error) {
 	return protocol.ReplaceEach(edited, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
 		var text, before string

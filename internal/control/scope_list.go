@@ -53,7 +53,8 @@ func (l scopedList[T]) page(p store.Page) (Page[T], error) {
 		if reads < maxScopedReads && !page.Partial {
 			continue
 		}
-		// The next page starts again at the time at which the scan stopped. Rows can share that time.
+		// The scan stopped at a row that may be another tenant's, so the cursor keeps only that row's time. If
+		// a returned row has the same time, continue after that row, so that it is not listed twice.
 		if n := len(kept); n > 0 && l.position(kept[n-1]).At.Equal(p.After.At) {
 			return Page[T]{kept, l.position(kept[n-1]), true}, nil
 		}

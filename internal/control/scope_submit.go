@@ -163,9 +163,9 @@ func (s *Service) admitSignal(ctx context.Context, g *store.Signal) (context.Con
 	return open, nil
 }
 
-// isAnswer reports whether a signal is known to answer a question, now or later. An agent receives no
-// other signals, except a conversation's messages. The questions of a Go workflow are known only while they are open,
-// so the worker refuses an earlier answer: see store.Signal.FromSubmitter.
+// isAnswer reports whether a signal is known to answer a question, now or later. Every signal to an agent does,
+// except a conversation's message. A Go workflow's questions are known only while they are open. If a submitter
+// answers one before it is asked, the worker refuses the signal instead: see store.Signal.FromSubmitter.
 func isAnswer(signal string, target dbquery.ScopeView, input json.RawMessage) bool {
 	if target.Workflow == agent.Name && signal != string(agent.NextMessage) || slices.Contains(target.Questions, signal) {
 		return true

@@ -23,9 +23,10 @@ type step struct {
 	// run last worked on the step.
 	run    protocol.RunID
 	source dbquery.StepSource
-	// noted is set for a wait whose start is journaled. It stays open while other steps begin.
+	// noted is set for a wait for a signal that has its own journal entry for its start. Unlike other
+	// waits, it stays open when another step begins.
 	noted bool
-	// firstOperation has the request of a call from before any amendment.
+	// firstOperation is the call's original operation. An amendment replaces OperationID, but not this.
 	firstOperation protocol.OperationID
 	// isTurn is set for a model call, which has a reply and the number of its turn.
 	isTurn bool
@@ -72,7 +73,8 @@ type stepPayload struct {
 		Error      string
 	} `json:"child_run"`
 	AvailableAt time.Time `json:"available_at"`
-	// Reply is set for a step that looks like a model call. Model is set by the role "reply".
+	// Reply is set if the journal entry has a model's reply, or a step id like that of the built-in agent's replies. Model
+	// is set if the worker marked the entry as a model's reply. Outside the built-in agent, Reply counts only with Model.
 	Reply    *stepReply
 	Model    bool
 	Buffered map[string]int
@@ -93,7 +95,8 @@ type stepBuilder struct {
 	attempt *step
 	// failed has the local steps that failed since the last sleep.
 	failed []failedStep
-	// retries has the attempts that backoffs have announced, by their id in the journal.
+	// retries maps the step id under which a retry will be journaled to its step and attempt. The backoff
+	// before the retry adds the entry.
 	retries map[protocol.StepID]stepAttempt
 	// ended is when the run finished, or zero.
 	ended time.Time
@@ -162,7 +165,7 @@ func (b *stepBuilder) append(view store.StepView) *step {
 	return b.steps[len(b.steps)-1]
 }
 
-// begin returns the step of e, an entry with which the code went on from any wait.
+// begin starts the step of journal entry e. The workflow has moved on, so earlier waits for signals end, unless e only amends a call.
 func (b *stepBuilder) begin(e store.JournalEntry, kind string, start time.Time) *step {
 	st := b.byID[e.StepID]
 	if amended := st != nil && st.OperationID != ""; !amended {

@@ -76,8 +76,8 @@ func (b *stepBuilder) addNotedWait(e store.JournalEntry, name string) {
 	}
 }
 
-// notedWait returns the step that a park for a signal belongs to: the oldest open wait, or else the
-// latest one if it lost a select. It returns "" if the journal does not tell.
+// notedWait returns the step for which a run has parked to wait for the signal name. That is the oldest open wait for
+// the signal, or else the latest wait if another branch of a select has won. It returns "" if the journal does not tell.
 func (b *stepBuilder) notedWait(name string) protocol.StepID {
 	waits := b.noted[name]
 	// Ended waits are dropped, so that a loop over one name stays linear.
@@ -123,8 +123,8 @@ func (b *stepBuilder) addBuffered(name string, count int) {
 	st.Detail = fmt.Sprintf("%d sent and not received", count)
 }
 
-// endWaits ends the waits for signals, because the run went on or ended with e. Noted waits end
-// only if noted is set.
+// endWaits ends the waits for signals, because the run went on or ended with e. A wait with its own
+// start entry (step.noted) ends only if the argument noted is set.
 func (b *stepBuilder) endWaits(e store.JournalEntry, status store.StepStatus, noted bool) {
 	for name, st := range b.waiting {
 		if noted || !st.noted {

@@ -17,7 +17,8 @@ type failedStep struct {
 
 var releasedBackoffID = regexp.MustCompile(`^(.+)/(\d+)/backoff$`)
 
-// releasedRetry infers what follows the sleep of a released worker, which did not record it.
+// releasedRetry infers from the id of a backoff sleep which failed steps run again after it. Workers
+// of earlier releases did not journal that.
 func releasedRetry(sleep protocol.StepID, failed []failedStep) (retry stepRetry) {
 	m := releasedBackoffID.FindStringSubmatch(string(sleep))
 	if m == nil {

@@ -14,7 +14,8 @@ type stepReply struct {
 	Failure, Error string
 	Hidden         bool
 
-	// The rest is set only for a framework's request. Limit says which limit has prevented it.
+	// These fields are set only for a request of a Python app's agent framework. Limit names the limit
+	// that kept it from being sent, if any.
 	Conversation, Limit string
 	CallsTools          bool `json:"calls_tools"`
 }
@@ -48,7 +49,8 @@ func (b *stepBuilder) numberTurns() {
 	}
 }
 
-// hasHiddenReply can show that a model's texts are private before the run has an operation with hidden fields.
+// hasHiddenReply reports whether a model's reply is marked as possibly quoting hidden fields. That
+// mark can exist before the run has any operation with hidden fields.
 func hasHiddenReply(steps []*step) bool {
 	return slices.ContainsFunc(steps, func(st *step) bool { return st.reply.Hidden })
 }

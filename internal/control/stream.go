@@ -210,10 +210,11 @@ func (st *Stream) read(ctx context.Context) error {
 		if err := json.Unmarshal(r.Payload, &run); err != nil {
 			return err
 		}
-		// The draft's turn may be among the entries that are still to be read.
+		// Read no streamed text while run.More is set: the reply that completes the reader's draft may be among the unread entries.
 		st.at.Revision = r.Revision
 		if !run.More {
-			// A write ends the text. A step that ran beside the written one starts its text again, under the same id.
+			// Each journal write ends the run's streamed text. A concurrent step then streams its text again
+			// under the same id, so the reader must discard its draft.
 			restarted = r.Revision != at.Revision && at.Draft != draft{} && i+1 < len(records)
 			if restarted {
 				st.discard()
@@ -272,8 +273,8 @@ func (st *Stream) end(ctx context.Context, purged bool) error {
 	return err
 }
 
-// checkPrivacy applies the rule of RunSteps. That reads the operations of the task's family, so it is
-// done only for a new entry or a new attempt. The rest of a reply cannot repeat a later value.
+// checkPrivacy sets st.private if the task has hidden fields, as RunSteps does. The check reads the operations of the task's family,
+// so it runs only for a new entry or a new attempt. A reply that is already streaming cannot quote a value that arrives later.
 func (st *Stream) checkPrivacy(ctx context.Context, records []store.JournalEntry) error {
 	last, d := records[len(records)-1], st.at.Draft
 	newAttempt := last.Kind == "chunk" && (last.StepID != d.Step || last.Epoch != d.Epoch || st.inspected != st.at.Run)

@@ -17,7 +17,7 @@ type streamCursor struct {
 	// Run is zero at the start of the task.
 	Run      protocol.RunID    `json:"r,omitzero"`
 	Revision protocol.Revision `json:"v,omitempty"`
-	// Draft is zero unless the reader has text that no turn or discard has ended.
+	// Draft is zero unless the reader has streamed text that no turn event has completed and no discard event has withdrawn.
 	Draft draft `json:"d,omitzero"`
 	// Ended is set after the end event of Run.
 	Ended bool `json:"x,omitempty"`
@@ -26,7 +26,7 @@ type streamCursor struct {
 	Cause store.CauseKind `json:"c,omitempty"`
 }
 
-// draft is an attempt of which a reader has the first Bytes of text.
+// draft identifies the attempt of a step whose text is being streamed. Bytes is how much of that text the reader has.
 type draft struct {
 	Step  protocol.StepID `json:"s"`
 	Epoch protocol.Epoch  `json:"e"`
@@ -50,7 +50,7 @@ func parseStreamCursor(task protocol.TaskID, text string) (c streamCursor, err e
 		return streamCursor{Task: taskChecksum(task)}, nil
 	}
 	doc, err := base64.RawURLEncoding.DecodeString(text)
-	// The bounds keep values from the database that it would refuse at each poll.
+	// Refuse out-of-range values here. The database would refuse them at every poll, and the stream would keep retrying.
 	valid := err == nil && json.Unmarshal(doc, &c) == nil && c.Task == taskChecksum(task) && c.Revision >= 0 && c.Revision < 1<<62 &&
 		c.Draft.Bytes < 1<<30 && (c.Draft == draft{} || protocol.ValidateStepID(c.Draft.Step) == nil)
 	return c, require(valid, "cursor", "must be the id of an event of this task")

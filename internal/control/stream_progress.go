@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The end of a call or a sleep has no place in the run's journal. So step and cause events are no log:
-// they are the difference between the task's state and what the cursor says that the reader knows.
+// The end of a call or a sleep writes no entry to the run's journal, so step and cause events cannot be read from it.
+// Instead, the cursor records the statuses that the reader was last sent, and each poll sends those that have changed.
 
 const (
 	// maxStreamedSteps is the number of a run's steps that have events.
@@ -26,8 +26,8 @@ const (
 	stepsPauseFactor = 10
 )
 
-// stepMarks has a byte for each step of a run: the position of its status in store.StepStatuses from 1,
-// or 0. Its text has a mark and a count for each group of equal neighbours.
+// stepMarks has a byte for each step of a run: 1 plus the index of its status in store.StepStatuses,
+// or 0 if none was sent. Its text form is run-length encoded.
 type stepMarks []byte
 
 func (m stepMarks) MarshalText() ([]byte, error) {

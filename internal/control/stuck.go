@@ -81,7 +81,8 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	return out, err
 }
 
-// HastenRuns has workers try now the runs that are blocked, lack something or wait after a failed attempt.
+// HastenRuns makes runs available to workers now if new code may help them: they are blocked, their
+// worker lacked something such as a tool, or they wait after a failed attempt.
 func (s *Service) HastenRuns(ctx context.Context, by store.Actor) error {
 	_, err := dbquery.HastenRuns(ctx, s.store.Pool(), by.Name, by.Reason)
 	return err
@@ -127,7 +128,7 @@ func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
 				if r.Failure != nil || r.LastError != nil {
 					r.Traceback = cmp.Or(causes.Traceback(f.Failure), causes.Traceback(f.AttemptError))
 				}
-				// A detail must belong to the mismatch that was read before.
+				// r and f come from separate reads. Use f's detail only if both have the same mismatch.
 				if r.Blocked != nil && f.Blocked != nil && *r.Blocked == *f.Blocked {
 					r.BlockedDetail = f.BlockedDetail
 				}
@@ -193,7 +194,8 @@ func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error
 		}
 		for i := range f.Operations {
 			o := &f.Operations[i]
-			// A dispatcher's reason is the error of any run's call, whose hidden values are not known here.
+			// When a dispatcher pauses a tool, the reason is the error of a call of any run. It may quote hidden
+			// values that are not known here.
 			if !o.Pause.ByOperator && (s.sharesPauseWithPrivateTool(o.Tool) || slices.Contains(privateRuns, f.RunID)) {
 				o.Pause.Reason = ""
 			}

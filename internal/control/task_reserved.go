@@ -18,7 +18,8 @@ var reservedIDs = map[string]*regexp.Regexp{
 	callPrefix:  regexp.MustCompile(`^[0-9a-f]{32}/`),
 }
 
-// hasReservedPrefix is the wider rule for limited callers.
+// hasReservedPrefix reports whether id begins with a prefix in reservedIDs. A caller with a limited
+// scope may use no such id, even if the rest does not match the reserved form.
 func hasReservedPrefix(id protocol.TaskID) bool {
 	first, _, found := strings.Cut(string(id), "/")
 	return found && reservedIDs[first+"/"] != nil

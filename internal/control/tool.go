@@ -33,7 +33,7 @@ type Tool struct {
 	Repeat      string          `json:"-"`
 	Description string          `json:"-"`
 	InputSchema json.RawMessage `json:"-"`
-	// SelfDescribing reports that the tool's server can be asked for those two.
+	// SelfDescribing reports that the tool's server can be asked for Description and InputSchema.
 	SelfDescribing bool `json:"-"`
 }
 

@@ -83,7 +83,7 @@ func CallStatus(call store.TurnCallView) store.StepStatus {
 
 // addAmendments shows the arguments that operators have put in the place of the model's.
 func (s *Service) addAmendments(ctx context.Context, turns []*store.StepView, all []*step, private bool) error {
-	// An agent registers only effect version 1.
+	// An agent's own calls have effect version 1, so a higher version is an operator's amendment.
 	amended := map[protocol.StepID]protocol.OperationID{}
 	for _, st := range all {
 		if parts, err := protocol.ParseOperationID(st.OperationID); err == nil && parts.EffectVersion > 1 {
@@ -104,8 +104,8 @@ func (s *Service) addAmendments(ctx context.Context, turns []*store.StepView, al
 	return nil
 }
 
-// newTurn withholds all that the model wrote in a private run, because it may repeat a hidden field.
-// number is 0 for a model call of another workflow than the agent, which chooses the steps of its calls itself.
+// newTurn returns the view of a reply. If private is set, it withholds all that the model wrote, which may repeat a hidden
+// field. number is 0 outside the built-in agent. Other workflows choose their own step ids, so their calls get no StepID here.
 func newTurn(number int, reply agent.Reply, private bool) *store.TurnView {
 	turn := &store.TurnView{
 		Number: number, Text: maskText(reply.Text, private), Reasoning: maskText(reasoning(reply), private),

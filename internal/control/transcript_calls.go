@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// A framework does not tell a function which of the model's calls it serves. So a call is matched with an
-// operation by its tool and arguments. It is open for that until its conversation has another reply.
+// A Python app's agent framework does not tell a tool function which of the model's tool calls it is serving. So each tool call
+// is matched with an operation by its tool and arguments. A call is "open" for a match until its conversation has another reply.
 
 // requestedCall is a call in a reply to a framework.
 type requestedCall struct {
@@ -60,8 +60,8 @@ func (s *Service) linkCalls(ctx context.Context, turns []*store.StepView, all []
 	return nil
 }
 
-// stepsAround returns the steps that decide the matches of the turns, so that these are the same on every page.
-// They begin and end where no call is open.
+// stepsAround widens the range of the given turns to points where no tool call is open for a match.
+// Matching within that range gives the same result however the steps are split into pages.
 func stepsAround(turns []*store.StepView, all []*step) []*step {
 	open := map[string]bool{}
 	start := 0
@@ -106,7 +106,8 @@ func matchOperation(open []*requestedCall, st *step, request json.RawMessage) {
 	fits := func(c *requestedCall) bool { return c.Target == st.Target && includes(request, c.Arguments) }
 	i := slices.IndexFunc(open, func(c *requestedCall) bool { return c.steps == nil && fits(c) })
 	if i < 0 {
-		// There are more such operations than calls, so an earlier match may be the workflow's own call.
+		// Each call that fits already has a step, so workflow code made one of these operations itself. It is
+		// not known which, so mark those calls as ambiguous.
 		for _, c := range open {
 			if fits(c) {
 				c.steps = append(c.steps, st.StepID)

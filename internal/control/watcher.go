@@ -38,8 +38,8 @@ type watcher struct {
 	mu      sync.Mutex // guards the fields below
 	watches map[*watch]bool
 	running bool
-	// notified has the names that are not yet matched. They are matched between polls, because the poll
-	// in flight may miss the change, and may be the one that finds out a subject's name.
+	// notified has the names from notifications that are not yet matched with a watch. Matching waits until the current
+	// poll ends. That poll may have missed the change, or may be the first to learn the names of a watch's subject.
 	notified map[string]bool
 }
 

@@ -24,7 +24,7 @@ const (
 	// describeInterval is the least time between two tasks that describe a tool.
 	describeInterval = 10 * time.Minute
 	// describePatience is how long requests wait for a tool's first description, so that a server that is
-	// down does not slow every list. It is also the interval while there is none.
+	// down does not slow every list. Until a description arrives, it also replaces describeInterval.
 	describePatience = time.Minute
 )
 

@@ -47,7 +47,7 @@ type reply struct {
 
 func (s *Server) newReply(ctx context.Context, c control.Call) reply {
 	rest, media := detachMedia(c.Result)
-	// A caller of edition 1 may read the media from a result that is not shortened.
+	// Under edition 1, leave the media in the result unless it will be shortened, because existing clients may read them there.
 	if media != nil && (len(c.Result) > maxResultBytes || s.options.Control.Edition(ctx) >= 2) {
 		c.Result = rest
 	}

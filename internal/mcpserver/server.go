@@ -89,7 +89,8 @@ func New(o Options) (*Server, error) {
 	}
 	s.handler = http.NewCrossOriginProtection().Handler(mcp.NewStreamableHTTPHandler(s.serverFor, &mcp.StreamableHTTPOptions{
 		Stateless: true, JSONResponse: true, MaxRequestBodyBytes: maxRequestBytes, PropagateRequestCancellation: true,
-		// It would refuse a proxy on the same host. A rebound name has no token, and without a login Who checks the host.
+		// The SDK's check against DNS rebinding would refuse a reverse proxy on the same host, and is not needed.
+		// An attacker's page has no token, and if no login is required, Options.Who checks the Host header.
 		DisableLocalhostProtection: true,
 	}))
 	return s, errors.Join(errs...)

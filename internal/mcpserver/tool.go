@@ -25,7 +25,7 @@ const callSchema = `{"type":"object","properties":{"call":{"type":"string","desc
 
 type object map[string]json.RawMessage
 
-// appendMember adds a member to the end of an encoded object, and may overwrite that.
+// appendMember adds a member to the end of an encoded object. It may overwrite the bytes of encoded.
 func appendMember(encoded json.RawMessage, name string, value json.RawMessage) json.RawMessage {
 	encoded = bytes.TrimSpace(encoded[:len(encoded)-1])
 	if len(encoded) > 1 {
@@ -92,7 +92,7 @@ func cancelTool() *mcp.Tool {
 	}
 }
 
-// parse checks a call's arguments, and separates the receipt from them.
+// parse checks a call's arguments. It moves config.RepeatArgument, which names an earlier call to repeat, from them to RepeatAfter.
 func (t *tool) parse(raw json.RawMessage) (control.CallRequest, error) {
 	r := control.CallRequest{Tool: t.Name}
 	arguments, err := parseObject(raw)

@@ -14,7 +14,7 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// ignoredOptions are the tuning options of go-redis, which released URLs may have.
+// ignoredOptions are the tuning options of go-redis. Earlier releases accepted them in the URL, so they are not refused.
 const ignoredOptions = `protocol max_retries min_retry_backoff max_retry_backoff dial_timeout dialer_retries
 	dialer_retry_timeout read_timeout write_timeout context_timeout_enabled read_buffer_size write_buffer_size
 	disable_identity identity_suffix pool_fifo pool_size pool_timeout min_idle_conns max_idle_conns max_active_conns

@@ -17,8 +17,8 @@ import (
 
 // Database is an installation's database and its logins.
 //
-// A derived login is named lh_DATABASE_SECRET_ROLE, with a fingerprint of each. Logins belong to the whole server,
-// so the first keeps installations apart. The second lets replicas with an old and a new secret work together.
+// A derived login is named lh_DATABASE_SECRET_ROLE, where DATABASE and SECRET are fingerprints. Logins belong to the whole
+// server, so DATABASE keeps installations apart. SECRET lets replicas with an old and a new secret run side by side.
 type Database struct {
 	// Roles has the logins of the children, and never the owner's.
 	Roles config.DatabaseRoles

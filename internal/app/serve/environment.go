@@ -31,8 +31,8 @@ type Environment struct {
 	Named []string
 }
 
-// Withhold removes the variables with the secret, and those that give Leasehold the owner's login. No child gets them.
-// It names the removed variables that lack Leasehold's prefix.
+// Withhold removes the variables that no child may get: those that contain the secret, and those that
+// give Leasehold the owner's login. withheld names the removed variables that lack Leasehold's prefix.
 func (d *Database) Withhold(environ []string, secret Secret) (rest, withheld []string) {
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
@@ -75,7 +75,8 @@ func (e Environment) Role(role config.Role, secrets []string) []string {
 	return append(variables, pick(secrets, secretsOf(role).MatchString)...)
 }
 
-// isUsers reports whether a variable is none of Leasehold's settings. The user's code may use the client's.
+// isUsers reports whether a variable belongs to the user's code, not to Leasehold's settings. The
+// server's URL and the token count as the user's, because that code may use the API client.
 func isUsers(name string) bool {
 	return !strings.HasPrefix(name, config.EnvPrefix) || name == config.ServerVariable || name == config.TokenVariable
 }

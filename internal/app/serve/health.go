@@ -16,8 +16,9 @@ const (
 	downLimit = 2 * time.Minute
 )
 
-// Watch probes a child until ctx ends. Readiness fails while the child is down, and liveness once it stays down.
-// The probe must ignore the database and the gate: after a restore, the platform would take away the console.
+// Watch probes a child until ctx ends. Readiness fails while the child is down, and liveness once it
+// stays down. The probe must ignore the database and the gate. Otherwise the closed gate after a restore
+// would make the hosting platform stop this replica, whose console operators need for the recovery.
 func Watch(ctx context.Context, health *telemetry.Health, child supervisor.Child) {
 	health.Require(child.Name, telemetry.Check(child.Ready))
 	health.Loop(child.Name, downLimit)

@@ -105,7 +105,8 @@ func (s Secret) CompleteConsole(c *config.Console) error {
 	return nil
 }
 
-// addLine adds an entry to a list of users or tokens, unless that has the name. A list in a file moves into list.
+// addLine adds the entry "name rest" to a list of users or tokens, unless the list already has that
+// name. If the list is in a file, the extended text is stored in list and file is cleared.
 func addLine(list *config.Secret, file *string, name, rest string) error {
 	text := list.Reveal()
 	if *file != "" {

@@ -47,8 +47,8 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	// An ordinary start writes nothing, so that the console also comes up while the server cannot commit.
 	lacksLogins := d.derived != nil && d.checkLogins(ctx) != nil
 	if lacksLogins {
-		// This needs more privileges than the migration, so its error names all that are missing.
-		// The migration finds out whether the watchdog is allowed.
+		// Create the logins before migrating. That needs more privileges than the migration, so one error can tell the user of
+		// every missing privilege. Leave out the watchdog's grant until the migration has found out whether the server allows it.
 		if err := d.createLogins(ctx, migrations.Without{Watchdog: true}); err != nil {
 			return err
 		}
@@ -87,7 +87,7 @@ func (d *Database) createLogins(ctx context.Context, without migrations.Without)
 	_, err := without.ApplyRoles(ctx, d.ownerDSN.Reveal(), d.derived)
 	switch {
 	case err == nil:
-		// They keep their access if an operator follows the advice to lock PUBLIC out.
+		// Grant CONNECT to each login, so that it still works if an operator revokes CONNECT from PUBLIC, as setUp advises.
 		return dbquery.AllowConnect(ctx, d.ownerDSN.Reveal(), d.derivedNames())
 	case strings.Contains(err.Error(), "plaintext password"): // Neon gives this refusal no SQLSTATE of its own
 		return fmt.Errorf("%w. To send the passwords as text, add --set database.plain_passwords=true, or put that key in the configuration", err)

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// The delay before a restart doubles, until the child has run for longer than the longest one.
+// The delay before a restart doubles after each exit. It is reset once the child has run for longer than longestRestartDelay.
 const (
 	firstRestartDelay   = time.Second
 	longestRestartDelay = 30 * time.Second
@@ -100,7 +100,8 @@ func (p *process) spawn(alive context.Context) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// supervise returns after the last exit. The end of wanted sends SIGTERM, and that of alive SIGKILL.
+// supervise restarts the child as needed, and returns after its last exit. The child gets SIGTERM when
+// the context wanted ends, and SIGKILL when alive ends.
 func (p *process) supervise(alive, wanted context.Context, cmd *exec.Cmd) error {
 	for exits := 1; ; exits++ {
 		running := cmd.Process

@@ -20,8 +20,8 @@ type History struct {
 	ArchiveAfter, PurgeAfter, ForgetAfter time.Duration
 }
 
-// planCopies counts the responses in a plan's result and in its last journal entry. Requests are usually
-// smaller, and have one copy, in the input.
+// planCopies is how often a plan stores each response again: in its result and in its last journal
+// entry. A request has only one copy, in the input, but is usually smaller.
 const planCopies = 2
 
 // DefaultHistory returns plans with the calls of the storage benchmark, without a rate or any retention.

@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// blockedCause advises what sends nothing first. It names `run continue` only together with its consequence.
+// blockedCause returns the cause of a blocked run. Its advice begins with the remedies that send no
+// call, such as a rollback. It mentions `run continue` only together with what that would do.
 func blockedCause(f dbquery.RunFacts) *store.Cause {
 	m := *f.Blocked
 	d := cmp.Or(f.BlockedDetail, &protocol.MismatchDetail{})

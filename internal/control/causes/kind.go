@@ -18,7 +18,7 @@ type kind struct {
 	overdueAfter time.Duration
 }
 
-// never is for a cause that has an event of its own, or is reported for another run.
+// never is the overdueAfter of a cause that is announced in another way: by its own notification event, or as the cause of a child run.
 const never = 0
 
 func list() []kind {

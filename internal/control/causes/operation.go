@@ -68,7 +68,8 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 			"The reconciler queries the tool or resends the call, and asks for a review if neither can settle it. If this lasts, check that the tool and a reconciler are running.")
 	case !o.Pause.ByOperator && o.Pause.Until.Add(probeTime).After(f.Now):
 		return cause(store.CauseToolDown, strings.TrimSuffix("tool "+o.Tool+" is unavailable: "+o.Pause.Reason, ": "), retried)
-	// A throttled call whose resource is busy stays throttled, however many tokens its tenant has.
+	// Do not blame the tenant's rate limit if the call's resource is busy. The call stays marked as
+	// throttled until the resource is free, even if its tenant is below the limit again.
 	case o.LimitedBy != "" && o.Hold == "" && (o.LimitedBy != string(store.LimitTenantRate) || !o.ResourceBusy):
 		return cause(store.CauseLimit, fmt.Sprintf("tool %s is at its limit (%s)", o.Tool, o.LimitedBy), "Wait, or raise the limit if the service allows it.")
 	case f.Now.Sub(later(o.Since, o.Pause.Until)) < patience:
@@ -82,7 +83,7 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 
 const seeQuestions = "The inbox and leasehold failover questions show what the recovery needs to know."
 
-// lookupCause covers a call that waits for its lookup after a loss.
+// lookupCause covers a call that waits, after a failover or restore, for a reconciler to ask its service whether it was already sent.
 func lookupCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	switch due := later(o.Since, o.LookupDueAt); {
 	case f.Now.Sub(due) >= patience:

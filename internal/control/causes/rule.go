@@ -28,7 +28,7 @@ func holdingRule(o dbquery.OperationFacts, kind store.CauseKind) (dbquery.RuleSo
 	return dbquery.RuleSource{}, false
 }
 
-// findRule returns the source of one of the settings, and prefers a disputed one, and then the first.
+// findRule returns the source of one of the settings. It prefers a rule that some running process lacks, and then the earlier setting.
 func findRule(sources []dbquery.RuleSource, settings ...string) (found dbquery.RuleSource, ok bool) {
 	for _, setting := range settings {
 		for _, s := range sources {

@@ -115,7 +115,8 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 	return nil
 }
 
-// suspectAttempts is how many leases a run loses before it is tried apart, as in order/suspect_run.sql.
+// suspectAttempts is how many leases a run loses before it is suspected of crashing its worker. A
+// worker executes such runs one at a time: see order/suspect_run.sql.
 const suspectAttempts = 2
 
 // crashCause covers a run that keeps losing its worker.

@@ -55,8 +55,8 @@ func ToolError(doc json.RawMessage) string {
 	return e.Text
 }
 
-// Quote ends a cause's summary with the description of its operation's last response. Facts have no
-// response, so that a survey reads none, and a list reads only those that it shows.
+// Quote appends the description of an operation's last response to a cause's summary. It is a separate step
+// because dbquery.RunFacts omits responses, so that they are read only for the runs that a list shows.
 func Quote(c *store.Cause, response string) {
 	separator := "; last attempt: "
 	if c.Kind == store.CauseToolDown || c.Kind == store.CauseLostResponse || c.Kind == store.CauseRetrying {

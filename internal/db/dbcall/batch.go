@@ -79,8 +79,8 @@ func (s batchSize) after(err error, quick bool) batchSize {
 	case cancelled:
 		s.halvings = min(s.halvings+timeoutHalvings, maxHalvings)
 	case errors.Is(err, context.DeadlineExceeded):
-		// The network may be down, and recovery from that needs large batches. A reduced batch has a
-		// limit on the server, which tells the two cases apart.
+		// The client timed out, so either the batch is too large or the network is down. Halve it only once, because the backlog after
+		// an outage needs large batches. A reduced batch has a server-side timeout, so a slow statement then takes the cases above.
 		s.halvings = max(s.halvings, 1)
 	}
 	return s

@@ -45,15 +45,15 @@ type ToolBug struct {
 	Waits bool
 }
 
-// ReadToolBug reads that for an open operation.
+// ReadToolBug returns the [ToolBug] of an open operation.
 func ReadToolBug(ctx context.Context, db Database, id protocol.OperationID) (ToolBug, error) {
 	return first(dbcall.Query(ctx, db.Pool(), dbcall.Retried("look for a tool's bug", readToolBugSQL, string(id)), pgx.RowToStructByPos[ToolBug]))
 }
 
 const recordAbsenceSQL = `SELECT leasehold.record_absence($1, $2, $3, $4, $5::text::jsonb)`
 
-// RecordAbsence journals that a query, which began after the database time asked, has found no effect. It reports
-// whether that is proof. If so, the holder of the reservation c can be granted a resend.
+// RecordAbsence journals that a query of the tool has found no effect. asked is the database's time from before that query began.
+// It reports whether the absence is proof that the call had no effect. If so, the reconciler that holds c can be granted a resend.
 func RecordAbsence(ctx context.Context, db Database, c protocol.Claim, asked time.Time, evidence json.RawMessage) (proven bool, err error) {
 	rows, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("record a proof of absence", recordAbsenceSQL,
 		string(c.OperationID), c.Owner.String(), int64(c.Revision), asked, string(evidence)), pgx.RowTo[bool])
@@ -86,7 +86,8 @@ func ReadRunningAttempt(ctx context.Context, db Database, id protocol.OperationI
 type DecisionLimits struct {
 	// EffectMayChange is set while a request in flight can remove the effect, or create it again.
 	EffectMayChange bool
-	// SkipsOnceWithin is set if the operation has had no effect, and is older than its tool's once_within.
+	// SkipsOnceWithin is set if the operation was registered before its tool had once_within, and has had
+	// no effect. A resend would then bypass the check for repeats.
 	SkipsOnceWithin bool
 	// AcceptedDuplicate is set if an operator has accepted a duplicate for the next resend.
 	AcceptedDuplicate bool

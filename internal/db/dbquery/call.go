@@ -33,10 +33,11 @@ type CallView struct {
 	// TimesDone counts the effects of the intent inside their window.
 	TimesDone int    `json:"times_done"`
 	Reason    string `json:"reason"`
-	// Digests are those of the caller's request and of the operation's. A purged call has none.
+	// Digests has the digest of the request that created the call, and that of its operation's request,
+	// which an operator may have amended. A purged call has none.
 	Digests []string `json:"digests"`
-	// Request compares the caller's request with this call's, and Conflict reports that the caller must not take the
-	// call for its own. Request is empty unless the call was found for a request, or has stopped one.
+	// Request says how the caller's request compares with this call's. It is empty unless the call was found by a request, or
+	// was stopped as a repeat. Conflict reports that the caller must not treat this call's outcome as that of its own request.
 	Request  protocol.Comparison `json:"request"`
 	Conflict bool                `json:"conflict"`
 	// ChangedBy is a later call that has changed the resource of a succeeded call, or may.
@@ -69,7 +70,8 @@ type FoundCall struct {
 	NextTask protocol.TaskID
 	// Follows is the operation of the receipt.
 	Follows protocol.OperationID
-	// Approval reports that an operator may have amended the same request, in a call that is purged.
+	// Approval reports that the new call needs an approval: it follows a refused call, it is a repeat under
+	// `repeat: approve`, or an operator may have amended the same request in a call that is now purged.
 	Approval bool
 }
 

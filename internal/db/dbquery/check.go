@@ -48,8 +48,8 @@ func ReadStoredRequest(ctx context.Context, pool *pgxpool.Pool, id protocol.Oper
 	return request, err
 }
 
-// This is the function read_writer_shape for a caller without a lease. $1 is a run of edition $3 whose input was written,
-// or else $2 a child task whose result was.
+// readShapeOfWriterSQL does what the SQL function read_writer_shape does, but needs no lease. It finds the
+// fields of the type that wrote the input of run $1, whose edition is $3, or else the result of child task $2.
 const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
     SELECT r.task_id FROM leasehold.agent_runs r WHERE r.run_id = $1
   ), candidate(rank, run_id, names) AS (

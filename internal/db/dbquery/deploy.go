@@ -13,7 +13,7 @@ import (
 
 const hastenRunsSQL = `SELECT leasehold.hasten_runs(@actor, @reason)`
 
-// HastenRuns ends the pauses of the runs that new code may let go on, and returns their number.
+// HastenRuns requeues the waiting runs that new code may help, such as blocked ones, and returns their number.
 func HastenRuns(ctx context.Context, pool *pgxpool.Pool, actor, reason string) (int, error) {
 	return queryValue[int](ctx, pool, "hasten runs", hastenRunsSQL, pgx.NamedArgs{"actor": actor, "reason": reason})
 }
@@ -30,8 +30,8 @@ func ReadRecordedRequest(ctx context.Context, db Database, lease protocol.Lease,
 
 const liveWriterShapeSQL = `SELECT leasehold.read_live_writer_shape($1, $2, $3, $4)`
 
-// ReadLiveWriterShape returns the fields of the type that wrote a continued input, while the worker that did so is
-// alive and is not the reader.
+// ReadLiveWriterShape returns the fields of the type with which the previous run wrote this run's input when it continued
+// as new. It returns them only while the worker that wrote the input is alive, and is not the worker named reader.
 func ReadLiveWriterShape(ctx context.Context, db Database, lease protocol.Lease, reader string) ([]string, error) {
 	call := dbcall.Retried("read the live writer's shape", liveWriterShapeSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch), reader)
 	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[[]string]))

@@ -57,7 +57,7 @@ type RunFacts struct {
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail"`
 	// DeferredSuccess is set if the run has reached its end, and a recovery has parked it.
 	DeferredSuccess bool `json:"deferred_success"`
-	// UndoFound adds that a service has an undo of the run from the lost period.
+	// UndoFound is set with DeferredSuccess if a service shows that an undo of the run was sent in the lost history.
 	UndoFound bool `json:"undo_found"`
 	// Rules are the disputed rules of MissingTool.
 	Rules        []RuleSource       `json:"rules"`
@@ -143,11 +143,12 @@ type OperationFacts struct {
 	} `json:"pause"`
 	// HasSignature is set if its sender tells a function tool which signature the caller knew.
 	HasSignature bool `json:"has_signature"`
-	// LookupDueAt is set if it waits only for its lookup after a loss.
+	// LookupDueAt is set if, after a failover or restore, the operation waits only for a reconciler to ask
+	// its service whether it was sent.
 	LookupDueAt time.Time `json:"lookup_due_at"`
 	// Misfit is set if it is held because its request fits no input schema.
 	Misfit bool `json:"misfit"`
-	// Rules are the tool's disputed rules, and those that may cause the hold "rule".
+	// Rules are the tool's rules that some running process lacks, and those that may cause the hold "rule".
 	Rules []RuleSource `json:"rules"`
 	// DueAt is when a reconciler should take the operation, or zero.
 	DueAt time.Time `json:"due_at"`

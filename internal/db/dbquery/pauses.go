@@ -11,8 +11,8 @@ import (
 
 const suspectQueueSQL = `SELECT leasehold.suspect_queue($1, $2)::text`
 
-// MarkSuspects says that a queue's oldest calls may be bad requests, so that probes also take its newest. That changes
-// only the order of claims, so a sender is correct without it.
+// MarkSuspects records that a paused tool's oldest calls may fail because of their own requests, not because of an outage.
+// Probes then also try its newest calls. That changes only the order of claims, so a sender is correct without it.
 //
 // It marks one tenant's calls of a tool, or all of them if tenant is "". Call it after the pause is stored.
 func MarkSuspects(ctx context.Context, db Database, tool, tenant string) error {

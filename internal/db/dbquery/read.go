@@ -15,7 +15,7 @@ const (
 	ScanLimit = 5000
 )
 
-// byKey is for a query that follows keys through recursion or lateral joins, which the planner overestimates.
+// byKey turns off JIT and sequential scans for c. The planner overestimates queries that follow keys through recursion or lateral joins.
 func byKey(c dbcall.Call) dbcall.Call {
 	c.Keyed = true
 	return c

@@ -14,7 +14,7 @@ import (
 // ResultReader is a step that gets an operation's result. It is not masked.
 type ResultReader struct {
 	Step string
-	// Own is false for a repeat that waits for the operation.
+	// Own is false if the step is a repeat that waits to reuse the operation's result. Live is set while the step's run has not ended.
 	Own, Live bool
 	Edition   int
 	// Plan is the input of a plan. Undo is the request of another workflow's compensation for the step.

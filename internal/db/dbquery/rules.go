@@ -44,7 +44,8 @@ type RuleSource struct {
 	Setting string `json:"setting"`
 	Role    string `json:"role"`
 	Process string `json:"process"`
-	// Stopped is set if no running process has the rule. Others counts the further processes in that state.
+	// Stopped is set if no running process has the rule. Others counts the other processes with the rule:
+	// the stopped ones if Stopped is set, and otherwise the running ones.
 	Stopped bool `json:"stopped"`
 	Others  int  `json:"others"`
 	// Disputed is set if a running process lacks the rule.
@@ -87,7 +88,8 @@ func SenderRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 
 const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @edition, @rules::text::jsonb, @ttl)`
 
-// ReportRules stores a process's rules, which are a JSON object. It returns the subjects that differ from the fleet.
+// ReportRules stores a process's rules, which are a JSON object. It returns the tools, patterns or
+// "(retention)" in which they differ from the fleet's.
 func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, role string, edition int, rules string, ttl time.Duration) ([]string, error) {
 	return queryValue[[]string](ctx, pool, "report the rules", reportRulesSQL, pgx.NamedArgs{
 		"id": id.String(), "name": name, "role": role, "edition": edition, "rules": rules, "ttl": ttl.Milliseconds(),
@@ -128,7 +130,8 @@ func ReportedSchemas[T any](ctx context.Context, pool *pgxpool.Pool, tool string
 
 const uncheckedMisfitsSQL = `SELECT leasehold.unchecked_misfits()`
 
-// UncheckedMisfits reads calls that a schema has held, and that are not yet checked against a newer one.
+// UncheckedMisfits reads the calls that are held because their request fits no input schema, and that
+// have not been checked against a newer schema.
 func UncheckedMisfits[T any](ctx context.Context, pool *pgxpool.Pool) ([]T, error) {
 	return queryValue[[]T](ctx, pool, "read held requests", uncheckedMisfitsSQL, nil)
 }

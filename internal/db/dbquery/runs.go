@@ -82,8 +82,8 @@ const awaitedSlot = `SELECT CASE
         ELSE format('waiting for concurrency key %s (limit %s)', s.concurrency_key, s.concurrency_limit) END
       FROM leasehold.run_slots s WHERE s.run_id = r.run_id AND s.state <> 'admitted'`
 
-// awaited describes the keys of a wait w that includes signals or children. Only a signal's name
-// has no slash. The wait counts finished keys down, and does not remove them.
+// awaited describes what a wait w is waiting for, if that includes signals or children. It tells the ids in w.operations
+// apart by their slashes: only a signal's name has none. Finished ids stay in that list, and only w.remaining counts down.
 const awaited = `SELECT CASE
         WHEN e.payload ? 'any' OR k.compensations > 0 THEN concat_ws(', ', k.signals, nullif(k.children, 0) || ' child task(s)',
           'the compensation of ' || nullif(k.compensations, 0) || ' child task(s)', nullif(k.calls, 0) || ' operation(s)')

@@ -59,7 +59,8 @@ type ValueSearch struct {
 
 const publishedValueSQL = `SELECT run_id, revision, status, entry FROM leasehold.published_value($1, $2, $3, $4)`
 
-// FindValue returns a task's latest value of a name. It skips the entries that last, which may be zero, has covered.
+// FindValue returns a task's latest published value of a name. last is the result of an earlier
+// search, or zero. Journal entries that last has covered are not read again.
 func FindValue(ctx context.Context, pool *pgxpool.Pool, task protocol.TaskID, name string, last ValueSearch) (s ValueSearch, err error) {
 	err = dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error {
 		return conn.QueryRow(ctx, publishedValueSQL, string(task), name, uuid.UUID(last.Run), int64(last.Revision)).

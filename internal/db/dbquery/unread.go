@@ -24,7 +24,7 @@ type Unread struct {
 	Total int
 	// Messages is a JSON array of store.UnreadMessage.
 	Messages json.RawMessage
-	// HiddenReply is set if a recent reply says that a tool has hidden fields.
+	// HiddenReply is set if the worker has marked a recent model reply as belonging to a task with hidden fields.
 	HiddenReply bool
 }
 

@@ -237,8 +237,8 @@ type ReadyRuns struct {
 	Runs            int64
 }
 
-// horizonNamedAbove is the alert's threshold. Naming a younger holder would create a series for
-// every login that ever had the oldest snapshot.
+// horizonNamedAbove is the age, in transactions, above which the metric names the session that holds back vacuum. It is also
+// the alert's threshold. Naming younger holders would create a series for every login that ever had the oldest snapshot.
 const horizonNamedAbove = 10_000
 
 // Measured sets the gauges of the ledger.

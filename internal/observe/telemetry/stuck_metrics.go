@@ -26,5 +26,5 @@ func (s *Stuck) Runs(cause string, stuck, overdue int) {
 	s.overdue.WithLabelValues(cause).Set(float64(overdue))
 }
 
-// Refused records the events that wait to be announced again.
+// Refused sets the number of events whose last notification was refused, and must be sent again.
 func (s *Stuck) Refused(events int) { s.refused.Set(float64(events)) }

@@ -43,7 +43,8 @@ func set(n *yaml.Node, key string, value *yaml.Node) {
 	}
 }
 
-// ensure gives a key a value unless it has one, and returns a node that only this key has. An alias shares its nodes.
+// ensure gives a key a value unless it has one, and returns the key's node. An existing node is copied
+// first, so that editing it does not change the YAML aliases that share it.
 func ensure(n *yaml.Node, key string, value *yaml.Node) *yaml.Node {
 	if own := *get(n, key); !own.IsZero() && own.ShortTag() != "!!null" {
 		own.Content = slices.Clone(own.Content)

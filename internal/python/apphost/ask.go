@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// orderKey pairs an order with its result.
+// orderKey pairs an order, which is a message from the worker to the app, with the app's resultMessage.
 type orderKey struct {
 	Ref int `json:"ref"`
 	// Attempt counts the runs of a step's function from 0. A function that has timed out can still send a result, which

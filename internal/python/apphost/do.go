@@ -11,7 +11,8 @@ import (
 
 func (e *execution) do(ctx context.Context, r *doRequest) (raw, error) {
 	value, err := e.recordFunction(ctx, r)
-	// A task retry asks an operator about a failure to which a later step may have reacted. None of the same run.all has.
+	// A task retry asks an operator before it repeats a failed step to which a later step may have reacted. The
+	// steps of one run.all do not see each other's errors, so tell the engine that this step is no such reaction.
 	for _, id := range e.failedInGroup[r.Group] {
 		e.engine.Unseen(id)
 	}

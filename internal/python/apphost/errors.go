@@ -19,7 +19,8 @@ type raised struct {
 	Permanent bool   `json:"permanent"`
 	// Bug is the class of the exception, or of the one that a step has raised, if that is a programming error.
 	Bug string `json:"bug"`
-	// Causes has the requests whose errors the exception wraps. Unexplained says that it also has another part.
+	// Causes has the Ref of each request whose error the exception wraps. Unexplained is set if it also
+	// wraps an error that came from no request.
 	Causes      []int `json:"causes"`
 	Unexplained bool  `json:"unexplained"`
 	// Abandoned says that the code has cancelled a request that is still open.

@@ -27,7 +27,7 @@ type execution struct {
 	// The reader's goroutine shares these five fields.
 	requests *inbox
 	orders   openOrders
-	// caughtUp is set once no recorded step is left behind the current request.
+	// caughtUp is set once the replay expects no further recorded step after the current request.
 	caughtUp atomic.Bool
 	// over is set before the worker closes the connection, which is then no sign of a crash.
 	over atomic.Bool
@@ -85,7 +85,8 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 			return nil, err
 		}
 		if (followsUnreadReply(m) || isChangedCall(m)) && e.engine.Wrote() {
-			// The next execution reads what this one has committed. It writes nothing before this point, so it does not return here.
+			// Replay first, so that m is judged against all that this execution has journaled. This cannot loop:
+			// the replay writes nothing before it reaches m.
 			e.worker.Interrupt(hosting.ErrReplay)
 			return nil, hosting.ErrReplay
 		}
@@ -159,7 +160,8 @@ func (e *execution) reply(ctx context.Context, r request) error {
 	if !reply.Pauses {
 		return nil
 	}
-	// An overlapping request must not start just before the code raises this error, or cancels that request.
+	// Serve nothing else until the code has reacted to this reply. It may raise the error or cancel a
+	// concurrent request, which must then not start.
 	_, err = e.ask(ctx, orderKey{}, reactOrder{})
 	return err
 }
@@ -179,7 +181,7 @@ func (e *execution) errorOf(exception raised) error {
 	return exception.ofWorkflow(e.errors)
 }
 
-// read receives until the connection ends. What cannot wait for the current request interrupts it.
+// read receives the app's messages until the connection ends. It queues requests, and handles urgent messages such as a shutdown at once.
 func (e *execution) read() {
 	for {
 		m, err := e.conn.receive()
@@ -212,12 +214,14 @@ func (e *execution) read() {
 func (e *execution) readRaise(m *raiseMessage) {
 	exception := &m.Raised
 	if e.offersProtected.Load() {
-		// A framework quotes the arguments that it refuses, and no mask applies before the tool's first call.
+		// An agent framework's error may quote the tool arguments that it refused. Views start to mask a task
+		// only at the first call of a tool with data rules, so drop the text here.
 		exception.Message = "its text is not stored, because it may quote a value that has a data rule"
 		exception.Traceback = ""
 	}
 	if exception.Abandoned && len(exception.Causes) == 0 && e.caughtUp.Load() {
-		// The code has given up a wait. Otherwise its error would be seen only after an approval had sent the call.
+		// The code has cancelled an open request and then raised. End the attempt now. If the exception waited
+		// behind that request, an approval could still send the call that the code has given up.
 		e.worker.Interrupt(&hosting.DecidedError{Err: exception.ofWorkflow(nil), Permanent: exception.Permanent})
 		return
 	}

@@ -180,7 +180,7 @@ type modelCall struct {
 	relay.Request
 }
 
-// toolsRequest asks for the configured tools that match Name, as a list of relay.Tool. Its ID begins those of its steps.
+// toolsRequest asks for the configured tools that match Name, as a list of relay.Tool. The ids of its steps begin with its ID.
 type toolsRequest struct {
 	header
 
@@ -196,7 +196,7 @@ type listedCallRequest struct {
 	Name string `json:"name"`
 	Text string `json:"text"`
 
-	// refusal is the reply if they do not.
+	// refusal is the reply if the arguments do not fit the tool's schema.
 	refusal string
 }
 
@@ -233,8 +233,8 @@ type undo struct {
 	Request   raw    `json:"request"`
 	Inherited bool   `json:"inherited"`
 	Signature string `json:"signature"`
-	// Copies has the parameters that get the call's argument of that name, or its result. It is set for an undo that is
-	// chosen for one call, whose entry therefore does not inherit the data rules of those values.
+	// Copies names the undo's parameters that receive the call's argument of the same name, or the call's result. It is set if the undo
+	// was chosen for this one call. The undo's tool then does not inherit the data rules of those values, so the worker checks them.
 	Copies []string `json:"copies"`
 }
 
@@ -349,8 +349,8 @@ type raiseMessage struct {
 	unrecorded
 
 	Raised raised `json:"raised"`
-	// Unread says that a model request is still open, so the exception may be a client's timeout. Only an
-	// older package sets it.
+	// Unread says that a model request is still open, so the exception may be the timeout of the
+	// framework's HTTP client. Only older releases of the Python package set it.
 	Unread bool `json:"unread"`
 }
 

@@ -33,7 +33,8 @@ func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) 
 	return json.Marshal(string(body))
 }
 
-// conversation returns that of a request's URL, and notes what the request offers.
+// conversation returns the conversation of the request's model URL, and opens it if needed. It also
+// applies the data rules to the functions that the request offers to the model.
 func (e *execution) conversation(ctx context.Context, r *modelRequest) (relay.Conversation, error) {
 	agent, ok := ctx.Value(relay.AgentKey{}).(relay.Agent)
 	if !ok {
@@ -50,7 +51,8 @@ func (e *execution) conversation(ctx context.Context, r *modelRequest) (relay.Co
 	return e.conversations[r.Name], nil
 }
 
-// declineEarlyCall answers a call that overtakes a recorded reply. Only a model can be told to go on without it.
+// declineEarlyCall handles a call that arrives before a model reply which the journal has first. If a model made the
+// call, it is told that the call was not executed. Workflow code cannot be told that, so its call blocks the run.
 func (e *execution) declineEarlyCall(ctx context.Context, r *callRequest, reply protocol.StepID) (raw, error) {
 	if r.ForModel {
 		e.sequence.decline(r, reply)
@@ -75,7 +77,8 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 		}
 	}
 	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps {
-		// An older release has let the workflow go on after such a timeout, and its runs must replay as they ran.
+		// The timeout must also be raised in the workflow. Older releases only told the model, so a patch
+		// keeps their runs replaying as they ran.
 		raises, err := e.run.Patched(root, string(r.ID)+"/timeout")
 		if err != nil {
 			return nil, err

@@ -23,7 +23,7 @@ type naming struct {
 	worker hosting.Worker
 	// unmatched has the recorded calls whose request has not come, oldest first.
 	unmatched []protocol.StepID
-	// counts has, for each tool and digest, the occurrence up to which all ids are given or registered.
+	// counts has, for each tool and digest, the highest occurrence number up to which all ids are in use.
 	counts map[string]int
 	given  map[protocol.StepID]bool
 }
@@ -37,8 +37,9 @@ func (r *callRequest) hasToolOf(id protocol.StepID) bool {
 	return strings.HasPrefix(string(id), r.Name+":")
 }
 
-// endedUnregistered reports whether a recorded call like r has ended without an operation, as under a timeout that had
-// already passed. Only its id has its request. If r skipped that id, it would get the outcome of the next equal call.
+// endedUnregistered reports whether id is a recorded call with r's request that ended without an
+// operation, as when its timeout had already passed. No request is stored for it, so the digest in the
+// id is compared. Without this match, r would get the outcome of the next call with the same request.
 func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	if n.engine.Registered(id) || n.given[id] {
 		return false
@@ -46,8 +47,9 @@ func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	return strings.HasPrefix(string(id), r.Name+":"+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
 }
 
-// name gives a recorded call its id, even if the data rules have changed since. That holds also if a changed
-// call has taken the id, so that the run blocks instead of sending the recorded request again.
+// name returns the step id for a call that has none. If the request matches a recorded call, it gets that
+// call's id, even if a change of the data rules has changed the digest. It does so even if asChanged has
+// given that id to another call, so that the run blocks instead of sending the recorded request again.
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
 		if r.hasToolOf(id) && (n.engine.Requested(id, r.Name, r.Value, r.History) || n.endedUnregistered(id, r)) {
@@ -81,13 +83,15 @@ func (n *naming) takeBack(id protocol.StepID) {
 	}
 }
 
-// asChanged returns the id of a skipped call to the tool of a new one, or else the new one's. The run blocks either way.
-// But if an operator continues it, a changed call gets the recorded outcome, where a new one would be sent.
+// asChanged guesses whether the new call r is a recorded call whose request has changed. If the code has skipped
+// a recorded call to the same tool, it returns that call's id, and otherwise r.ID. The run blocks either way.
+// But if an operator continues it, a changed call gets the recorded outcome, whereas a new call is sent.
 func (n *naming) asChanged(r *callRequest, isAhead func(protocol.StepID) bool) protocol.StepID {
 	if n.engine.Registered(r.ID) {
 		return r.ID // an excused call is not awaited, but is no new one either
 	}
-	// A permission for a new call excuses all recorded ones behind it, but does not cover a change of those.
+	// Consider the excused calls too. An operator who allows a new call also lets the run skip the
+	// recorded calls after it, but has not allowed them to be sent with a changed request.
 	ahead := slices.DeleteFunc(n.engine.Skipped(), func(id protocol.StepID) bool { return !isAhead(id) })
 	for _, id := range append(ahead, n.engine.ExcusedAhead()...) {
 		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {

@@ -20,7 +20,8 @@ type replyOrder struct {
 	ID    protocol.StepID `json:"id,omitempty"`
 	Value raw             `json:"value,omitempty"`
 	Error *stepError      `json:"error,omitempty"`
-	// TimedOut accompanies the text for a model. The app raises it at the end of the timeout's block.
+	// TimedOut is set if a model's call has timed out. The model gets Value as text, and the app raises
+	// this error when the code leaves the timeout's block.
 	TimedOut *stepError `json:"timed_out,omitempty"`
 	// Warning is for the app's log.
 	Warning string `json:"warning,omitempty"`

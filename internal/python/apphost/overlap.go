@@ -9,11 +9,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Consecutive new local steps overlap. The work of each is prefetched on its own goroutine. Its request is then served
-// like any other, so the journal has these steps in order of completion, and only one goroutine uses the run.
+// Consecutive new local steps can run concurrently. The function or model call of each starts early on
+// its own goroutine, which is called a prefetch. When that ends, its request is served like any other.
+// So the journal has these steps in order of completion, and only one goroutine uses the run.
 //
-// A request that has an effect or waits goes only after all earlier ones, and nothing behind it starts. So a payment
-// cannot overtake a slow guardrail, and no run parks while work is under way.
+// A request that has an effect or waits is served only after all earlier ones, and no later one starts
+// before it. So a payment cannot overtake a slow safety check, and no run parks while a prefetch is running.
 
 // maxPrefetches is the default concurrency of workflow.Map.
 const maxPrefetches = 16
@@ -25,8 +26,9 @@ const (
 	ready
 	// postponed work has failed. It is served once no other is running, because its retry may park the run.
 	postponed
-	// held work is a reply that calls a tool. It is journaled after the work beside it, for which that call would wait anyway.
-	// Otherwise a replay would get the reply at once, and its call could arrive before a guardrail's repeated request.
+	// held work is a model's reply that calls a tool. It is journaled only after the concurrent
+	// prefetches, for which the tool call would wait anyway. Otherwise a replay would get the reply at
+	// once, and the tool call could overtake a safety check that was not journaled and must run again.
 	held
 )
 
@@ -39,7 +41,8 @@ type prefetch struct {
 	// err is the last error of a doRequest's function.
 	err error
 
-	// beside has the work that was open when this was first found held. Only the run's goroutine uses it.
+	// beside has the other prefetches that were unserved when this one was first seen in the state held.
+	// It waits only for those. Only the run's goroutine uses the field.
 	beside []*prefetch
 }
 
@@ -73,7 +76,7 @@ func (s *sequence) nextPosition() int {
 			if isFunction && hasFunction && function.Group == "" {
 				continue // under asyncio.gather, functions may share a database session, so they run one at a time
 			}
-			// The second step with one id must meet the check of execution.reply.
+			// Do not prefetch a step whose id is already started. execution.reply must refuse the duplicate id before any work runs.
 			if active == maxPrefetches || !mayOverlap(r) || slices.Contains(started, r.head().ID) || !s.startPrefetch(r) {
 				break
 			}
@@ -176,7 +179,8 @@ func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() (
 	case *doRequest:
 		return func() (bool, bool) {
 			p.err = e.prefetchFunction(ctx, r)
-			// The code may react to the error of a single function by cancelling the other work.
+			// A failed function is served at once if it has no retries and is not in a run.all, because the code
+			// may react to its error by cancelling the other work.
 			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0, false
 		}
 	case *modelRequest:

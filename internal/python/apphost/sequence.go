@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// patience is how long requests wait for an earlier recorded step. After that the engine judges them as they are.
+// patience is how long a replay holds requests back while an earlier recorded step has not been
+// requested. After that they are served anyway, and the engine decides whether they fit the journal.
 const patience = 10 * time.Second
 
 // sequence orders the requests of an execution. Those that overlap can arrive in any order, so a replay serves the
@@ -28,15 +29,16 @@ type sequence struct {
 	expected []protocol.StepID
 	// passed is the highest rank that has been served.
 	passed int
-	// nextTurns has the recorded step that each open model URL has yet to request.
+	// nextTurns has the id of the next recorded model request of each conversation that the replay has begun.
 	nextTurns map[protocol.StepID]struct{}
-	// declined has, for such a step, the tool of a recorded call that was declined because it came first.
+	// declined maps a step of nextTurns to the tool of a recorded call that arrived before it, and was answered with notSentThen.
 	declined map[protocol.StepID]string
 }
 
 func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
 	recorded := engine.Recorded()
-	// An excused call is not awaited, but keeps its id. If the code came to it after all, it would otherwise be sent again.
+	// Do not wait for a call that an operator has let the run skip. naming still gets its id: if the code
+	// makes the call after all, a new id would send it again.
 	s := sequence{engine: engine, naming: newNaming(engine, worker, recorded), rank: map[protocol.StepID]int{}}
 	s.expected = slices.DeleteFunc(recorded, engine.Excused)
 	s.nextTurns = map[protocol.StepID]struct{}{}
@@ -51,14 +53,15 @@ func (s *sequence) isNew(r message) bool {
 	return r.steps() != nil && !slices.ContainsFunc(r.steps(), func(id protocol.StepID) bool { return s.rank[id] > 0 })
 }
 
-// isAhead reports whether a recorded step was still to come when the code made a call. A step is passed once a later one
-// is reached. The code no longer has it then, so it says nothing about the calls that follow.
+// isAhead reports whether a recorded step was later than every step that had been served when call arrived. An
+// earlier step that was never requested has been removed from the code, so it is not compared with later calls.
 func (s *sequence) isAhead(recorded protocol.StepID, call *callRequest) bool {
 	return s.rank[recorded] > call.passed
 }
 
-// isChangedCall reports whether m was paired with a recorded call. That depends on the steps that are recorded, so a replay
-// can decide otherwise if this execution has added one, such as a signal. An operator would then have allowed the wrong mismatch.
+// isChangedCall reports whether naming.asChanged has given m the id of a recorded call. That choice depends
+// on the journal. If this execution has added a step, such as a signal, a replay could choose another call,
+// and an operator would have allowed the wrong mismatch. serveAll therefore replays before it blocks the run.
 func isChangedCall(m message) bool {
 	call, ok := m.(*callRequest)
 	return ok && call.changed
@@ -125,7 +128,8 @@ func (s *sequence) add(m message) {
 		})
 		return
 	case *restartMessage:
-		// Only model requests may still be served. Any other could be a reaction to the client's timeout.
+		// Keep only the model request m.Ref and the model requests that have already started. The code may
+		// have made any other request in reaction to the timeout of its model client.
 		s.drop(func(w message) bool {
 			model, ok := w.(*modelRequest)
 			return !ok || model.Ref != m.Ref && !isPrefetched(w)

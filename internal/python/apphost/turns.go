@@ -9,8 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A framework can take another path on a replay, as when a check in a local function fails only once. The engine
-// lets calls and local steps change places, but a reply rests on exactly the calls before it.
+// An agent framework can make other tool calls on a replay, as when a check in a local function fails
+// only once. The engine lets calls and local steps change places. But a recorded model reply is valid
+// only after the same calls as before, so this file checks the order of calls and replies.
 
 // notSentThen is what the model reads for a call that was not made at this point of the recorded conversation.
 const notSentThen = `"Error: the call was not executed"`
@@ -26,13 +27,13 @@ func (s *sequence) noteTurn(r *modelRequest) {
 	}
 }
 
-// precedes reports whether a recorded step came before the requested one. It did if that is new.
+// precedes reports whether a recorded step came before the requested one. It is true if the requested step is not in the journal.
 func (s *sequence) precedes(recorded, requested protocol.StepID) bool {
 	return s.rank[requested] == 0 || s.rank[recorded] < s.rank[requested]
 }
 
-// overtakenReply returns a recorded reply that was written without a call which now comes before it, or "". If that reply
-// asks for the call, it would be sent twice.
+// overtakenReply returns the next recorded model reply of a conversation if the call r has arrived before it, although the journal
+// has r later or not at all. Otherwise it returns "". If that reply asks for the same call, serving r now would send it twice.
 func (s *sequence) overtakenReply(r *callRequest) protocol.StepID {
 	for id := range s.nextTurns {
 		if r.derived && s.isAhead(id, r) && s.precedes(id, r.ID) {
@@ -42,7 +43,8 @@ func (s *sequence) overtakenReply(r *callRequest) protocol.StepID {
 	return ""
 }
 
-// decline takes back a call that has overtaken a reply, on the assumption that the framework goes on to request that reply.
+// decline frees the id of a call that has arrived before a recorded reply. The framework is expected
+// to request that reply next. wronglyDeclined detects if it does not.
 func (s *sequence) decline(r *callRequest, reply protocol.StepID) {
 	s.naming.takeBack(r.ID)
 	if s.engine.Registered(r.ID) {
@@ -50,8 +52,9 @@ func (s *sequence) decline(r *callRequest, reply protocol.StepID) {
 	}
 }
 
-// wronglyDeclined returns the tool of a recorded call that was declined for a reply which m passes over, or "". The code
-// has dropped that model request, and has been told that a call was not executed although its effect may exist.
+// wronglyDeclined detects that the code has skipped the model request for which a recorded call was
+// declined: m comes after that request, or ends the workflow. It returns the call's tool, or "". The
+// model was told that the call was not executed, although its effect may exist.
 func (s *sequence) wronglyDeclined(m message) string {
 	if call, ok := m.(*callRequest); ok && s.overtakenReply(call) != "" {
 		return ""
@@ -64,8 +67,8 @@ func (s *sequence) wronglyDeclined(m message) string {
 	return ""
 }
 
-// skippedCall returns a recorded call that the model would not be told of in the request r, or "". The framework
-// cannot have made a call that came before the URL's first reply.
+// skippedCall returns a recorded call that came before the model request r and that the replay has not made, or "". The model would
+// not learn of its effect. Calls from before the conversation's first reply do not count, because the framework cannot have made them.
 func (s *sequence) skippedCall(r *modelRequest) protocol.StepID {
 	first := s.rank[protocol.StepID(r.Name+".1")]
 	for _, id := range s.engine.Skipped() {

@@ -41,7 +41,8 @@ type Step struct {
 	Result Type
 	// Signature and UndoSignature are set for the call of a decorated function. They are the digests that the workflow knows.
 	Signature, UndoSignature string
-	// AttemptsEnded is set for a local step whose first attempts ran ahead. The pause after each counts from its end.
+	// AttemptsEnded is set for a local step whose first attempts were started through Engine.Ahead. It has
+	// the time at which each ended, from which the following backoff counts.
 	AttemptsEnded []time.Time
 	// Input is set for a child.
 	Input Type
@@ -79,7 +80,7 @@ type Engine interface {
 	Requested(id protocol.StepID, tool string, request json.RawMessage, history []FieldHistory) bool
 	// Skipped lists the recorded steps, oldest first, for which a new call would block the run.
 	Skipped() []protocol.StepID
-	// ExcusedAhead lists the excused calls, oldest first, that the code has neither reached nor passed.
+	// ExcusedAhead lists, oldest first, the recorded calls that an operator has let the run skip, and that the code may still reach.
 	ExcusedAhead() []protocol.StepID
 	// Ended returns the error that has ended the execution, or nil. Any other error is a step's outcome.
 	Ended() error
@@ -92,9 +93,10 @@ type Engine interface {
 	// on another goroutine.
 	// It returns false if the run might not execute that step.
 	Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool)
-	// Unseen says that the code has yet to get the error of a local step. So no step until now is a reaction to it.
+	// Unseen says that the code has not yet received the error of a failed local step. A task retry then
+	// does not count the steps so far as reactions to that failure.
 	Unseen(failed protocol.StepID)
-	// RanAhead precedes the step that journals such work.
+	// RanAhead reports how long work that was started through Ahead took. Call it just before the step that journals that work.
 	RanAhead(took time.Duration)
 
 	// Begin precedes the first step. End follows the last one, with the error that the workflow returns.
@@ -118,7 +120,7 @@ type Worker interface {
 	ProtectedFields(tool string) []string
 	// EncryptedFields returns those with an `encrypt` rule.
 	EncryptedFields(tool string) []string
-	// ProtectedResult returns those of its results, except the masked ones, which are not stored.
+	// ProtectedResult is ProtectedFields for a tool's results. It leaves out the masked fields, which are not stored.
 	ProtectedResult(tool string) []string
 	// TraceParent returns the W3C traceparent of the execution, or "" if it is not traced.
 	TraceParent() string

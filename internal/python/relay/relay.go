@@ -30,8 +30,8 @@ type Request struct {
 	Beta string `json:"beta"`
 	// Functions maps each function that the request offers to its tool, or to "" if it is local.
 	Functions map[string]string `json:"functions"`
-	// Withheld has, by function, parameters of its tool that the model is not offered. The app lists them all. The agent
-	// gets only those with an `encrypt` rule, and only if the tool has no other such parameter.
+	// Withheld maps each function to the parameters of its tool that the model is not offered. The app sends all of them.
+	// The worker keeps those that hold a field with an `encrypt` rule, or none if the model is offered any such field.
 	Withheld map[string][]string `json:"withheld"`
 }
 

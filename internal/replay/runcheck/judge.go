@@ -90,7 +90,8 @@ func judgeBehind(out workflow.Outcome, p dryrun.Progress) finding {
 	case out.Kind == workflow.Succeeded && effect < 0:
 		return finding{}
 	case out.Kind == workflow.Succeeded:
-		// Only code without strict replay gets here. It is not blocked.
+		// The code ends without making a recorded call. Strict replay would have blocked the run, so this run
+		// does not use it, and will not block.
 		f.verdict = CannotTell
 		f.Mismatch = protocol.Mismatch{Reason: "the run would end without a recorded call", Requested: endOfWorkflow}
 	case out.Kind != workflow.Over:
@@ -98,7 +99,8 @@ func judgeBehind(out workflow.Outcome, p dryrun.Progress) finding {
 		f.Mismatch = protocol.Mismatch{Reason: reasonFails, Requested: endOfWorkflow}
 		f.err = out.Err
 	case p.Strict && effect >= 0 && p.Behind[effect].Passed && errors.Is(out.Err, dryrun.ErrWait):
-		// The run blocks at its next call or its end, unless the step has only moved behind the wait.
+		// The code has skipped a recorded call, so the run will block at its next call or its end. The
+		// exception is a call that has only moved to after the wait.
 		f.verdict = Misfit
 		f.Mismatch = protocol.Mismatch{Reason: "a recorded call was skipped before the wait", Requested: p.Stop}
 	default:

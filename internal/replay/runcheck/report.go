@@ -93,7 +93,8 @@ type groupKey struct {
 }
 
 var (
-	// digest matches what a description has from the values of a request: its digest, or that in a derived step id.
+	// digest matches the parts of a step's description that depend on the request's values: the request's
+	// digest, or the digest in a generated step id.
 	digest = regexp.MustCompile(`, (request|input) [0-9a-f]{19}|:[0-9a-f]{10}:[0-9]+\b`)
 	quoted = regexp.MustCompile(`"[^"]*"`)
 	// serial matches a UUID, or a word with a digit.

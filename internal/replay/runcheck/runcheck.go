@@ -165,8 +165,8 @@ const (
 	errAppGone breakdownError = "the app ended during the replay"
 )
 
-// reorderings is how often a replay is repeated to see whether its steps have a fixed order. Go
-// starts a range over two keys with the second only once in eight times.
+// reorderings is how often a replay is repeated to see whether its steps have a fixed order. It is
+// high because a range over a Go map with two keys starts with the second only once in eight times.
 const reorderings = 100
 
 func (c *Checker) replay(ctx context.Context, wf workflow.Workflow, run Recorded) (finding, error) {
@@ -174,7 +174,8 @@ func (c *Checker) replay(ctx context.Context, wf workflow.Workflow, run Recorded
 	if err != nil || !first.dependsOnOrder {
 		return first, err
 	}
-	// Without strict replay, code may range over a map. It then comes to its wait before other recorded steps by chance.
+	// Without strict replay, code may take its steps in a map's random order, and reach a wait before
+	// other recorded steps by chance. Replay again to see whether the finding persists.
 	for range reorderings {
 		next, err := c.replayOnce(ctx, wf, run)
 		if err != nil || !next.dependsOnOrder {

@@ -103,8 +103,8 @@ func merge(n *yaml.Node, sources []*yaml.Node) *Error {
 	return nil
 }
 
-// isStrayKey recognizes what follows the comma in {amount: 1,500} or
-// {text: hello, world}: a number without a value, or a key with no room for a colon.
+// isStrayKey recognizes the key that YAML makes of the text after the comma in {amount: 1,500} or
+// {text: hello, world}. Such a key has no value, and is either a number or not followed by a colon.
 func isStrayKey(key, value *yaml.Node) bool {
 	return isEmpty(value) && (key.ShortTag() == "!!int" || key.ShortTag() == "!!float" ||
 		value.Line == key.Line && value.Column == key.Column+utf8.RuneCountInString(key.Value))

@@ -24,7 +24,7 @@ const (
 const (
 	attentionNoResponse = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
 	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
-	// Refused is also the reason in the evidence of each refusal.
+	// Refused means that the database has refused a reconciler's decision. It is also stored in the evidence of each such refusal.
 	Refused = "the ledger refused the conclusion that was drawn"
 )
 
@@ -40,10 +40,11 @@ type Decision struct {
 	Parks bool
 }
 
-// CoversAll returns [tools.Facts.CoversAll]. delivered counts the attempts that are not proven unexecuted.
+// CoversAll reports whether basis holds for every attempt of an operation, as [tools.Facts.CoversAll]
+// needs. delivered counts the attempts that are not proven unexecuted.
 //
-// The database decides whether a rejection covers several attempts when it records it. So one that has left
-// the operation unknown does not.
+// If a rejection holds for several attempts, the database fails the operation when it records the
+// rejection. So the rejection of an operation that is still unknown holds for only one.
 func CoversAll(basis tools.Kind, delivered int, noneExecuted bool) bool {
 	if basis == tools.NotSent || basis == tools.NotExecuted {
 		return noneExecuted
@@ -66,7 +67,9 @@ func WeighLate(c tools.Capabilities, f tools.Facts, late protocol.OperationStatu
 	return f, Decision{}, false
 }
 
-// Conclude returns the decision of a round that ends with step s, without a resend. stored is the basis in the ledger.
+// Conclude returns what a reconciler stores about an unknown operation when it does not resend it. s is
+// the action that [tools.Converge] has chosen from the facts f. stored is the operation's current basis
+// in the ledger, which is kept if the operation stays unknown and the tool's reply adds no evidence.
 func Conclude(stored tools.Kind, f tools.Facts, s tools.Step) Decision {
 	reply, by := f.Asked, ByQuery
 	if f.Cancelled != "" {
@@ -85,7 +88,8 @@ func Conclude(stored tools.Kind, f tools.Facts, s tools.Step) Decision {
 	case reply == tools.InProgress, reply == tools.KeyConflict: // any other reply is no evidence about the operation
 		open.Basis = reply
 	case f.Cancelled != "" && stored == tools.Rejected:
-		// Under the cancellation's grant, the old basis would read as "the service has cancelled the request".
+		// The stored basis is the rejection of an earlier attempt. Written again under the grant for this
+		// cancellation, it would mean "the service has cancelled the request".
 		open.Basis = tools.Unknown
 	}
 	return open
@@ -104,8 +108,8 @@ func AfterSend(response tools.Kind) Decision {
 	return Decision{Status: protocol.OperationUnknown, Basis: response}
 }
 
-// AfterRefusal replaces a final decision with this basis that the database has refused. The operation stays unknown, and
-// a later round tries again. After many rounds it also enters the inbox.
+// AfterRefusal returns the decision to store when the database has refused a final decision with the given
+// basis. The operation stays unknown, and a later round tries again. After many rounds it also enters the inbox.
 func AfterRefusal(basis tools.Kind, rounds int) Decision {
 	open := Decision{Status: protocol.OperationUnknown, Basis: basis}
 	if rounds >= tools.RoundsBeforePerson {
@@ -137,6 +141,7 @@ func (c LongCall) Window() time.Duration {
 	if c.Response == tools.NotSent || c.Response == tools.NotExecuted {
 		acts = min(c.MaxRequest, c.UsualTTL)
 	}
-	// A long claim never gives a shorter window than a usual one, which counts from the claim's end.
+	// Add the time that a claim of the usual length would have had left. The window of such a claim starts
+	// only when it expires, and a longer claim must not allow an earlier resend.
 	return max(0, c.UsualTTL-c.Took) + acts
 }

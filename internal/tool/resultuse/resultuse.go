@@ -63,7 +63,7 @@ func Of(readers []dbquery.ResultReader) Uses {
 	var uses Uses
 	for _, r := range readers {
 		found := planUses(r)
-		// Edition 1 accepts a live Go workflow's call without a result.
+		// Under edition 1, the fields that an undo reads are not required while the run is live.
 		found = append(found, references(r.Undo, "result", "its undo", r.Edition >= 2 || !r.Live)...)
 		for _, field := range r.Fields {
 			if field == "" {

@@ -102,11 +102,12 @@ type heldRequest struct {
 	ID      string          `json:"id"`
 	Tool    string          `json:"tool"`
 	Request json.RawMessage `json:"request,omitempty"`
-	// Schemas has the digests of those that it does not fit. It is nil if it fits one.
+	// Schemas has the digests of the input schemas that Request does not fit. It is nil if Request fits one.
 	Schemas []string `json:"schemas"`
 }
 
-// CheckHeldRequests lets the calls go on that a schema has held, and that fit one reported since. It needs the reconciler's role.
+// CheckHeldRequests rechecks the calls that are held because their request fits no input schema. It
+// lifts the hold of those that fit a schema reported since. It needs the reconciler's role.
 func (d *Database) CheckHeldRequests(ctx context.Context) error {
 	for began := time.Now(); time.Since(began) < reportTimeout; {
 		held, err := dbquery.UncheckedMisfits[heldRequest](ctx, d.pool)

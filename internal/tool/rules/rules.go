@@ -128,7 +128,7 @@ type Report struct {
 
 // InForce is the combination of all reports.
 type InForce struct {
-	// Edition applies to what belongs to no run.
+	// Edition is the fleet's edition. It applies where there is no run, because each run has its own.
 	Edition int             `json:"edition"`
 	Tools   map[string]Tool `json:"tools"`
 	// LiveTools and LiveModels are what the running processes have.
@@ -142,8 +142,8 @@ func (f InForce) For(tool string) Tool {
 	return t
 }
 
-// Missing returns a rule that the database cannot apply for a process which stores a part of the tool's
-// calls under the rules own. The result is "" if the process has them all.
+// Missing returns a rule in force that a process must apply itself before it stores a part of a call, and that its rules own lack.
+// part is as in [Field]. The database cannot mask or encrypt on the process's behalf. The result is "" if no rule is missing.
 func (f InForce) Missing(tool, part string, own Tool) string {
 	inForce := f.For(tool)
 	for _, field := range inForce.Protected {

@@ -39,7 +39,8 @@ func Rewrite(schema json.RawMessage, change func(json.RawMessage) json.RawMessag
 	return inner
 }
 
-// RequiredFirst sorts properties by the list "required". It is all that jsonb keeps of their author's order.
+// RequiredFirst orders each object's properties as its list "required" does. jsonb reorders keys, so
+// that list is all that remains of the order in which the author wrote them.
 func RequiredFirst(stored json.RawMessage) json.RawMessage {
 	return Rewrite(stored, func(schema json.RawMessage) json.RawMessage {
 		var s struct {

@@ -37,7 +37,7 @@ type remover struct {
 	declared []json.RawMessage
 }
 
-// remove is RemoveProperty for a part of the root. followed has the references that led to it from its property.
+// remove is RemoveProperty for a subschema. followed has the $ref values that were followed since the last element of the path.
 func (r *remover) remove(schema json.RawMessage, path, followed []string) json.RawMessage {
 	members := membersOf(schema)
 	if members == nil {
@@ -116,7 +116,7 @@ func withoutUnusedDefinitions(schema json.RawMessage) json.RawMessage {
 	for _, keyword := range []string{"$defs", "definitions"} {
 		definitions := membersOf(members[keyword])
 		for name := range definitions {
-			// A name that a reference would escape stays.
+			// Keep a definition whose name would be escaped in a $ref, because this text search could miss its uses.
 			ref := "#/" + keyword + "/" + name
 			if url.QueryEscape(name) == name && !bytes.Contains(schema, []byte(ref+`"`)) && !bytes.Contains(schema, []byte(ref+"/")) {
 				delete(definitions, name)

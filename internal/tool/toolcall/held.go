@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// LostRequest returns the request with which a lost history would have sent a call.
+// LostRequest rebuilds the request of a held call as it would have been sent before a failover or restore lost the record of the send.
 func LostRequest(tool string, id protocol.OperationID, c dbquery.HeldCall) (tools.Request, error) {
 	return NewRequest(store.ClaimedOperation{
 		Claim: protocol.Claim{OperationID: id}, RunID: c.RunID, StepID: c.StepID, Tool: tool, Digest: c.Digest, Body: c.Body,

@@ -17,7 +17,7 @@ type field struct {
 	required bool
 	style    string
 	explode  bool
-	// asJSON marks objects that are sent as JSON text. Only an entry without a name does that.
+	// asJSON marks objects that are sent as JSON text. The HTTP tool does that only for a setting that entry.spread writes.
 	asJSON bool
 }
 
@@ -104,7 +104,7 @@ func (f field) check(styles ...string) error {
 	return checkName(f.name)
 }
 
-// canSpread reports whether one entry without a name sends each field as the document says.
+// canSpread reports whether entry.spread, which sends all fields through one setting, would encode each as the OpenAPI document requires.
 func canSpread(fields []field) bool {
 	for _, f := range fields {
 		repeatsName := f.style == openapi3.SerializationForm && f.explode && !hasType(f.schema, openapi3.TypeObject)

@@ -146,7 +146,8 @@ func (e *entry) addGroup(name string, fields []field) {
 	addProperty(e.input, name, group, len(group.Required) > 0)
 }
 
-// spread sends all members of a group with one entry of a list.
+// spread adds one item without a name to a list in the tool's config, such as its query. That item
+// sends every member of the call's object group under the member's own name.
 func (e *entry) spread(list, group string) {
 	add(e.config, list, mapping("value", placeholder(slices.Contains(e.input.Required, group), group), "style", openapi3.SerializationForm))
 }

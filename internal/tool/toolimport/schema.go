@@ -43,7 +43,7 @@ type converter struct {
 	err          error
 }
 
-// definition is the target of references. All of them share the node use.
+// definition is a schema that $ref values point to. All its references share the node d.use, which link fills in.
 type definition struct {
 	name      string
 	use, body *yaml.Node
@@ -80,7 +80,7 @@ func convertSchema(input *openapi3.Schema, version30 bool) (_ *yaml.Node, notes 
 	return root, notes, nil
 }
 
-// link writes each definition in place if it has one use, and returns the others. A recursive one has two.
+// link inlines each definition that is used once, and returns the others for $defs. A recursive definition has at least two uses.
 func (c *converter) link() *yaml.Node {
 	shared := mapping()
 	for _, d := range c.definitions {
@@ -205,7 +205,8 @@ func (c *converter) schema(s *openapi3.Schema, at string, readOnly []string) *ya
 		case loosened && (key == "not" || key == "if"):
 			c.fail(at, fmt.Errorf("%q depends on a constraint that cannot be checked", key))
 		case key == "oneOf" && (loosened || s.Discriminator != nil):
-			// What told the alternatives apart may be gone, and a valid value would then match two.
+			// Convert oneOf to anyOf. The constraint or discriminator that told the alternatives apart was
+			// dropped, so a valid value could match two.
 			c.loosen("Several alternatives of oneOf may match", at)
 			if len(s.AnyOf) == 0 {
 				set(n, "anyOf", value)
