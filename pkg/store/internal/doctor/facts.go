@@ -86,7 +86,7 @@ const unexplainedAttemptSQL = `
 
 // A success that arrives after an operator's decision is reported as a contradiction instead. This
 // check finds a success that was recorded earlier, or that refutes an automatic verdict.
-// A success is no finding if the effect may have been removed since, by an operator or by a cancellation at the service.
+// A success is no finding for a read, or if an operator or a cancellation at the service may have removed the effect since.
 // A reconciler must still never fail an operation whose success is already in the journal.
 const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
@@ -94,7 +94,8 @@ const failureAgainstEvidenceSQL = `
   WHERE e.trusted AND e.to_status = 'succeeded' AND o.status = 'failed_final'
     AND CASE
       WHEN e.kind = 'contradiction' AND o.resolved_by = 'operator' THEN false
-      WHEN e.kind = 'contradiction' OR o.resolved_by = 'operator' THEN o.settled_at IS NULL AND NOT EXISTS (
+      WHEN e.kind = 'contradiction' OR o.resolved_by = 'operator' THEN
+        o.settled_at IS NULL AND NOT o.capabilities @> '{"read_only":true}' AND NOT EXISTS (
         SELECT FROM leasehold.operation_journal c
         WHERE c.operation_id = o.operation_id AND c.kind = 'ask_cancel' AND c.revision >= e.claim_revision)
       ELSE true END`
