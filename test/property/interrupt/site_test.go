@@ -5,6 +5,7 @@ package interrupt_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -15,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
@@ -119,7 +121,10 @@ func (d dyingStore) Commit(ctx context.Context, w store.Write) store.WriteResult
 	if result.Err != nil || w.Kind == store.WritePark || repeatedRequest.MatchString(string(w.StepID)) {
 		return result
 	}
-	_ = d.ReleaseLease(ctx, w.Lease) // a finished run has none
+	// An interrupt may have locked the run, whose lease would then last for its whole TTL. A finished run has no lease.
+	for errors.Is(d.ReleaseLease(ctx, w.Lease), protocol.ErrBusy) {
+		loops.Sleep(ctx, time.Millisecond)
+	}
 	return store.WriteResult{Err: protocol.ErrLeaseLost}
 }
 
