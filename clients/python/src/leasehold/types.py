@@ -64,7 +64,7 @@ A class of reasons why a run is stuck. Later releases may add kinds.
 - `lost_response`: the reconciler is resolving an unknown operation
 - `retrying`: an attempt or a step has failed and will be retried
 - `paused`: an operator has paused the queue, the tool or the gate
-- `limit`: the run waits for its turn
+- `limit`: the run is queued behind a limit
 - `child`: a descendant that it waits for has another cause
 - `no_reconciler`: no reconciler checks an operation that is due
 - `no_progress`: a step, a remote job or a wait may never end
