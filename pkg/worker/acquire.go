@@ -46,9 +46,9 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 		if got > 0 && got == o.runs && (got < free || w.isLending()) {
 			continue
 		}
-		// A full result suggests that more runs are queued, so the next free slot triggers a call.
-		// Otherwise a free slot triggers none: with an empty queue, each finished run would cost a
-		// call.
+		// If the query returned as many runs as requested, more are probably queued, so query again when a slot is freed.
+		// Otherwise wait for a notification or the next poll. With an empty queue, each finished run would cause a useless
+		// query.
 		more := got == o.runs || o.narrow
 		w.election.SetReady(!more)
 		w.awaitRuns(ctx, more, &pacer)
@@ -122,7 +122,7 @@ func (w *Worker) startSessions(ctx context.Context, runs []store.Acquired, began
 		log.InfoContext(ctx, "run acquired", "revision", a.Revision, "attempt", a.Attempt,
 			"takeover", a.Takeover, "since_expiry", a.SinceExpiry)
 		if resumable == nil && a.Revision > 1 {
-			w.parkPolicy.finished.Add(1) // the waiter does not see the call that woke this run
+			w.parkPolicy.finished.Add(1) // assume that a finished call woke this run; only the waiter's reads count otherwise
 		}
 		s := newSession(w, log, a, began)
 		s.code.resumable, s.borrows = resumable, borrows

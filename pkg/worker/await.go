@@ -74,8 +74,8 @@ type parkTimer struct {
 
 	// decided is set if shouldPark has already said yes.
 	decided bool
-	// since is the start of the wait, and used is the run's response bytes at that time. Both
-	// restart after busyResponseBytes of responses.
+	// since is the start of the wait, and used is how many bytes of responses the run had read by then. Both are reset
+	// whenever the run has read another busyResponseBytes, which postpones the park.
 	since time.Time
 	used  int
 }

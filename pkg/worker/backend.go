@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Ready implements workflow.Backend. It blocks while the lease is unconfirmed or its local trust
-// has expired, so that no step starts then.
+// Ready implements workflow.Backend. It blocks while the lease is unconfirmed, or is within Config.TrustMargin of its expiry
+// by the local clock, so that no step starts then.
 func (s *session) Ready(ctx context.Context) error {
 	if s.isStopping() {
 		return s.stopCause(ctx)
@@ -84,7 +84,8 @@ func (s *session) operations(intents []workflow.Intent) []store.NewOperation {
 	return ops
 }
 
-// missingTool returns a tool that the intents need and this worker does not have, or lacks a rule of.
+// missingTool returns a tool of the intents or their undos that this worker cannot use. Either the worker does not have the
+// tool, or it cannot apply one of the tool's rules in force.
 func (s *session) missingTool(intents []workflow.Intent) (tool string, missing bool) {
 	if unsealed := s.unsealedTool.Load(); unsealed != nil && len(intents) > 0 {
 		return *unsealed, true

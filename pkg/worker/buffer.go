@@ -17,7 +17,7 @@ import (
 // refused. The session replays the run without a buffer, so that the entry's own step gets the error.
 var errBufferRefused = errors.New("buffered entries were refused")
 
-// From sharedEntries buffered entries on, they are always written together in one transaction. See commitBuffered.
+// sharedEntries is the number of buffered entries from which they are always written in one transaction. See commitBuffered.
 const sharedEntries = 16
 
 // writeBuffer lets the consecutive starts and child results of a fan-out share a write. The first
@@ -108,9 +108,8 @@ func (e *execution) flushLocked() {
 	}
 }
 
-// commitBuffered writes entries in order. Entries that share a write need a transaction of their
-// own, whereas a single one shares its transaction with other sessions. So a busy worker writes a
-// few entries more cheaply one at a time.
+// commitBuffered writes entries in order. A write of several entries needs its own transaction, whereas single entries are
+// batched with the writes of other sessions. So if there are few entries and many sessions, it writes them one at a time.
 func (s *session) commitBuffered(writes []store.Write) error {
 	size := len(writes)
 	if size < min(s.worker.inUse(), sharedEntries) {
@@ -125,7 +124,7 @@ func (s *session) commitBuffered(writes []store.Write) error {
 	}
 	for _, w := range writes {
 		for _, op := range w.Operations {
-			s.lastPlan = plannedCalls{tool: op.Tool} // it covers no wait: an earlier call of the series may have ended
+			s.lastPlan = plannedCalls{tool: op.Tool} // count stays 0, so the next wait polls at once: a call may have ended already
 		}
 	}
 	return nil

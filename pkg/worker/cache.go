@@ -30,7 +30,7 @@ type cache struct {
 	size    int64
 	hosted  int64
 	closed  bool
-	// awaited has the names of all entries.
+	// awaited has the notification names of all entries; see cached.names.
 	awaited map[string]bool
 }
 

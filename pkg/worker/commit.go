@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// commit makes one protected write under the session's lease and revision.
+// commit makes one write, which the database accepts only if the session's lease and expected revision are current.
 //
 // A *workflow.Stopped error means that the session has ended. Any other error concerns only this
 // write: for example, it is invalid, its intent differs, or operations are still open.
@@ -36,8 +36,8 @@ func (s *session) commit(ctx context.Context, w store.Write) (store.WriteResult,
 // writeWithRetries sends w until the database accepts or refuses it, or the session ends. Every try
 // has the same call id, so the database applies the write at most once.
 func (s *session) writeWithRetries(ctx context.Context, w store.Write) (store.WriteResult, error) {
-	// Trust counts from the first try, because that one may have committed and renewed the lease
-	// even though its response was lost.
+	// Measure the renewed lease's lifetime from the first try, because that try may have committed and renewed the lease even
+	// though its response was lost.
 	began := protocol.Now()
 	for try := 1; ; try++ {
 		// The call ignores the end of ctx. Finished work is always sent, even if this worker no

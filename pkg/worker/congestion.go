@@ -25,7 +25,8 @@ type congestion struct {
 	markers map[string]protocol.OperationID
 	// stalled is set if calls finish so slowly that one for each slot would take longer than ParkAfter.
 	stalled bool
-	// wasFast reports whether a tool's calls finished fast until a moment ago. Its stall may then be a short one.
+	// wasFast reports whether a tool's calls were finishing at a high rate until a moment ago. A stall may then be brief, so
+	// earlyCongestion does not apply because of it.
 	wasFast func(tool string) bool
 	outflow outflow
 }

@@ -15,7 +15,7 @@ import (
 type executionSlot struct {
 	// resumable is the run's cached execution, if it has one. It is nil once the session has started.
 	resumable *cached
-	// decided replaces the execution in a session that only writes the outcome of an earlier one.
+	// decided is set if the session runs no workflow code, and only records this error of an earlier execution. See decideParked.
 	decided error
 	// suspended is closed when the execution has moved to the cache.
 	suspended chan struct{}

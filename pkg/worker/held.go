@@ -30,7 +30,7 @@ func (w *Worker) parkHeld(ctx context.Context) {
 		if w.parkPolicy.backlog.Load() && w.markHeld(ctx, w.waiter.takeUnchecked(pause), queues) {
 			found = time.Now()
 		}
-		// Held calls come in crowds.
+		// One held call usually means that more will follow, so check more often for a second after finding one.
 		pause = heldCheck
 		if time.Since(found) < time.Second {
 			pause = batch.ShortDelay

@@ -18,7 +18,7 @@ type heldLease struct {
 
 	// requestedAt is the start of the call that acquired the lease.
 	requestedAt protocol.Instant
-	// trust says whether a step may start.
+	// trust is the worker's own estimate of how long the lease lasts. No step starts once it has run out.
 	// Invariant: it is extended only from the start of a call that the database has confirmed.
 	trust *protocol.Trust
 	// ending is set from the start of a write that gives up the lease, and cleared if that write has
@@ -47,8 +47,9 @@ func (s *session) renewLease(ctx context.Context) error {
 // maxConfirmations is about how many commits one connection makes on a slow disk before a heartbeat times out.
 const maxConfirmations = 100
 
-// retryRenewal follows a failed renewal. After an outage all leases need that at once, and confirming thousands
-// one by one would take longer than they last. So those beyond maxConfirmations join the next batch instead.
+// retryRenewal renews a lease after a failed renewal, normally with a query of its own. After an outage all leases need this
+// at once, and thousands would expire before their turn. So once maxConfirmations such queries are in progress, further leases
+// join the next batched renewal instead.
 func (s *session) retryRenewal(ctx context.Context) error {
 	select {
 	case s.worker.confirming <- struct{}{}:

@@ -17,7 +17,8 @@ var errNoMemory = errors.New("worker has no memory for the run")
 const (
 	// largeRun is the size from which a run counts against Config.ActiveBytes. Slots bound the others.
 	largeRun = 256 << 10
-	// For shortageMemory after a refusal, a worker asks only for as many runs as would fit.
+	// shortageMemory is how long a worker remembers that Config.ActiveBytes was reached. During that time it acquires only
+	// about as many runs as would fit if all were large.
 	shortageMemory = 10 * time.Second
 	// suspectAttempt is the earliest attempt at which a run is suspected of killing its worker. A worker executes such
 	// runs one at a time; see order/suspect_run.sql.
@@ -61,7 +62,7 @@ func (m *memoryUse) isFull() bool { return m.bytes >= m.limit }
 func (m *memoryUse) admit(s *session, size int64) {
 	limit := m.limit
 	if s.isSuspect() {
-		limit += limit / 2 // a release would end its trial
+		limit += limit / 2 // a released suspect would no longer be kept apart from other suspects
 	}
 	s.refused = size >= largeRun && m.bytes >= limit
 	if !s.refused {
@@ -90,7 +91,7 @@ func (s *session) isCrowdedOut() bool {
 	return others.isFull()
 }
 
-// fitOffer leaves out the runs that admit would probably refuse.
+// fitOffer reduces an acquisition, so that the worker does not take runs that it would then release for lack of memory.
 func (w *Worker) fitOffer(o offer) offer {
 	if w.cfg.ActiveBytes == 0 {
 		return o

@@ -17,8 +17,8 @@ const (
 
 // outflow measures how fast the calls of parked runs leave their queues, by reading a sample of them.
 //
-// After a tool's outage those calls are ahead of all others. The runs in the slots then see no call finish, although
-// the tool works at full speed. Parking them as well would keep the queue long until the backlog ends.
+// After a tool's outage, the calls of parked runs are first in the queue. The runs that hold slots then see no call finish,
+// although the tool works at full speed. Parking those runs too would admit new runs with more calls, and keep the queue long.
 type outflow struct {
 	parkAfter time.Duration
 	slots     int

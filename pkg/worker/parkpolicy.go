@@ -18,13 +18,13 @@ const (
 	overcommit = 8
 )
 
-// parkPolicy decides when a run that waits for a call gives up its slot. Parking doubles the cost
-// of a step. It is worthwhile if other runs need the slot and the wait is spent in the tool. If the
-// wait is spent in a queue, starting more runs only lengthens that queue, so congestion decides.
+// parkPolicy decides when a run that waits for a call gives up its slot. Parking doubles the cost of a step. It is worthwhile
+// if other runs need the slot and the tool itself is slow. If the call is still queued for a dispatcher, starting more runs
+// only lengthens that queue. The type congestion handles that case.
 type parkPolicy struct {
 	parkAfter time.Duration
 	slots     int
-	// backlog is set while the last acquisition filled every slot that it offered.
+	// backlog is set while more runs are probably queued: the last acquisition got as many runs as it asked for, or excluded some.
 	backlog atomic.Bool
 	// finished estimates the calls that have finished since parkHeld last reset it.
 	finished atomic.Int64
@@ -35,7 +35,7 @@ type parkPolicy struct {
 
 // toolLatency has moving averages of one tool's calls.
 type toolLatency struct {
-	// service counts from the send, and total from the registration.
+	// service is the time from a call's first send to its end, and total the time from its registration to its end.
 	service, total time.Duration
 	// nextPark is the earliest time of the next early park.
 	nextPark time.Time

@@ -30,7 +30,8 @@ func newIntentRules(all map[string]tools.Capabilities) *intentRules {
 		if c.OnceWithinMS > 0 {
 			r.once[tool], c.IntentKey = true, ""
 		}
-		// An empty key keeps a tool from getting that of its pattern.
+		// Store even an empty key if the tool's pattern, such as "fs.*", has one. A lookup would otherwise fall back to the
+		// pattern's key.
 		if c.IntentKey != "" || all[protocol.ToolPattern(tool)].IntentKey != "" {
 			r.keys[tool] = c.IntentKey
 		}
@@ -66,7 +67,7 @@ func (w *Worker) decideRepeats(ctx context.Context) {
 		stopped, err := w.store.repeats.DecideRepeats(ctx)
 		for tool, n := range stopped {
 			if _, own := w.tools[tool]; !own && w.tools[protocol.ToolPattern(tool)] != nil {
-				tool = protocol.ToolPattern(tool) // a workflow can invent any number of such names
+				tool = protocol.ToolPattern(tool) // label the metric with the pattern, because its tool names are unbounded
 			}
 			w.metrics.RepeatsStopped(tool, n)
 		}

@@ -58,7 +58,8 @@ func (e *execution) seal(tool, document, tenant string, request json.RawMessage,
 	return request, &how, err
 }
 
-// enclosesReference reports whether a part of a template's field is a reference. Encrypted, it would never be resolved.
+// enclosesReference reports whether a field of an undo's request has a {"$ref": ...} nested inside it. If that field were
+// encrypted, the reference would never be resolved.
 func enclosesReference(template json.RawMessage, field string) bool {
 	value, _ := protocol.Lookup(template, field)
 	refs, _ := protocol.References(value)

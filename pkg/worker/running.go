@@ -15,7 +15,7 @@ import (
 const (
 	// stepReportInterval is the pause between two reports of running steps. Shorter steps are never reported.
 	stepReportInterval = 2 * time.Second
-	// stepReportRenewal is a third of a report's life.
+	// stepReportRenewal is how often a step that is still running is reported again. A report expires after three times as long.
 	stepReportRenewal = time.Minute
 )
 

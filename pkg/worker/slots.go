@@ -10,12 +10,13 @@ type offer struct {
 	borrows bool
 	// skipLarge is set if there is no memory for a large run.
 	skipLarge bool
-	// narrow is set if some runs were left out. An empty result then says nothing about the queue.
+	// narrow is set if the acquisition excludes large runs or some workflows. An empty result then does not mean an empty queue.
 	narrow bool
 }
 
-// capacity returns the free slots. Stuck executions hold memory, so at most Slots of them are
-// replaced. With more, the worker is unhealthy and should be restarted.
+// capacity returns the number of free slots. The slot of a stuck execution, whose code ignores its cancelled context, counts
+// as free. That holds for at most Config.Slots of them, because they still use memory. With more, the worker is unhealthy and
+// should be restarted.
 func (w *Worker) capacity() (free int, healthy bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -79,7 +80,7 @@ func (w *Worker) start(s *session) {
 			close(s.done)
 			signal(w.freed)
 			if s.acquired.Keyed {
-				signal(w.runsQueued) // the next acquisition admits the key's next run
+				signal(w.runsQueued) // another run with the same concurrency key may now start
 			}
 		}()
 		s.run()

@@ -97,8 +97,9 @@ type annotations struct {
 	readAt   time.Time
 }
 
-// readOnlyTools keeps the previous list after an error. A missing tool is only treated more strictly,
-// and an adapter does not send a read-only operation to a tool that has lost its annotation.
+// readOnlyTools returns the tools that their servers annotate as read-only. After an error it returns the previous list, which
+// is safe even if outdated. A tool that the list lacks is treated as one with effects. If a listed tool is no longer
+// read-only, its adapter refuses to send an operation that was registered as read-only.
 func (w *Worker) readOnlyTools(ctx context.Context) []string {
 	a := &w.annotations
 	a.mu.Lock()

@@ -253,8 +253,8 @@ func (w *waiter) run(ctx context.Context) {
 	}
 }
 
-// full reports whether lingering would add little to the next read: most of the recent waits have
-// been notified. Older ones wait for a slow tool.
+// full reports whether the next read should start now, instead of waiting to batch more notifications. That is so if the batch
+// is full, or if most of the recent waits have been notified. Older waits do not count, because their tools are slow.
 func (w *waiter) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -44,9 +44,9 @@ const (
 // Record is a journal write. Payload must be JSON that jsonb can store.
 type Record struct {
 	Kind    RecordKind
-	Step    protocol.StepID // step and plan
+	Step    protocol.StepID // for every kind but RecordCheckpoint
 	Payload json.RawMessage
-	Intents []Intent // plan
+	Intents []Intent // for RecordPlan: the operations to register
 	// Note marks a step record that does not count as progress, such as a handled
 	// error. Replaying it requires journal format 2.
 	Note bool
@@ -109,8 +109,8 @@ type State struct {
 	// DryRun stops the execution at the first local step that is not recorded, and fills
 	// [Outcome.Unreached].
 	DryRun bool
-	// Awaiting has the events of the run's last park, unless a journal entry follows it. It stands
-	// in for the start of a wait, which older releases did not journal.
+	// Awaiting has the names of the events that the run waited for when it last parked. It is empty if a journal entry follows
+	// that park. Older releases did not journal the start of a wait, so a replay learns of such a wait from here.
 	Awaiting []string
 	// Logger is the basis of [Run.Logger]. It may be nil.
 	Logger *slog.Logger
@@ -164,8 +164,8 @@ type Operation struct {
 	ToolError string
 	// Settled reports that the call has succeeded, and that an operator had undone its effect before that was known.
 	Settled bool
-	// Comparison and ChangedBy describe a stopped repeat: how its request compares with that of Repeats,
-	// and a later call on the same resource.
+	// Comparison and ChangedBy are for an operation with Repeats. Comparison says whether the two requests are the same.
+	// ChangedBy is a later call on the same resource, if there is one.
 	Comparison protocol.Comparison
 	ChangedBy  protocol.OperationID
 }

@@ -15,21 +15,20 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// maxIntents and maxIntentBytes bound one plan, so that the transaction that
-// registers it stays short.
+// maxIntents and maxIntentBytes limit the calls that one journal write registers, so that its transaction stays short.
 const (
 	maxIntents     = 100
 	maxIntentBytes = 512 << 10
 )
 
-// batch is the source of one or more calls.
+// batch is a group of tool calls that start together, such as those of one CallAll. It is also the source of a call's future.
 type batch struct {
 	*Run
 	callOptions
-	// id stands for all calls.
+	// id is the step id under which the deadline and any error of the whole batch are journaled.
 	id    protocol.StepID
 	calls []pendingCall
-	// planned has the position of the last plan that each run wrote for these calls.
+	// planned has, for each run, the position of the last journal entry in which that run registered any of these calls.
 	planned map[protocol.RunID]int
 }
 
@@ -184,8 +183,7 @@ func (b *batch) matchEarlierVersion(ctx context.Context, c *pendingCall, latest 
 	return nil
 }
 
-// register writes a plan and its operations in one commit, so that no call is journaled without its
-// ledger row.
+// register journals the calls and creates their operations in one commit, so that no call is journaled without its ledger row.
 func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 	rec, intents, replaces := record{Calls: []callRecord{}}, make([]Intent, len(calls)), false
 	for i, c := range calls {
@@ -249,8 +247,9 @@ func (b *batch) open(calls ...pendingCall) (ids []protocol.OperationID) {
 	return ids
 }
 
-// checkSettled keeps the code from building on an effect that an operator has undone. The error wraps
-// ErrMayTakeEffect, because it also stands for the other calls of the batch.
+// checkSettled returns a permanent error if an operator has already undone the effect of a successful call, so that the
+// workflow does not rely on that effect. The error wraps ErrMayTakeEffect, because the batch's other calls may have taken
+// effect.
 func (b *batch) checkSettled() error {
 	for _, c := range b.calls {
 		if op := b.journal.last(c.op); op.Settled && b.undoes == "" && !b.wentOnAfter(op) {
@@ -294,8 +293,8 @@ func (b *batch) results() ([]Result, error) {
 	return results, nil
 }
 
-// responseOf decodes a stored response. One without the storage escape is not copied, because a
-// batch holds all its responses at once.
+// responseOf decodes a stored response. It copies the response only if it contains U+001A, the escape character of
+// protocol.ToStorable. That saves memory, because a batch holds all its responses at once.
 func responseOf(stored json.RawMessage) (json.RawMessage, error) {
 	if !bytes.Contains(stored, []byte(`\u001a`)) && json.Valid(stored) {
 		return slices.Clip(stored), nil

@@ -73,7 +73,8 @@ func (r *Run) callAll(ctx context.Context, options callOptions, calls ...Call) (
 	if len(calls) == 0 {
 		return []Result{}, nil
 	}
-	// The smallest id stands for all calls, so that their order does not matter.
+	// The deadline and any error of the whole group are journaled under the smallest step id, so that a replay finds them even
+	// if the order of the calls changes.
 	id := calls[0].Step
 	for _, c := range calls {
 		if err := r.take(c.Step, "Call"); err != nil {

@@ -49,7 +49,7 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 		return nil
 	}
 	if r.shapes.name(checkpointShape, r.shapes.of(reflect.TypeOf(v))) {
-		r.pending = append(r.pending, note{}) // it carries the shape, which a checkpoint has no room for
+		r.pending = append(r.pending, note{}) // a checkpoint cannot store its type's fields, so an empty note does
 	}
 	if err := r.commit(ctx, Record{Kind: RecordCheckpoint, Payload: payload, Repeated: r.repeatsCheckpoint(payload)}, false); err != nil {
 		return r.abort(fmt.Errorf("save checkpoint: %w", err))
@@ -127,8 +127,9 @@ func (r *Run) resumeFromCheckpoint() {
 	}
 }
 
-// repeatsCheckpoint counts a checkpoint and reports whether an earlier execution got as far. A
-// replay from the start compares the count, because the value may hold a timestamp.
+// repeatsCheckpoint counts a checkpoint, and reports whether an earlier execution has already written it. An execution that
+// resumed from a checkpoint compares values. One that replays from the start compares the number of checkpoints instead,
+// because a value with a timestamp would differ on every replay.
 func (r *Run) repeatsCheckpoint(payload json.RawMessage) bool {
 	r.checkpoints.written++
 	if r.checkpoints.earlier == nil {

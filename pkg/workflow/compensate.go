@@ -137,7 +137,8 @@ func (s outcomeSource) outcome(ctx context.Context) (json.RawMessage, error) {
 	return json.RawMessage("null"), nil
 }
 
-// compensationSource waits for the event that the database derives from a child's compensations.
+// compensationSource waits for the event "compensated/<task id>". The database reports that event once the child has ended and
+// none of its compensations is still running.
 type compensationSource struct {
 	*Run
 	id    protocol.StepID

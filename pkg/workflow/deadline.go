@@ -12,10 +12,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A replay creates the code's contexts again, each with its full timeout. To fix a deadline once,
-// the first step that starts or waits under a context journals the time left of that context and
-// of all that enclose it. On replay that step maps the new contexts to the journaled deadlines,
-// for all later steps too. Only a task retry starts timeouts again.
+// A replay creates the workflow's contexts again, each with its full timeout, which would extend their deadlines. So the first
+// step that starts or waits under a context journals how much time that context and its parents have left. On replay, the same
+// step applies the journaled deadlines to the new contexts, and they hold for all later steps too. Only a task retry starts
+// timeouts again.
 
 // WithTimeout returns a context that ends d after the run first came to the step id, by the database
 // clock. The deadline holds whichever steps follow, including local steps and a loop that resumes from
@@ -59,7 +59,7 @@ type scope struct {
 type deadlines struct {
 	fixed map[contexts.Key]time.Time
 
-	// The rest describes the current call of the handle.
+	// The remaining fields describe the Run method that is now executing.
 	step   protocol.StepID
 	scopes []scope // outermost first
 	// waits is false for a local step, which obeys journaled deadlines and journals none.

@@ -23,9 +23,9 @@ func (r *Run) mayExecute() error {
 	return nil
 }
 
-// unreached lists the recorded steps that the code did not come to. Steps before the checkpoint that
-// it resumed from do not count. Neither do those that followed a failure that is tried again, or
-// that lie ahead of a step of an earlier run that has yet to be repeated.
+// unreached lists the recorded steps that a dry run did not reach. It leaves out steps that the code need not reach: those
+// before the checkpoint that it resumed from, those after a failure that is retried, and those that an operator has let it
+// skip. If the dry run was stopped, it also leaves out the steps of earlier runs that come after the last one that it reached.
 func (r *Run) unreached(stopped bool) (ids []protocol.StepID) {
 	j := r.journal
 	retriedFrom, ahead := j.firstRetried, j.inherited

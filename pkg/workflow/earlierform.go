@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A release that adds or renames a field of a request's type changes the JSON of recorded requests, although
-// the code asks for the same. Replay gives the new request the recorded one's form, and compares their digests.
-// If it cannot read the recorded request, it searches for that form.
+// A release that adds or renames a field of a request's type changes the request's JSON, although the call means the same. So
+// a replay undoes such changes in the new request, which gives its "earlier form", and compares that form's digest with the
+// recorded one. The recorded request shows which fields to remove or rename. If it cannot be read, replay tries combinations.
 
 // The search stops after this many candidates, or once it has encoded this many bytes.
 const (
@@ -24,8 +24,8 @@ const (
 // fieldEdit gives the members at a path another name, or removes them if that is empty.
 type fieldEdit struct{ path, name string }
 
-// fieldEdits lists what may lead from body to an earlier form. It removes a member that has its zero value or its
-// default in every item of the arrays around it, and renames a member to one of its aliases.
+// fieldEdits lists the edits that could turn body into the request of an earlier release. A field can be renamed to one of its
+// aliases. It can be removed if it has its zero value or its default; inside an array, that must hold for every item.
 func fieldEdits(body json.RawMessage, history []hosting.FieldHistory) (edits []fieldEdit) {
 	removable := map[string]bool{}
 	editFields(body, "", func(path, name string, value json.RawMessage) string {
@@ -189,8 +189,8 @@ func isZero(value json.RawMessage) bool {
 	return slices.Contains([]string{`null`, `false`, `0`, `""`, `[]`, `"0001-01-01T00:00:00Z"`}, string(value))
 }
 
-// sealAsRecorded seals an intent for comparison with its recorded operation. A request or
-// compensation whose earlier form is the recorded one is taken for that.
+// sealAsRecorded encrypts an intent as its recorded operation was encrypted, so that their digests can be compared. If the
+// request or compensation differs from the recorded one only by added or renamed fields, it gets the recorded digest.
 func (r *Run) sealAsRecorded(in Intent, op operation, history []hosting.FieldHistory) (Intent, error) {
 	sealed, err := r.seal(in, op.ID)
 	if err != nil {

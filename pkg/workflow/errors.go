@@ -18,9 +18,9 @@ var (
 	// ErrHandleClosed means that a [Run] was used after the workflow returned.
 	ErrHandleClosed = errors.New("run handle is closed")
 
-	// ErrMayTakeEffect accompanies the error of a wait if an effect below that wait exists or still
-	// may: a call that was sent, a child that is running, or a call of a child or its descendants.
-	// With once_within, so does the call of another task that holds the same intent.
+	// ErrMayTakeEffect is wrapped by the error of a wait if the awaited work has taken effect or still may. That is so for a
+	// call that was sent, a child that is running, and a call of a child or its descendants. With once_within, it is also so
+	// if another task's call has the same intent.
 	ErrMayTakeEffect = errors.New("it may still take effect")
 
 	// ErrOversized means that a typed call succeeded, but its response exceeded the tool's

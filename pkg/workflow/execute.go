@@ -88,7 +88,8 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	return run.finish(ctx, result, err)
 }
 
-// finish journals what the code's return means for later executions.
+// finish turns the workflow's result or error into an outcome. It journals the notes that later executions need, such as which
+// failed steps to repeat.
 func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Outcome {
 	out := Outcome{Kind: Succeeded, Result: result}
 	if next, ok := errors.AsType[*continuation](err); ok {

@@ -32,7 +32,7 @@ type source interface {
 	outcome(ctx context.Context) (json.RawMessage, error)
 }
 
-// canceller is a source that does work of its own.
+// canceller is a source whose work can be cancelled: a call or a child.
 type canceller interface {
 	cancel(ctx context.Context) error
 }

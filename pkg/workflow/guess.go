@@ -84,14 +84,15 @@ func (j *journal) laterRounds(rehearsed *journal, key func(*journal, protocol.St
 	return later
 }
 
-// lastPart is what distinguishes the ids of a loop's rounds, as in "pay-ann" or "pay7".
+// lastPart matches the end of a step id that differs between the iterations of a loop, such as "-ann" in "pay-ann" or "7" in "pay7".
 var lastPart = regexp.MustCompile(`[-.:_][^-.:_]*$|\d+$`)
 
 func roundID(_ *journal, id protocol.StepID) string {
 	return lastPart.ReplaceAllString(string(id), "-")
 }
 
-// resemblance is equal for the calls or children that different rounds of a loop start.
+// resemblance returns a key that is equal for the calls or children which different iterations of one loop start. It consists
+// of the tool or workflow, and the step id without its last part.
 func (j *journal) resemblance(id protocol.StepID) string {
 	op, _ := j.latest(id)
 	return op.Tool + "\n" + j.children[id].Workflow + "\n" + roundID(j, id)
@@ -177,9 +178,8 @@ func (b *rehearsal) Compensated(context.Context) ([]Operation, error) {
 	return nil, &Stopped{Cause: errRehearsalEnded}
 }
 
-// guessFailures returns the indexes of the failures that err consists of, in order. Each error in
-// its tree stands for the last failure with its text: an earlier step may have failed with the same
-// sentinel and been handled.
+// guessFailures returns the sorted indexes in r.failures of the step errors that err contains, matched by their text. If
+// several steps failed with the same text, it takes the last, because the workflow may have handled the earlier ones.
 func (r *Run) guessFailures(err error) (found []int) {
 	if len(r.failures) == 0 {
 		return nil
@@ -225,8 +225,8 @@ func (r *Run) guessFailures(err error) (found []int) {
 	return slices.Compact(found)
 }
 
-// isRecent reports whether a match of the end of a text is reliable: it is the newest failure, or
-// the text names its step.
+// isRecent reports whether text, a suffix of the returned error's message, can be trusted to identify a step's failure.
+// candidates indexes the failures with that text. One must be the newest failure, or the text must begin with its step's id.
 func (r *Run) isRecent(candidates []int, text string) bool {
 	return len(candidates) > 0 && (candidates[len(candidates)-1] == len(r.failures)-1 || strings.HasPrefix(text, `step "`))
 }

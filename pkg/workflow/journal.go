@@ -77,7 +77,8 @@ type journal struct {
 	// These have the position of each step's last note with Rejected, Reused and Retry. A retry deletes no element: a
 	// rejection no longer counts as handled if retried[id] is greater.
 	rejections, reused, retried map[protocol.StepID]int
-	// overtaken has the steps of the notes with Overtaken, by their [SafeID].
+	// overtaken has the steps that a bug kept from starting while later steps started; see overtakenStarts. The key is the
+	// step's [SafeID], because corrected code may use that in place of an invalid id.
 	overtaken map[protocol.StepID]protocol.StepID
 	// firstRetried is the oldest error that was retried, or math.MaxInt.
 	firstRetried int
@@ -102,7 +103,7 @@ type journal struct {
 	expired map[protocol.StepID]int
 	// The execution adds to shapes, patches and excused.
 	shapes shapes
-	// Invariant: the answer of a patch never changes.
+	// Invariant: the result of Run.Patched for an id never changes.
 	patches map[string]patch
 	// allowed has the mismatches that an operator let pass, and excused the steps that were skipped then.
 	allowed []protocol.Mismatch
@@ -149,7 +150,8 @@ func newJournal(state State) (*journal, error) {
 		sealed:        make(map[protocol.OperationID]*protocol.Sealing),
 		patches:       make(map[string]patch),
 	}
-	// An operation has the timestamp of the plan that registered it.
+	// plans maps the timestamp of each entry that registered calls (a RecordPlan) to its position. An operation has the same
+	// timestamp as the entry that registered it.
 	plans := map[int64]int{}
 	for i, e := range state.Journal {
 		j.applyFinal(e.RunID, i)
@@ -162,7 +164,8 @@ func newJournal(state State) (*journal, error) {
 		}
 	}
 	j.applyFinal(j.run, j.length)
-	// By version, so that an amended operation comes before its replacement, which has no plan.
+	// Find each operation's journal position. When an operator amends a request, the replacement operation has no journal
+	// entry, and takes the position of the original. Sorting by version ensures that the original has been placed by then.
 	for _, op := range slices.SortedStableFunc(slices.Values(state.Operations), func(a, b Operation) int { return cmp.Compare(a.Version, b.Version) }) {
 		amended, _ := j.find(op.Step, func(o operation) bool { return o.RunID == op.RunID })
 		position := cmp.Or(plans[op.CreatedAt.UnixMicro()], amended.position, j.positions[op.Step], j.length)
@@ -231,7 +234,7 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 	case rec.Child != nil:
 		j.addChild(e, *rec.Child, position)
 		if rec.Child.Adopt {
-			return false, nil // it is written in the middle of a replay
+			return false, nil // a retry adopts a child during its replay, so this does not show how far the code got
 		}
 	case rec.Received != nil && rec.Received.Invalid != "":
 		put(&j.invalid, e.Step, rec.Received.Invalid)
@@ -308,7 +311,7 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 	}
 }
 
-// excuse lets the code skip steps, by a permission at that position.
+// excuse records that an operator has allowed the code to skip these steps. position is that of the note with the permission.
 func (j *journal) excuse(steps []protocol.StepID, position int) {
 	j.excused = append(j.excused, steps...)
 	for _, id := range steps {
@@ -317,7 +320,8 @@ func (j *journal) excuse(steps []protocol.StepID, position int) {
 	}
 }
 
-// applyFinal applies a run's final retry note when the journal goes on with another run.
+// applyFinal applies the note that ended an earlier run, once next shows that a task retry has created another run. The note
+// lists the failed steps that the retry repeats.
 func (j *journal) applyFinal(next protocol.RunID, position int) {
 	if j.final.Final && next != j.finalRun && !j.isOwn(j.finalRun) {
 		j.addRetry(&j.final, position, true)
@@ -325,7 +329,8 @@ func (j *journal) applyFinal(next protocol.RunID, position int) {
 	}
 }
 
-// addRetry forgets the errors that the workflow returned. resumed says that a task retry followed.
+// addRetry applies a retry note: it forgets the journaled errors of the steps in n.Retry, so that they run again. resumed is
+// true if a task retry followed the note, and false if only another attempt of the same run did.
 func (j *journal) addRetry(n *note, position int, resumed bool) {
 	j.overdue = j.overdue || resumed && n.Overdue
 	if !n.SameDeadlines {
@@ -396,8 +401,9 @@ func (s span) contains(position int) bool {
 	return s.first > 0 && s.first < position && position <= s.last
 }
 
-// spanOf returns the span of a step. A call's span ends with the last run that registered the call or returned its rejection. A
-// later run that went on without the call may have made another in its place, and a retry must not pass that one.
+// spanOf returns the span of a step. A call's span ends with the last run that registered the call or returned its rejection.
+// Later runs are excluded: one that went on without the call may have made a substitute call. A retry that repeated the
+// original call before it reached the substitute could cause both effects.
 func (j *journal) spanOf(id protocol.StepID) span {
 	op, ok := j.latest(id)
 	switch {

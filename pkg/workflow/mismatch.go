@@ -28,7 +28,8 @@ func (r *Run) block(m protocol.Mismatch, excused ...protocol.StepID) error {
 	if m != r.state.Allowed {
 		return r.abort(&MismatchError{m})
 	}
-	// The database holds only the last permission. If the code is blocked again before its next write, this one would be lost.
+	// Journal the operator's permission now. The database keeps only the latest one for a run, so this one would be lost if
+	// the run were blocked again before its next write, and the operator allowed that mismatch too.
 	if err := r.writeNote(r.ctx, &note{Allowed: &m, Excused: excused}); err != nil {
 		return err
 	}
@@ -51,7 +52,8 @@ type milestone struct {
 	signal string
 	// undone is the child that the step has compensated.
 	undone protocol.TaskID
-	// waiting marks a signal that has not been received, and parked one of [State.Awaiting].
+	// waiting marks a wait for a signal that has not been received. parked marks a wait that has no journal entry, and is
+	// known only from [State.Awaiting].
 	waiting, parked bool
 }
 
@@ -125,9 +127,9 @@ func (r *Run) skipped() []milestone {
 	})
 }
 
-// skippedBefore is skipped, for the step with span s. If a task retry repeats that step, some milestones rightly come
-// after it, and are left out: those that an operator's choice or edition 1's guess takes to be independent of the
-// failure, and those that started within s before the code saw any failure.
+// skippedBefore returns the unreached milestones that should have come before the step with span s. If a task retry repeats
+// that step, two kinds may rightly come after it, and are left out. The first kind is independent of the failure, according to
+// an operator's choice or edition 1's guess. The second kind started within s, before the workflow saw any failure.
 func (r *Run) skippedBefore(s span) []milestone {
 	return slices.DeleteFunc(r.skipped(), func(m milestone) bool {
 		_, independent := r.independent[m.Step]
@@ -234,9 +236,9 @@ func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
 	return r.checkSkipped(r.skippedBefore(s), requested, true, func(milestone) string { return reasonSkipped })
 }
 
-// checkNewSignal blocks a wait for a signal that a skipped step has already received. It also blocks
-// strict code that waits for one signal instead of a recorded one, or that starts a wait after a
-// task retry has passed over the reaction to a failure.
+// checkNewSignal blocks a wait for a signal that a skipped step has already received. With strict replay, it blocks the run in
+// two more cases: the code has skipped a recorded wait for a signal; or, in a task retry, the code starts a new wait although
+// it has skipped a call or child that followed the retried failure.
 func (r *Run) checkNewSignal(id protocol.StepID, name string) error {
 	s := r.journal.spanOf(id)
 	for _, m := range r.skippedBefore(s) {

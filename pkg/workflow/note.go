@@ -20,8 +20,9 @@ type note struct {
 	// Rejected says that the code handled a rejection of the step's operation.
 	Rejected bool `json:"rejected,omitempty"`
 
-	// Reused says that an earlier effect version, or an earlier run's rejection, answered the
-	// step. A worker of journal format 1 would send the call again.
+	// Reused says that the step's call was not sent, because the step got the outcome of an earlier effect version, or the
+	// rejection from an earlier run. The note raises the journal's format, and so keeps away workers of format 1, which would
+	// send the call.
 	Reused bool `json:"reused,omitempty"`
 
 	// Signal is the name of the signal that the step has started to wait for.
@@ -40,16 +41,16 @@ type note struct {
 
 	// Retry names the steps whose error the workflow returned, and those of Restart.
 	Retry []protocol.StepID `json:"retry,omitempty"`
-	// Overtaken says that a bug kept those steps from starting, while later ones started.
+	// Overtaken says that a bug kept the steps in Retry from starting, while later steps started.
 	Overtaken bool `json:"overtaken,omitempty"`
-	// Restart names the futures that the code cancelled after that error.
+	// Restart names the futures that the workflow cancelled after a step in Retry failed. A retry starts them again.
 	Restart []protocol.StepID `json:"restart,omitempty"`
 	// Unclear names the steps that an operator should choose from before a task retry.
 	Unclear []protocol.StepID `json:"unclear,omitempty"`
 	// Chosen marks the note that the database adds for such a choice. It replaces the run's final note.
 	Chosen bool `json:"chosen,omitempty"`
-	// Final says that the error ends the run, so that only a task retry repeats the steps. It holds
-	// only as the run's last entry: the worker may die before it has stored the failure.
+	// Final says that the returned error ends the run, so that only a task retry repeats the steps. It counts only if the note
+	// is the run's last entry, because the worker may die before it stores the failure, and the run then continues.
 	Final bool `json:"final,omitempty"`
 	// Overdue says that a deadline caused the error.
 	Overdue bool `json:"overdue,omitempty"`

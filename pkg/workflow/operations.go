@@ -24,8 +24,9 @@ func (op operation) rejected() bool {
 	return op.Amended == 0 && (op.Status == protocol.OperationFailedFinal || op.Status == protocol.OperationCancelled && op.Reason != "")
 }
 
-// mayHaveEffect reports whether a step has started a child, or a call that has succeeded or still can.
-// The holder of a call's intent counts as the call.
+// mayHaveEffect reports whether a step has started a child, or a call that has succeeded or still can. It is also true if the
+// call was stopped as a repeat, or waited for another operation with the same intent, because that other operation may have
+// the effect.
 func (j *journal) mayHaveEffect(id protocol.StepID) bool {
 	_, called := j.find(id, func(op operation) bool {
 		op = j.last(op)
@@ -34,8 +35,8 @@ func (j *journal) mayHaveEffect(id protocol.StepID) bool {
 	return called || j.children[id].position > 0
 }
 
-// escapedCancel reports whether a step's call was sent, so that cancelling it changed nothing.
-// Only an execution that had not read its outcome yet journals such a cancellation.
+// escapedCancel reports whether a step's call was not cancelled, because it had already been sent. The journal can still have
+// a cancellation for it, from an execution that had not yet read the call's outcome.
 func (j *journal) escapedCancel(id protocol.StepID) bool {
 	op, ok := j.latest(id)
 	return ok && op.Status != protocol.OperationCancelled
@@ -120,8 +121,9 @@ func (j *journal) binding(id protocol.StepID) (operation, bool) {
 	return op, ok && (op.RunID == j.run || j.handled(op, op.position))
 }
 
-// forgetFailed drops the operations of earlier runs that a retry asks for again: all without an
-// effect, except a handled rejection. Repeating that one could add its effect to the fallback's.
+// forgetFailed drops a step's operations that did not succeed in earlier runs, so that a task retry makes the call again. It
+// keeps a rejection that the workflow has handled. The workflow may have made a fallback call then, and repeating the rejected
+// call could cause both effects.
 func (j *journal) forgetFailed(id protocol.StepID, position int) {
 	latest, ok := j.latest(id)
 	if !ok || j.calls[id][0].RunID == j.run {

@@ -118,7 +118,8 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 			return err
 		}
 		backoffID := backoffBefore(id, attempt+1)
-		// The journal decides for a recorded round, so that the policy can change under live runs.
+		// On replay, a journaled backoff shows that the failed steps got another attempt. Follow the journal instead of
+		// p.Attempts, so that a deploy can change the policy while runs are in progress.
 		_, recorded := r.journal.steps[backoffID]
 		steps = slices.DeleteFunc(steps, func(s *localStep) bool {
 			_, replayed := r.journal.errors[attemptID(s.id, attempt)]

@@ -19,7 +19,8 @@ type record struct {
 	// Early marks a Do that newer code has put before recorded calls or waits. Its place in the journal is not its
 	// place in the code, and the older code never reaches it.
 	Early bool `json:"early,omitempty"`
-	// Extends has the database keep the run from workers of journal format 4.
+	// Extends has the database raise the run's journal format to 5 or 6. Older workers, which would misread this step, then
+	// skip the run.
 	Extends bool `json:"extends,omitempty"`
 	// Publish is the name under which the result of a Do is published.
 	Publish string `json:"publish,omitempty"`
@@ -29,7 +30,7 @@ type record struct {
 	// Model is set if the step holds a model's reply. Earlier releases read this field, because they do not know Role.
 	Model bool         `json:"model,omitempty"`
 	Sleep *sleepRecord `json:"sleep,omitempty"`
-	Calls []callRecord `json:"calls,omitzero"` // empty but present in a plan of plain calls
+	Calls []callRecord `json:"calls,omitzero"` // non-nil in every RecordPlan, even if no call needs a callRecord
 	Note  *note        `json:"note,omitempty"`
 
 	// The rest are written as [RecordEvent].
@@ -45,7 +46,8 @@ type record struct {
 	Shape  string              `json:"shape,omitempty"`
 	Shapes map[string][]string `json:"shapes,omitempty"`
 
-	// startsCall marks the plan of a future whose step has no earlier operation. It is not stored.
+	// startsCall marks a record that registers the call of a future, if its step has no earlier operation. Such a record can
+	// be buffered. The field is not stored.
 	startsCall bool
 }
 
@@ -105,12 +107,13 @@ type callRecord struct {
 	Sealed *protocol.Sealing `json:"sealed,omitempty"`
 	// Compensate is the compensation that the database runs if the run fails or is cancelled.
 	Compensate *Undo `json:"compensate,omitempty"`
-	// Once has the database refuse the plan if an earlier version was sent meanwhile.
+	// Once has the database refuse to register this operation if an earlier version of the call has been sent in the meantime.
 	Once bool `json:"once,omitempty"`
 	// Undoes is the step whose compensation the code runs with this operation.
 	Undoes protocol.StepID `json:"undoes,omitempty"`
 	// Follows is [Call.Follows].
 	Follows protocol.OperationID `json:"follows,omitempty"`
-	// ByModel marks the call of a Python app's model. The SQL function read_tool_bug reads it.
+	// ByModel marks a call that a model in a Python app has requested. The model reads the call's error and the run goes on,
+	// so the SQL function read_tool_bug lets such a call fail on a bug in its tool.
 	ByModel bool `json:"by_model,omitempty"`
 }

@@ -92,9 +92,9 @@ type CallInfo struct {
 // other step it returns the zero value.
 func (r *Run) CallInfo(id StepID) CallInfo { return r.answered[id] }
 
-// holdIfDoubled treats futures that are started together like the calls of one CallAll: a second
-// one with the same intent_key value needs approval. The database would miss a first one that
-// has already ended.
+// holdIfDoubled holds a call for approval if a future that was started together with it has the same tool and intent_key
+// value. The database does this for the calls of one CallAll. Futures are registered one by one, so the database would miss
+// the duplicate if the first call had already ended.
 func (r *Run) holdIfDoubled(ctx context.Context, in *Intent) {
 	key, _ := protocol.LookupTool(r.state.IntentKeys, in.Tool)
 	if key == "" {

@@ -15,7 +15,8 @@ import (
 // followed that may have been a reaction to it. Any other step that may have ended the run is unclear.
 // The database then asks an operator under edition 2. Edition 1 guesses instead; see guess.go.
 
-// sequels counts the calls, children, discharges, received signals and local values of an execution.
+// sequels tells whether the workflow did anything after a step failed, which may have been a reaction to the failure. count is
+// the number of calls, children, [Run.Discharge] steps, received signals and local results in this execution.
 type sequels struct {
 	count int
 	// before has the count at the time when a step first failed or was cancelled.
@@ -75,8 +76,8 @@ func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
 	return &n, permanent
 }
 
-// keptByChoice reports whether an operator has chosen not to repeat the unclear error of a step.
-// The next attempt would otherwise do so.
+// keptByChoice reports whether a step is unclear, and an operator has chosen not to repeat it in a task retry. Returning its
+// error must then fail the run, or the next automatic attempt would repeat the step after all.
 func (r *Run) keptByChoice(id protocol.StepID) bool {
 	failed, ok := r.journal.errors[id]
 	return ok && r.state.Edition >= 2 && failed.position < r.journal.chosen && r.sequels.before[id] < r.sequels.count
@@ -203,7 +204,8 @@ func keysOf(err error) []errorKey {
 	return slices.Compact(keys)
 }
 
-// unrecordedFailures lists up to 100 failed steps that the next execution may run again, although no final note says so.
+// unrecordedFailures lists up to 100 failed steps that the next execution may run again, but that no note with Final lists.
+// They become [Outcome.FailedSteps].
 func (r *Run) unrecordedFailures(retry *note, ends bool) (steps []protocol.StepID) {
 	if retry != nil && !ends {
 		steps = append(steps, retry.Retry...)

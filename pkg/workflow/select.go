@@ -84,8 +84,8 @@ func (r *Run) recordedSelection(id protocol.StepID, futures []*future) (*Selecti
 			Recorded: fmt.Sprintf("%q won %q", chosen.Winner, id), Requested: fmt.Sprintf("%q without %q", id, chosen.Winner),
 		})
 	}
-	// An earlier run may have ended before it received the winning signal, and kept it. Its code has
-	// not seen the selection, so the race starts again.
+	// The run before a task retry may have journaled a signal as the winner, and then ended before receiving that signal. The
+	// workflow never saw that selection. If the signal is not available to this run, ignore the selection and wait again.
 	if signal, ok := futures[winner].source.(*signalSource); ok && r.journal.steps[id].position <= r.journal.inherited {
 		if ready, err := signal.isReady(); !ready {
 			return nil, err

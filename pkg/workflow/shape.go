@@ -163,7 +163,8 @@ func renamed(before, now []string, data json.RawMessage) (from, to string) {
 	return "", ""
 }
 
-// onlyIn returns the index of the first of fields that others lacks, and that data has or lacks as stored says, or -1.
+// onlyIn returns the index of the first path that is in fields but not in others, or -1. If stored is true, only paths that
+// have a value in data count. If it is false, only paths without a value count.
 func onlyIn(fields, others []string, data json.RawMessage, stored bool) int {
 	return slices.IndexFunc(fields, func(path string) bool {
 		known := slices.ContainsFunc(others, func(other string) bool { return strings.EqualFold(path, other) })
@@ -274,7 +275,8 @@ func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMe
 	return out, nil
 }
 
-// checkResultType judges a result that was read into t with the error err. keepsAll reports whether t has all fields of a value.
+// checkResultType blocks the run if a step's result does not fit type t, or if t has renamed one of its fields. err is the
+// error of decoding raw into t. keepsAll reports whether t has all fields of a value.
 func (r *Run) checkResultType(kind string, id protocol.StepID, raw json.RawMessage, t valueType, keepsAll func(json.RawMessage) bool, err error) error {
 	call, _ := r.journal.latest(id)
 	v := storedValue{noun: "result", source: fmt.Sprintf("%s %q", kind, id), shape: r.shapes.steps[id], data: raw, tool: call.Tool}

@@ -138,8 +138,8 @@ type signalSource struct {
 	data     reflect.Type
 }
 
-// noteStart journals the start of a new wait. In the middle of a replay the wait is not new, but
-// comes from a release that did not journal it.
+// noteStart queues a note that this step has begun to wait for a signal. It queues none during a replay: a wait without an
+// entry was then begun by an older release, which did not journal waits.
 func (s *signalSource) noteStart() {
 	if s.journal.positions[s.id] == 0 && s.live.Load() {
 		s.pending = append(s.pending, note{step: s.id, Signal: s.name, result: s.data})
@@ -166,7 +166,8 @@ func (s *signalSource) hasArrived() (bool, error) {
 	return ready, err
 }
 
-// poll leaves errors to its caller, which finds the execution ended.
+// poll reports whether a valid signal has arrived. It returns no error, because any error here ends the execution, and the
+// caller checks Run.endedError.
 func (s *signalSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
 	if s.recorded != nil {
 		return s.local(s.recorded.At), true

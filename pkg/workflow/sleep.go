@@ -65,8 +65,8 @@ func (s timerSource) poll(_ context.Context, w *waitSet) (time.Time, bool) {
 }
 
 func (s timerSource) outcome(ctx context.Context) (json.RawMessage, error) {
-	// The deadline wins if it came first, however late a worker resumes the run. The journal shows
-	// if an earlier execution went on.
+	// If the context's deadline is before the timer's due time, the step times out, even if both had passed when a worker
+	// resumed the run. The exception is a replay with later entries in the journal: an earlier execution got past this timer.
 	deadline, bounded := ctx.Deadline()
 	switch {
 	case s.fired() && (!bounded || !s.due.After(deadline) || !s.live.Load()):

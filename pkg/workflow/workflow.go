@@ -78,7 +78,7 @@ func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, inp
 			return nil, err
 		}
 		result := typeOf[Out](run)
-		run.declareResult(result.shape) // with the first record, which saves a write
+		run.declareResult(result.shape) // stored with the next journal entry, which saves a separate write
 		out, err := fn(ctx, run, input)
 		if !run.busy.Load() {
 			run.declareOutput(typeOf[In](run).shape, result.shape, err)

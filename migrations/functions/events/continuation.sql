@@ -23,8 +23,9 @@ BEGIN
     INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
                             resumed_from, journal_format, created_at, updated_at)
     SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
-           -- A new journal does not inherit a format above 3, which would fix its edition: the first worker to take the run
-           -- sets that. A resumed run keeps its journal's format, and an agent that needs the extended format gets 5.
+           -- The new run inherits journal format 3 at most. Higher formats also encode the edition, which is left to the first
+           -- worker that takes the run. There are two exceptions. A run that resumes another keeps that run's format. An agent
+           -- that uses features which older workers would misread (d.extended) gets format 5, so that those workers skip it.
            d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes),
                                CASE WHEN d.extended THEN 5 ELSE 2 END), d.at, d.at
     FROM derived d

@@ -102,7 +102,7 @@ func run(ctx context.Context, r *workflow.Run) (any, error) {
 	return out, nil
 }
 
-// call makes the calls of a wave.
+// call resolves the references in the requests of wave, a group of steps that are ready, and makes their calls together.
 func (s spec) call(ctx context.Context, r *workflow.Run, wave []step, earlier result) (_ []workflow.Result, err error) {
 	fill := func(template json.RawMessage) (json.RawMessage, error) { return s.fill(template, earlier) }
 	calls := make([]workflow.Call, len(wave))

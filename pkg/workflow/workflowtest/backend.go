@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// backend is a task's workflow.EventBackend. It runs in the workflow's goroutine, so whatever can
-// fail the test goes on the agenda. Every wait parks the run.
+// backend is a task's workflow.EventBackend. Every wait parks the run. It runs in the workflow's goroutine, where t.Fatal must
+// not be called. So it adds any work that can fail the test to Env.agenda, which the test's goroutine executes.
 type backend struct {
 	*task
 
@@ -66,7 +66,7 @@ func (b backend) Commit(_ context.Context, rec workflow.Record) error {
 	return nil
 }
 
-// callRecord is what a plan says about one of its operations.
+// callRecord has the details of one operation in a workflow.RecordPlan, the journal entry that registers calls.
 type callRecord struct {
 	ID      protocol.OperationID `json:"operation_id"`
 	Undoes  protocol.StepID

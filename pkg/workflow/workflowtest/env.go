@@ -46,7 +46,7 @@ type Env struct {
 	tools      map[string]*tool
 	approved   map[protocol.StepID]bool
 	calls      []Call
-	// agenda is ordered by time.
+	// agenda has the scheduled actions, ordered by virtual time.
 	agenda []action
 	// tasks has the task under test first.
 	tasks      []*task
@@ -66,7 +66,7 @@ type Env struct {
 type action struct {
 	at time.Time
 	do func()
-	// wait is set if the action ends that wait of task. It lapses with the wait.
+	// task and wait are set if the action is the timeout of that task's wait. The action is dropped if the wait has already ended.
 	task *task
 	wait *workflow.Awaited
 }

@@ -54,7 +54,7 @@ func (t *task) isUndoing() bool {
 	return t.cancelling && !t.status.Terminal() || c != nil && len(c.operations) > 0
 }
 
-// effectsLeft mirrors the SQL function of that name.
+// effectsLeft lists the effects that remain in t's family after t has been compensated, like the SQL function effects_left.
 func (t *task) effectsLeft() (left []protocol.Effect) {
 	succeeded, anyUndone := t.status == protocol.RunSucceeded, false
 	var others []protocol.Effect
@@ -94,8 +94,8 @@ func (t *task) reusesFromOutside(op *operation) bool {
 	})
 }
 
-// succeededBelow returns the earlier runs of l's task, and the runs of its descendants as far as
-// these have succeeded.
+// succeededBelow returns the successful runs whose undos l inherits: those of its own task before a continue-as-new, and those
+// of its descendants. It skips a child that has not succeeded or was discharged, together with that child's descendants.
 func (l *line) succeededBelow() []*line {
 	below := slices.Clone(l.task.lines[:len(l.task.lines)-1])
 	for _, own := range l.task.lines {
@@ -114,7 +114,7 @@ func (t *task) tellParent() {
 	}
 }
 
-// hasUndosAtStake mirrors the SQL function of that name.
+// hasUndosAtStake reports whether a failure could start an undo in the task's family, like the SQL function has_undos_at_stake.
 func (e *Env) hasUndosAtStake() bool {
 	return slices.ContainsFunc(e.tasks[0].familyOperations(), func(op *operation) bool {
 		l := op.line

@@ -39,7 +39,7 @@ func (backend) BlocksOnRenamedCall() bool { return false }
 // HasTool is true, because a missing stub is reported when it is called.
 func (backend) HasTool(string) bool { return true }
 
-// StopsRepeats is false. Only a guard of Python workflows asks.
+// StopsRepeats is false. Package workflow calls it only for Python workflows, which this package does not run.
 func (backend) StopsRepeats(string) bool { return false }
 
 // CheckRequest accepts every request, because a stub has no input schema.

@@ -15,8 +15,8 @@ type job struct {
 	polls, failedPolls int
 }
 
-// pollLater schedules poll if err says that op's request to t is in progress, or is the error of a poll. It
-// gives up on failing polls when a reconciler would ask an operator.
+// pollLater schedules poll, and returns true, if err says that op's request is still in progress. It does the same if err
+// comes from a failed poll, until as many polls have failed in a row as would make a reconciler ask an operator.
 func (e *Env) pollLater(t *tool, op *operation, err error, poll func()) bool {
 	progress, accepted := rejection.As[rejection.InProgress](err)
 	pollFailed := op.job != nil && err != nil && !rejection.Is(err) && op.job.failedPolls < tools.RoundsBeforePerson

@@ -29,7 +29,7 @@ type operation struct {
 	intent  string
 	follows protocol.OperationID
 	undone  bool
-	// takenBy is the line whose compensation has taken the effect on.
+	// takenBy is the line whose compensation is responsible for undoing this operation, or nil.
 	takenBy *line
 	// refusals counts the attempts that were not executed.
 	refusals int

@@ -150,7 +150,8 @@ func (t *task) retry(named []protocol.StepID) error {
 	return nil
 }
 
-// finalizeUnclear lets a choice replace the note of the last attempt, like the SQL function replayed_entries.
+// finalizeUnclear sets Final on the run's last note if that note lists unclear steps. The operator's choice of steps, which is
+// appended next, then replaces the note. The SQL function replayed_entries does the same.
 func (l *line) finalizeUnclear() {
 	if len(l.state.Journal) == 0 {
 		return
