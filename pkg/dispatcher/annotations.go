@@ -12,10 +12,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// annotationInterval is the time between two listings of a trusted server.
+// annotationInterval is how often the tools of an MCP server with trust_annotations are listed, to learn which are read-only.
 const annotationInterval = 30 * time.Second
 
-// trustedServers returns the patterns that have a tool whose annotations are trusted.
+// trustedServers returns the servers, by pattern, that have trust_annotations set for at least one tool.
 func (d *Dispatcher) trustedServers() map[string]tools.Describer {
 	servers := map[string]tools.Describer{}
 	for _, name := range d.tools.Names() {

@@ -52,9 +52,9 @@ func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
 // claimFunc is a store method that claims operations.
 type claimFunc = func(context.Context, store.ClaimRequest) ([]store.ClaimedOperation, error)
 
-// claim claims up to offer[name] operations of each tool, and returns their number by tool. A tool with a long timeout
-// needs a longer claim, so it makes one database call for each claim duration. The first call goes through the function
-// first, and the others through ClaimOperations.
+// claim claims up to offer[name] operations of each tool, and returns their number by tool. A tool with a long timeout needs a
+// longer claim, so there is one database call for each claim duration. The first call uses the parameter first, which may also
+// store results. The others use ClaimOperations.
 func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, calls *sending.CallGroup, first claimFunc) (map[string]int, error) {
 	byLength := map[time.Duration]map[string]int{}
 	for name, slots := range offer {

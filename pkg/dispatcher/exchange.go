@@ -7,8 +7,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// maxExchange limits a claim that shares its response with up to 100 outcomes. The response must
-// fit in the socket buffer, or a frozen dispatcher would keep its locks.
+// maxExchange is the most operations that an exchange claims. Its database response also has the outcomes of up to 100 results,
+// and must fit in the socket buffer. Otherwise PostgreSQL would block on sending to a frozen dispatcher, with the transaction's
+// locks held.
 const maxExchange = 50
 
 // exchange stores results and claims more operations in one transaction, if a claim is due. It

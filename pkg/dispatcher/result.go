@@ -51,7 +51,8 @@ func (d *Dispatcher) write(ctx context.Context, items []result) ([]error, error)
 	d.hooks.Beat("write")
 	outcomes, got := d.exchange(items)
 	if outcomes == nil {
-		got = nil // a recovered claim may not have seen these results
+		// The exchange may not have stored the results. Ignore any claim that it made, which may have missed what they free.
+		got = nil
 		var err error
 		if outcomes, err = d.store.CompleteOperations(ctx, storeResults(items)); err != nil {
 			return nil, err
@@ -60,8 +61,9 @@ func (d *Dispatcher) write(ctx context.Context, items []result) ([]error, error)
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {
 		errs[i] = o.Err
-		// A claim in the same transaction could already use what the result freed. If that claim
-		// got nothing, try again: another dispatcher may have held the resource's lock.
+		// The result has freed a resource or a fleet slot, so wake the claim loop for its tool. Skip that if the exchange has
+		// already claimed operations of the tool. If it claimed none, there may still be some: another dispatcher may have held
+		// the resource's lock.
 		if r := items[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
 			d.slots.Release(r.tool)
 		}

@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// countDelivered returns tools.Facts.Delivered. If the store cannot tell, every attempt counts.
+// countDelivered returns how many attempts of the operation the tool may have executed, for tools.Facts.Delivered. If the store
+// cannot tell, every attempt counts.
 func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) {
 	if rd.op.NoneExecuted {
 		return 0, nil
@@ -23,8 +24,8 @@ func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) 
 	return past.Delivered, err
 }
 
-// recordAbsence journals the proof on which a resend relies. If that fails, the database refuses
-// the grant, unless a key or an operator allows it.
+// recordAbsence journals that a query has proven the effect absent, which allows a resend. If the write fails, the database
+// refuses the resend, unless an idempotency key makes it safe or an operator has authorized it.
 func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Step, reply sending.Verdict) {
 	if !resolution.RecordsAbsence(rd.capabilities, reply.Kind) {
 		return

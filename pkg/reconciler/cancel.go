@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// cancel sends a cancellation request to the tool, if the database grants it. After the grant,
-// earlier evidence no longer proves that the effect exists.
+// cancel sends a cancellation request to the tool, if the database grants it. The request may remove the effect, so after the
+// grant, earlier evidence no longer proves that the effect exists.
 func (r *Reconciler) cancel(ctx context.Context, rd round, f tools.Facts, request tools.Request) (conclusion, bool) {
 	granted := protocol.Now()
 	claim, refused := r.grant(ctx, rd, "cancelling", r.store.GrantCancel)

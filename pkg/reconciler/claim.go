@@ -25,7 +25,7 @@ func (r *Reconciler) intake(calls *sending.CallGroup) sending.Intake {
 		Find:     r.finder(),
 		Claim: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 			if !r.unknownDue.consume(fallbackIntervals * r.cfg.Poll) {
-				return nil, nil // the watch has found no due operation
+				return nil, nil // Reconciler.watch has found no due operation
 			}
 			return sending.ClaimGroups(ctx, r.tools, offer, r.finder(), func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 				return r.claim(ctx, offer, calls)
@@ -80,7 +80,7 @@ func (r *Reconciler) claim(ctx context.Context, offer map[string]int, calls *sen
 				span.End()
 				return
 			}
-			c.span = span // settled ends it
+			c.span = span // Reconciler.settled ends the span once the conclusion is stored
 			r.writer.Add(c)
 		})
 	}

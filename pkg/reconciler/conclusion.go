@@ -136,9 +136,11 @@ type roundRecord struct {
 	Reason string          `json:"reason"`
 	Asked  tools.Kind      `json:"asked,omitempty"`
 	Answer json.RawMessage `json:"answer,omitempty"`
-	// EarlyQuery tells the SQL function write_resolutions not to count the round.
+	// EarlyQuery is set if the query found no outcome while the effect could still appear. The SQL function write_resolutions
+	// then does not count this round towards the backoff and manual review.
 	EarlyQuery bool `json:"early_query,omitempty"`
-	// AnsweredPoll tells it to count from zero again.
+	// AnsweredPoll is set if the service said that it is still working. write_resolutions then resets the count of rounds to
+	// zero.
 	AnsweredPoll bool `json:"answered_poll,omitempty"`
 }
 

@@ -9,9 +9,9 @@ import (
 
 // dbClock detects jumps of the database's clock by comparing its progress with the local clock's.
 //
-// The database's clock decides when no sender can be alive and when a query must see an effect. If
-// it jumped forward during a request, "not found" could be taken as proof against an effect that is
-// about to happen.
+// A query's "not found" proves absence only once every sender's deadline has passed and the service has had time to show the
+// effect. The database's clock measures that wait. If it jumped forward, the wait would end early, and an effect that is about
+// to happen could be declared absent.
 //
 // dbClock assumes nothing about the time before its first reading. It is safe for concurrent use.
 type dbClock struct {

@@ -20,8 +20,9 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Dura
 	case isAnsweredPoll(f):
 		return max(r.pollGap(rd.op.SinceSend), s.Wait) // s.Wait has the service's own delay
 	case isEarlyQuery(f):
-		// The effect may appear at any moment, and finding it needs no wait. These rounds are not counted, so the
-		// backoff grows with the attempt's age. It never postpones the first query that can prove absence.
+		// The effect may appear at any moment, and a query that finds it resolves the operation at once, so keep querying.
+		// These rounds are not counted, so the gap grows with the attempt's age instead. windowLeft caps the gap, so that the
+		// first query that can prove absence is not postponed.
 		age := min(rd.op.SinceSend, rd.op.UnknownSince)
 		gap := min(age/2, max(earlyQueryGap, age/10))
 		next := min(backoff.Spread(gap), r.cfg.RetryCap, windowLeft(f)-took)
@@ -32,7 +33,7 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Dura
 	return max(s.Wait, r.backoff(rd))
 }
 
-// resendDelay returns the time until the round after a resend without a verdict.
+// resendDelay returns the time until the next round, after a resend that has left the outcome unknown.
 func (r *Reconciler) resendDelay(rd round, v sending.Verdict) time.Duration {
 	switch {
 	case v.Busy:
@@ -45,7 +46,8 @@ func (r *Reconciler) resendDelay(rd round, v sending.Verdict) time.Duration {
 	return r.backoff(rd)
 }
 
-// pollGap paces the wait for a job or a lock at a healthy service, so that its end is noticed within a tenth of its duration.
+// pollGap returns the time between polls of a service that is still running a job or holding a lock. It is a tenth of the wait
+// so far (age), so polling adds at most about 10% to the wait.
 func (r *Reconciler) pollGap(age time.Duration) time.Duration {
 	return max(min(age/10, r.cfg.RetryCap), r.firstBackoff())
 }

@@ -38,7 +38,8 @@ func (r *Reconciler) grantResend(ctx context.Context, rd round, granted *protoco
 	}
 	defer r.waiting.leave(queue)
 	claim, refused := r.grant(ctx, rd, what, r.limitedGrant(limits, retryFor, granted))
-	if refused != nil && refused.limited { // come back while the tenant's next token is reserved
+	// Retry while the database still reserves the next token of the tenant's rate limit for this resend.
+	if refused != nil && refused.limited {
 		refused.conclusion.NextAttempt = min(refused.conclusion.NextAttempt, max(fleetRetry, time.Duration(float64(time.Second)/limits.TenantPerSecond)))
 	}
 	return claim, refused
@@ -59,7 +60,7 @@ func (r *Reconciler) limitedGrant(limits store.FleetLimits, retryFor time.Durati
 
 type tenantQueue struct{ tool, tenant string }
 
-// tenantWaits counts the resends that may be waiting for a token.
+// tenantWaits counts, by tool and tenant, the resends that may be waiting for the tenant's rate limit.
 type tenantWaits struct {
 	mu     sync.Mutex // guards counts
 	counts map[tenantQueue]int

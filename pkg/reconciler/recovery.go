@@ -19,8 +19,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// recovery is a reconciler's work after a restore or a failover that lost commits. It looks up the writes of surviving
-// tasks before they are sent, and releases the tasks that have caught up. The database decides what each outcome means.
+// recovery is a reconciler's work after a restore or a failover that lost commits. A task may then repeat a write that it
+// already made in the lost history, so recovery asks the tool about each held write before it is sent. It also ends the
+// recovery of the tasks that have caught up with the lost history. The database decides what each lookup's outcome means.
 type recovery struct {
 	*Reconciler
 

@@ -98,7 +98,8 @@ func (r *Reconciler) grant(
 	return claim, nil
 }
 
-// warnOfShortRetentions names the tools whose key expires before a call with a lost response can be resent.
+// warnOfShortRetentions logs the tools whose service forgets an idempotency key before a call with a lost response can be
+// resent.
 func (r *Reconciler) warnOfShortRetentions() {
 	for _, name := range r.tools.Names() {
 		tool, _ := r.tools.Get(name)

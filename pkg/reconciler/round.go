@@ -69,9 +69,9 @@ func (rd round) facts() tools.Facts {
 	}
 }
 
-// clockWait returns how long the database's clock must still run without a jump before absence
-// counts as proof. The clock must have been steady since the send, or for one settle period. That is
-// the time after a send by which every sender has stopped and a query sees any effect.
+// clockWait returns how long the database's clock must still run without a jump before a query's "not found" counts as proof.
+// The clock must have been steady since the send, or for one settle period if that is shorter. The settle period is the time
+// from a send until every sender has stopped and a query would see any effect.
 func (rd round) clockWait() time.Duration {
 	d := rd.op
 	return min(d.SinceSend, d.SinceSend+d.SettleLeft) - rd.steady
@@ -101,8 +101,8 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 	if step.Do == tools.ActionQuery || step.Do == tools.ActionPoll {
 		reply = r.callTool(ctx, "query", rd, request, sending.NewDeadline(rd.before.Elapsed, r.cfg.ClaimTTL, r.cfg.Margin), sending.Query)
 		r.hooks.Queried(rd.group, string(reply.Kind), reply.Took, tracing.Kept(ctx))
-		// The other delays keep their values from before the query. A query that began inside the
-		// settle window proves nothing, however long it took.
+		// Update only RetentionLeft. SettleLeft and ResendAfter keep their values from before the query: a query that began
+		// while the effect could still appear does not prove absence, however late it ended.
 		facts.RetentionLeft = rd.facts().RetentionLeft
 		facts.Asked, facts.RetryAfter = reply.Kind, reply.RetryAfter
 		step = r.awaitFix(ctx, rd, facts, tools.Converge(rd.capabilities, facts))

@@ -19,7 +19,8 @@ func (r *Reconciler) reportStats(ctx context.Context) (more bool, err error) {
 	var other Unrouted
 	var prepared, unknown []string
 	stats.PreparedByTool, prepared, other.Prepared = r.splitByTool(stats.PreparedByTool)
-	stats.ThrottledByTool, _, _ = r.splitByTool(stats.ThrottledByTool) // a dispatcher has throttled them, so their tools are served
+	// Drop the other tools: a throttled operation shows that some dispatcher has its tool.
+	stats.ThrottledByTool, _, _ = r.splitByTool(stats.ThrottledByTool)
 	stats.UnknownByTool, unknown, other.Unknown = r.splitByTool(stats.UnknownByTool)
 	maps.DeleteFunc(stats.PausedTools, func(name string, _ time.Duration) bool { return !slices.Contains(r.tools.Names(), name) })
 	r.hooks.Stats(stats, other)

@@ -34,7 +34,7 @@ func (r *Reconciler) sweeps() []sweep {
 		{"clamp leases", r.cfg.SweepEvery, r.clockJumped, r.inTime(r.clampLeases)},
 		{scheduleLoop, r.cfg.SweepEvery, r.schedulesDue, r.fireSchedules},
 		{"measure ledger", r.cfg.StatsEvery, nil, r.inTime(r.reportStats)},
-		// The store limits each of its transactions, because one task may need minutes.
+		// No inTime here: archiving one task may need minutes, and the store sets a timeout for each of its transactions.
 		{retentionLoop, r.cfg.ArchiveEvery, nil, r.applyRetention},
 	}
 }

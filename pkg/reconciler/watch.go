@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// silentSlack delays the check of a silent client slightly past its limit, so that one check is
-// enough.
+// silentSlack is added to the wait until an unresponsive database client reaches StuckAfter. A check that came slightly too
+// early would have to be repeated.
 const silentSlack = 20 * time.Millisecond
 
 // watch polls for all kinds of work with one query, and sets the triggers of the loops that have

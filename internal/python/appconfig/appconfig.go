@@ -178,7 +178,8 @@ func (t Tool) complete(entry *yaml.Node, server Server) error {
 	return t.checkDataRules(entry)
 }
 
-// checkAttempts refuses resends of a write that may still be running on another replica.
+// checkAttempts refuses the setting attempts for a plain def that writes. The app cannot cancel a plain def, so a resend could
+// start on another replica while the first call is still running.
 func (t Tool) checkAttempts(capabilities *yaml.Node) error {
 	var caps struct {
 		Attempts int  `yaml:"attempts"`
@@ -217,18 +218,19 @@ func keepLoopbackModels(list *yaml.Node) {
 	})
 }
 
-// keepLedgerRules leaves the capabilities that are valid for class none.
+// keepLedgerRules removes the capabilities that need support from the real service, such as a lookup. A stub has class none, so
+// it keeps only the rules that Leasehold enforces itself.
 func keepLedgerRules(capabilities *yaml.Node) {
 	keys := []string{"approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request"}
 	var readOnly bool
 	if get(capabilities, "read_only").Decode(&readOnly) == nil && readOnly {
-		keys = append(keys, "attempts") // those of a write need its lookup
+		keys = append(keys, "attempts") // a write may have attempts only with a lookup, which a stub lacks
 	}
 	keep(capabilities, keys...)
 }
 
-// Stub makes every tool of the file one of the app's, and drops whatever else could reach the outside world.
-// A tool keeps its schema and the rules that the ledger applies.
+// Stub rewrites the file for a test: the app serves every tool, and settings that could reach the outside world are dropped. A
+// tool keeps its schema and the rules that the ledger applies.
 func (d *Description) Stub(file *yaml.Node) {
 	keep(file, "edition", "data", "tools", "models")
 	keepLoopbackModels(get(file, "models"))

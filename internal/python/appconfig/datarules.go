@@ -84,7 +84,7 @@ func (t Tool) nameProtectedResult(entry *yaml.Node) {
 		}
 	}
 	headers := slices.DeleteFunc(slices.Clone(get(entry, "config", "headers").Content), func(header *yaml.Node) bool {
-		return get(header, "name").Value == protectedResultHeader // from an earlier print
+		return get(header, "name").Value == protectedResultHeader // the file may be the saved output of an earlier AddTools
 	})
 	if protected != nil {
 		header := &yaml.Node{Kind: yaml.MappingNode, Style: yaml.FlowStyle}
@@ -97,7 +97,8 @@ func (t Tool) nameProtectedResult(entry *yaml.Node) {
 	}
 }
 
-// passRules gives an undo the data rules of the values that it gets from its call, unless it has its own for them.
+// passRules copies data rules from a tool's entry (call) to the entry of its undo, for the arguments and the result that the
+// undo receives. A rule that the undo already has for a value is kept.
 func (u Undo) passRules(call, undo *yaml.Node) {
 	add := func(pointer string, action *yaml.Node) {
 		covers := func(rule []*yaml.Node) bool { return strings.HasPrefix(pointer+"/", rule[0].Value+"/") }

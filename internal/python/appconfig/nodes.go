@@ -73,7 +73,8 @@ func keep(n *yaml.Node, keys ...string) {
 	n.Content = kept
 }
 
-// unstyled has a node that was read from JSON print as YAML. It drops the lines, which are not those of the file.
+// unstyled makes a node that was parsed from JSON print in ordinary YAML style. It also clears the line numbers, which refer to
+// the JSON and not to the configuration file.
 func unstyled(n *yaml.Node) *yaml.Node {
 	n.Line = 0
 	if n.Kind == yaml.ScalarNode || slices.ContainsFunc(n.Content, func(part *yaml.Node) bool { return part.Kind != yaml.ScalarNode }) {

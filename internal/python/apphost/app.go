@@ -58,8 +58,8 @@ func (w appWorkflow) RunHosted(ctx context.Context, run *workflow.Run, engine ho
 
 const handshakeTimeout = 10 * time.Second
 
-// connect opens an execution. No workflow code has run if it fails. Its errors leave out the local port, because
-// the worker's pauses grow only while their text stays the same.
+// connect opens a connection to the app for one execution. No workflow code has run if it fails. Its errors leave out the local
+// port, which differs each time: the worker's backoff grows only while the error text stays the same.
 func (w appWorkflow) connect(ctx context.Context) (*connection, welcome, error) {
 	token, err := w.app.Token()
 	if err != nil {

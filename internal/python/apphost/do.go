@@ -11,8 +11,9 @@ import (
 
 func (e *execution) do(ctx context.Context, r *doRequest) (raw, error) {
 	value, err := e.recordFunction(ctx, r)
-	// A task retry asks an operator before it repeats a failed step to which a later step may have reacted. The
-	// steps of one run.all do not see each other's errors, so tell the engine that this step is no such reaction.
+	// A task retry asks an operator before it repeats a failed step, if a later step may have reacted to the error. The steps
+	// of one run.all cannot see each other's errors. So tell the engine that this step did not react to the earlier failures in
+	// its group.
 	for _, id := range e.failedInGroup[r.Group] {
 		e.engine.Unseen(id)
 	}
@@ -53,9 +54,9 @@ type attempt struct {
 // maxPrefetchPause is the longest backoff for which a run.all keeps its worker's slot. A longer one parks the run.
 const maxPrefetchPause = 30 * time.Second
 
-// prefetchFunction runs a function before the sequence reaches its step, and returns its last error.
-// In a run.all it also makes the retries, with the pauses of workflow.Policy.
-// The pauses of all the steps would otherwise add up.
+// prefetchFunction runs a step's function early (see overlap.go), and returns its last error. In a run.all it also makes the
+// retries, with the backoff of workflow.Policy. The engine serves one step at a time, so if it made the retries, the backoffs
+// of all the steps would add up.
 func (e *execution) prefetchFunction(ctx context.Context, r *doRequest) error {
 	first := r.Retry.Backoff.duration()
 	for pause := first; ; pause = min(2*pause, 100*first) {

@@ -41,8 +41,8 @@ func (r *raised) ofFunction() error {
 	return r.mark(&functionError{r.Type, r.Message, r.Traceback, r.Bug})
 }
 
-// workflowError is an exception that has left the workflow. It wraps the errors that the engine had
-// returned, by which a retry knows the failed steps.
+// workflowError is an exception that the workflow did not catch. It wraps the step errors that caused it, so that a task retry
+// can tell which steps failed the run.
 type workflowError struct {
 	text, traceback, bug string
 	causes               []error

@@ -31,7 +31,7 @@ type execution struct {
 	caughtUp atomic.Bool
 	// over is set before the worker closes the connection, which is then no sign of a crash.
 	over atomic.Bool
-	// offersProtected is set once a model has been offered a tool with a data rule.
+	// offersProtected is set once a model has been offered a function whose arguments may need protection by a data rule.
 	offersProtected atomic.Bool
 
 	sequence   sequence
@@ -47,7 +47,7 @@ type execution struct {
 	listed []relay.Tool
 	// conversations has the model URLs by name.
 	conversations map[string]relay.Conversation
-	// failedModel is the Ref of the last request that was served, if that was for a model and has failed.
+	// failedModel is the Ref of the most recently served request if that was a model request that failed. Otherwise it is 0.
 	failedModel int
 }
 
@@ -85,8 +85,8 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 			return nil, err
 		}
 		if (followsUnreadReply(m) || isChangedCall(m)) && e.engine.Wrote() {
-			// Replay first, so that m is judged against all that this execution has journaled. This cannot loop:
-			// the replay writes nothing before it reaches m.
+			// m may block the run, and that decision must take into account the steps that this execution has just journaled.
+			// So replay first. This cannot loop, because the replay writes nothing before it reaches m.
 			e.worker.Interrupt(hosting.ErrReplay)
 			return nil, hosting.ErrReplay
 		}
@@ -136,7 +136,7 @@ func (e *execution) reply(ctx context.Context, r request) error {
 		return context.Cause(ctx)
 	}
 	value, err := e.serve(ctx, r)
-	replay := e.app.Replay && !slices.ContainsFunc(e.sequence.waiting, isPrefetched) // no model is asked twice
+	replay := e.app.Replay && !slices.ContainsFunc(e.sequence.waiting, isPrefetched) // a replay would repeat a prefetched model call
 	if replay && err == nil && e.engine.Wrote() && e.sequence.isNew(r) && !r.startsFuture() {
 		e.worker.Interrupt(hosting.ErrReplay)
 	}
@@ -174,7 +174,9 @@ func (e *execution) end(result raw, err error) (raw, error) {
 
 // errorOf returns the workflow's error for the exception that has left it.
 func (e *execution) errorOf(exception raised) error {
-	if e.failedModel != 0 && len(exception.Causes) == 0 { // the client raises its own exception for the response
+	// A framework's HTTP client raises its own exception when a model request fails. That exception names no cause, so
+	// attribute it to the failed request.
+	if e.failedModel != 0 && len(exception.Causes) == 0 {
 		exception.Causes = []int{e.failedModel}
 		exception.Unexplained = false
 	}
@@ -214,8 +216,8 @@ func (e *execution) read() {
 func (e *execution) readRaise(m *raiseMessage) {
 	exception := &m.Raised
 	if e.offersProtected.Load() {
-		// An agent framework's error may quote the tool arguments that it refused. Views start to mask a task
-		// only at the first call of a tool with data rules, so drop the text here.
+		// An agent framework's error may quote the tool arguments that it refused. The console and the API mask a task's data
+		// only after its first call of a tool with data rules. That call may not have happened, so drop the text here.
 		exception.Message = "its text is not stored, because it may quote a value that has a data rule"
 		exception.Traceback = ""
 	}
@@ -228,7 +230,8 @@ func (e *execution) readRaise(m *raiseMessage) {
 	e.requests.put(m)
 }
 
-// send leaves a broken connection to the reader, which may yet find the announcement of a shutdown.
+// send writes an order to the app. It ignores a broken connection, which read reports instead: read may first find a
+// shutdownMessage, and the run is then parked without using an attempt.
 func (e *execution) send(o order) {
 	if err := e.conn.send(o); errors.Is(err, errOversized) {
 		e.disconnect(err)

@@ -114,7 +114,8 @@ type header struct {
 	ID protocol.StepID `json:"id"`
 	// Timeout is the id of the innermost timeout around the request.
 	Timeout protocol.StepID `json:"timeout"`
-	// Alone says that the execution has no other task, so no request can follow before the reply.
+	// Alone says that the workflow has no other open request or running asyncio task, so no request can follow before the
+	// reply.
 	Alone bool `json:"alone"`
 
 	// prefetch is set if the work of this local step has started before the sequence reached it.
@@ -154,7 +155,8 @@ type doRequest struct {
 	attempts int
 	// permanent is set once the function has raised an error that no retry follows.
 	permanent bool
-	// prefetched has the attempts that ran before the sequence reached the step, and that the engine has yet to get.
+	// prefetched has the outcomes of the attempts that ran early (see overlap.go), until recordFunction passes them to the
+	// engine.
 	prefetched []attempt
 }
 
@@ -165,7 +167,7 @@ type retryPolicy struct {
 	Timeout  millis `json:"timeout_ms"`
 }
 
-// modelRequest is a framework's request on the model URL of that Name.
+// modelRequest is an agent framework's request to a model. Name is the name that the workflow gave to run.model_url.
 type modelRequest struct {
 	step
 
@@ -189,7 +191,8 @@ type toolsRequest struct {
 
 func (r *toolsRequest) steps() []protocol.StepID { return relay.ToolSteps(r.ID) }
 
-// listedCallRequest calls a tool of run.tools with a model's arguments. It becomes a callRequest with ForModel if they fit.
+// listedCallRequest calls the tool Name, which run.tools has listed, with the arguments Text that a model wrote. If they fit
+// the tool's schema, checkListedCall turns the request into a callRequest with ForModel set.
 type listedCallRequest struct {
 	header
 
@@ -222,9 +225,10 @@ type callRequest struct {
 	derived bool
 	// changed says that ID is that of a recorded call with another request.
 	changed bool
-	// passed is the value of sequence.passed when the call arrived.
+	// passed is how far the replay had got when the call arrived: the value of sequence.passed at that time.
 	passed int
-	// timedOut is the timeout that a call with ForModel has turned into text.
+	// timedOut is set if a call with ForModel has timed out. The model gets only text, so the workflow gets this error
+	// separately.
 	timedOut error
 }
 
@@ -298,8 +302,9 @@ func (r *compensateRequest) steps() []protocol.StepID {
 	return []protocol.StepID{r.ID + "/compensate", r.ID + ".undo"}
 }
 
-// checkRequest reports that the app's type cannot read the stored Value of step ID, or, if Misfit is nil, that it drops
-// a field. An empty ID means the run's input.
+// checkRequest asks the engine whether the run may go on with a stored Value that no longer fits its Python type. Misfit says
+// why the type cannot read Value. If Misfit is nil, the type reads Value but drops a field. ID is the step that stored Value,
+// or empty for the run's input.
 type checkRequest struct {
 	header
 
@@ -319,8 +324,9 @@ type joinRequest struct {
 	header
 
 	Futures []protocol.StepID `json:"futures"`
-	// UntilFailure ends the wait when a future fails, under the step ID. The reply is a workflow.Selection, whose winner
-	// is that future or "". An older worker waits for all, and replies with null.
+	// UntilFailure ends the wait as soon as a future fails, and journals the outcome under ID. The reply is a
+	// workflow.Selection whose Winner is the failed future, or "" if none failed. An older worker waits for all, and replies
+	// with null.
 	UntilFailure bool `json:"until_failure"`
 }
 
@@ -354,8 +360,9 @@ type raiseMessage struct {
 	Unread bool `json:"unread"`
 }
 
-// restartMessage says that no client waits any more for the reply to the model request Ref. The worker commits that
-// reply and replays. If the execution has written nothing, a replay cannot help, and Misuse blocks the run.
+// restartMessage says that the framework's HTTP client has stopped waiting for the reply to the model request Ref. The worker
+// journals that reply and replays the workflow, so that the client gets it at once. If the execution has journaled nothing, a
+// replay cannot help, and the run is blocked with the reason Misuse.
 type restartMessage struct {
 	unrecorded
 

@@ -51,8 +51,8 @@ func (e *execution) conversation(ctx context.Context, r *modelRequest) (relay.Co
 	return e.conversations[r.Name], nil
 }
 
-// declineEarlyCall handles a call that arrives before a model reply which the journal has first. If a model made the
-// call, it is told that the call was not executed. Workflow code cannot be told that, so its call blocks the run.
+// declineEarlyCall handles a tool call that arrives too early in a replay: the journal has a model reply that must come first.
+// If a model made the call, the model is told that the call was not executed. If workflow code made it, the run is blocked.
 func (e *execution) declineEarlyCall(ctx context.Context, r *callRequest, reply protocol.StepID) (raw, error) {
 	if r.ForModel {
 		e.sequence.decline(r, reply)
@@ -77,8 +77,8 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 		}
 	}
 	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps {
-		// The timeout must also be raised in the workflow. Older releases only told the model, so a patch
-		// keeps their runs replaying as they ran.
+		// Raise the timeout in the workflow too, besides telling the model. Older releases only told the model. Patched returns
+		// false for the steps that they journaled, so their runs replay unchanged.
 		raises, err := e.run.Patched(root, string(r.ID)+"/timeout")
 		if err != nil {
 			return nil, err

@@ -13,15 +13,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// derivedID matches the step id of a call that has none of its own: its tool, a digest of its unprotected
-// fields, and their occurrence in the run.
+// derivedID matches the step id that the worker generates when the code gives a call none: "<tool>:<digest>:<n>". The digest
+// covers the arguments without a data rule, and n numbers the run's calls with that tool and digest.
 var derivedID = regexp.MustCompile(`:[0-9a-f]{10}:[0-9]+$`)
 
-// naming gives such calls their ids.
+// naming generates the step ids of calls to which the code gives none. See derivedID.
 type naming struct {
 	engine hosting.Engine
 	worker hosting.Worker
-	// unmatched has the recorded calls whose request has not come, oldest first.
+	// unmatched has the recorded calls with a generated id that the code has not yet made in this execution, oldest first.
 	unmatched []protocol.StepID
 	// counts has, for each tool and digest, the highest occurrence number up to which all ids are in use.
 	counts map[string]int
@@ -88,10 +88,10 @@ func (n *naming) takeBack(id protocol.StepID) {
 // But if an operator continues it, a changed call gets the recorded outcome, whereas a new call is sent.
 func (n *naming) asChanged(r *callRequest, isAhead func(protocol.StepID) bool) protocol.StepID {
 	if n.engine.Registered(r.ID) {
-		return r.ID // an excused call is not awaited, but is no new one either
+		return r.ID // r is a recorded call that an operator has let the run skip, so it is not new
 	}
-	// Consider the excused calls too. An operator who allows a new call also lets the run skip the
-	// recorded calls after it, but has not allowed them to be sent with a changed request.
+	// Also consider the recorded calls that an operator has let the run skip (ExcusedAhead). Allowing a new call lets the run
+	// skip the recorded calls after it. It does not allow them to be sent with a changed request.
 	ahead := slices.DeleteFunc(n.engine.Skipped(), func(id protocol.StepID) bool { return !isAhead(id) })
 	for _, id := range append(ahead, n.engine.ExcusedAhead()...) {
 		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {

@@ -27,7 +27,8 @@ func (e *execution) noteOffers(agent relay.Agent, r *modelRequest) {
 	}
 }
 
-// parametersOf returns the parameter that holds each field, or nil unless all are among the given ones.
+// parametersOf returns the name of the parameter that contains each field, which is a JSON Pointer. It returns nil if any field
+// is in none of the given parameters.
 func parametersOf(fields, parameters []string) (found []string) {
 	for _, field := range fields {
 		i := slices.IndexFunc(parameters, func(name string) bool { return covers("/"+name, field) })
@@ -52,8 +53,8 @@ func (e *execution) listTools(ctx context.Context, r *toolsRequest) (raw, error)
 	return json.Marshal(tools)
 }
 
-// checkListedCall turns a request into an ordinary call if its arguments fit the tool's schema. Otherwise it sets
-// the refusal, because a server's error for such a call could leave the outcome unknown.
+// checkListedCall turns r into an ordinary call if its arguments fit the tool's schema. Otherwise it sets r.refusal, and
+// nothing is sent: the tool's server might answer invalid arguments with an error that leaves the outcome unknown.
 func (e *execution) checkListedCall(r *listedCallRequest) message {
 	i := slices.IndexFunc(e.listed, func(t relay.Tool) bool { return t.Name == r.Name })
 	if i < 0 {

@@ -26,9 +26,9 @@ const (
 	ready
 	// postponed work has failed. It is served once no other is running, because its retry may park the run.
 	postponed
-	// held work is a model's reply that calls a tool. It is journaled only after the concurrent
-	// prefetches, for which the tool call would wait anyway. Otherwise a replay would get the reply at
-	// once, and the tool call could overtake a safety check that was not journaled and must run again.
+	// held work is a model's reply that calls a tool. It is journaled only after the prefetches that run beside it, such as a
+	// safety check. If it were journaled first and the worker died, the replay would get the reply at once, and the tool call
+	// could be sent before the repeated check ends. Holding costs no time, because the call waits for those prefetches anyway.
 	held
 )
 
@@ -41,8 +41,8 @@ type prefetch struct {
 	// err is the last error of a doRequest's function.
 	err error
 
-	// beside has the other prefetches that were unserved when this one was first seen in the state held.
-	// It waits only for those. Only the run's goroutine uses the field.
+	// beside has the prefetches for which a held one waits: those that were still unserved when releasedReply first saw it
+	// held. Only the run's goroutine uses the field.
 	beside []*prefetch
 }
 
@@ -57,8 +57,8 @@ func isPrefetched(m message) bool { return prefetchOf(m) != nil }
 
 func isHeld(m message) bool { return isPrefetched(m) && prefetchOf(m).state.Load() == held }
 
-// nextPosition starts what may overlap, once no recorded step is expected. It returns the position of the waiting
-// message that goes next, or -1.
+// nextPosition returns the index in s.waiting of the message to serve next, or -1 if none is ready. It also starts the
+// prefetches that are allowed. It is called only when the replay expects no more recorded steps.
 func (s *sequence) nextPosition() int {
 	var started []protocol.StepID
 	active := 0

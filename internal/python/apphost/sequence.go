@@ -13,8 +13,8 @@ import (
 // requested. After that they are served anyway, and the engine decides whether they fit the journal.
 const patience = 10 * time.Second
 
-// sequence orders the requests of an execution. Those that overlap can arrive in any order, so a replay serves the
-// recorded steps in the order in which they started, and only then new ones.
+// sequence decides in which order the requests of an execution are served. Concurrent requests can arrive in any order, so a
+// replay serves the recorded steps in their original order, and only then new ones.
 type sequence struct {
 	engine hosting.Engine
 	naming naming
@@ -27,7 +27,7 @@ type sequence struct {
 	// rank has the place of each recorded step, from 1. expected has those that are still awaited, in that order.
 	rank     map[protocol.StepID]int
 	expected []protocol.StepID
-	// passed is the highest rank that has been served.
+	// passed is how far the replay has got: the highest value in rank among the steps that have been served.
 	passed int
 	// nextTurns has the id of the next recorded model request of each conversation that the replay has begun.
 	nextTurns map[protocol.StepID]struct{}
@@ -53,15 +53,15 @@ func (s *sequence) isNew(r message) bool {
 	return r.steps() != nil && !slices.ContainsFunc(r.steps(), func(id protocol.StepID) bool { return s.rank[id] > 0 })
 }
 
-// isAhead reports whether a recorded step was later than every step that had been served when call arrived. An
-// earlier step that was never requested has been removed from the code, so it is not compared with later calls.
+// isAhead reports whether the replay had not yet passed a recorded step when call arrived. If the replay passed a step without
+// a request for it, the step was removed from the code, and must not be matched with later calls.
 func (s *sequence) isAhead(recorded protocol.StepID, call *callRequest) bool {
 	return s.rank[recorded] > call.passed
 }
 
-// isChangedCall reports whether naming.asChanged has given m the id of a recorded call. That choice depends
-// on the journal. If this execution has added a step, such as a signal, a replay could choose another call,
-// and an operator would have allowed the wrong mismatch. serveAll therefore replays before it blocks the run.
+// isChangedCall reports whether naming.asChanged has paired m with a recorded call whose request differs, which blocks the run.
+// The pairing depends on the journal. If this execution has added a step, a later replay could pair m with another call, and
+// the operator would have reviewed the wrong mismatch. serveAll therefore replays before it blocks the run.
 func isChangedCall(m message) bool {
 	call, ok := m.(*callRequest)
 	return ok && call.changed
@@ -163,7 +163,8 @@ func (s *sequence) drop(match func(message) bool) {
 	})
 }
 
-// take removes the next request in order, or returns nil. It stops expecting steps that can no longer arrive in time.
+// take removes and returns the next request in order, or returns nil if it must wait for another. If the workflow has ended, or
+// expired says that patience has run out, it stops waiting for the recorded steps that have not been requested.
 func (s *sequence) take(expired bool) message {
 	if len(s.waiting) == 0 {
 		return nil
@@ -179,7 +180,9 @@ func (s *sequence) take(expired bool) message {
 			break
 		}
 		if r, ok := last.(request); ok && r.head().Alone {
-			break // the expected step may still follow, as after a failed step that a task retry repeats
+			// The code is waiting for this reply, so serve the request now. Keep expecting the recorded step: it may follow,
+			// for example once a task retry has repeated an earlier failed step.
+			break
 		}
 		if !expired && !endsWorkflow(last) {
 			return nil

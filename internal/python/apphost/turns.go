@@ -16,7 +16,8 @@ import (
 // notSentThen is what the model reads for a call that was not made at this point of the recorded conversation.
 const notSentThen = `"Error: the call was not executed"`
 
-// noteTurn remembers the step that would follow a model request on its URL.
+// noteTurn notes that the replay has reached the model request r. If the journal has the next request of the same conversation,
+// noteTurn adds that step to nextTurns.
 func (s *sequence) noteTurn(r *modelRequest) {
 	turn, _ := strconv.Atoi(strings.TrimPrefix(string(r.ID), r.Name+"."))
 	next := protocol.StepID(fmt.Sprint(r.Name, ".", turn+1))
@@ -52,9 +53,9 @@ func (s *sequence) decline(r *callRequest, reply protocol.StepID) {
 	}
 }
 
-// wronglyDeclined detects that the code has skipped the model request for which a recorded call was
-// declined: m comes after that request, or ends the workflow. It returns the call's tool, or "". The
-// model was told that the call was not executed, although its effect may exist.
+// wronglyDeclined returns the tool of a recorded call that should not have been declined, or "". decline assumes that the
+// framework requests a certain recorded reply next. If m comes after that reply in the journal, or ends the workflow, the code
+// has skipped the reply. The model was then told that the call was not executed, although its effect may exist.
 func (s *sequence) wronglyDeclined(m message) string {
 	if call, ok := m.(*callRequest); ok && s.overtakenReply(call) != "" {
 		return ""

@@ -12,7 +12,7 @@ func (e *execution) exposedByUndo(r *callRequest) string {
 	}
 	protected := e.worker.ProtectedFields(r.Name)
 	for _, pointer := range e.worker.ProtectedResult(r.Name) {
-		if pointer != "/error" { // only a rejection has it, which is not undone
+		if pointer != "/error" { // only a rejected call has this field, and a rejected call is never undone
 			protected = append(protected, "/result"+pointer)
 		}
 	}

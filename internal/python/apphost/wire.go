@@ -42,7 +42,8 @@ type welcome struct {
 	Result  hosting.Type `json:"result"`
 	// Replay asks for a replay after every new step. The pytest fixture sets it.
 	Replay bool `json:"replay"`
-	// Overlaps says that the app withdraws cancelled requests, so its local steps may overlap. An older package omits it.
+	// Overlaps says that the app sends a withdrawMessage when the code cancels a request. Only then may the worker run local
+	// steps concurrently. An older Python package omits it.
 	Overlaps bool `json:"overlaps"`
 	// Room is how many parked executions the app has memory and descriptors for. An older package omits it.
 	Room int64 `json:"room"`

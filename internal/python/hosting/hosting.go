@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Type stands in for a Go type. Fields has the paths of its JSON fields, such as "items.*.price".
+// Type describes a Python type to the engine, which would use reflection for a Go type. Fields has the paths of its JSON
+// fields, such as "items.*.price".
 type Type struct {
 	Name   string   `json:"name"`
 	Fields []string `json:"fields"`
@@ -36,10 +37,12 @@ type FieldHistory struct {
 	Aliases []string        `json:"aliases"`
 }
 
-// Step has what a Go workflow states with the type parameters of a step.
+// Step has what the engine must know about a step of an app, such as its types. A Go workflow supplies those as type
+// parameters.
 type Step struct {
 	Result Type
-	// Signature and UndoSignature are set for the call of a decorated function. They are the digests that the workflow knows.
+	// Signature and UndoSignature are set for the call of a Python function tool. They are the digests of the signatures of the
+	// tool and its undo, as the workflow's code has them.
 	Signature, UndoSignature string
 	// AttemptsEnded is set for a local step whose first attempts were started through Engine.Ahead. It has
 	// the time at which each ended, from which the following backoff counts.
@@ -52,8 +55,8 @@ type Step struct {
 	ByModel bool
 	// DerivedID is set for a call without an id of its own.
 	DerivedID bool
-	// TimedOut is set for a call without an id of its own. It has the steps that the code has stopped waiting for,
-	// whose effects the call must not repeat.
+	// TimedOut is set for a call without an id of its own. It has the steps that the code has stopped waiting for. Under
+	// edition 2, a write that repeats one of them can block the run, or a retry loop would cause the effect once per iteration.
 	TimedOut map[protocol.StepID]struct{}
 	// Example and Validate are set for a signal.
 	Example  json.RawMessage
@@ -75,10 +78,12 @@ type Engine interface {
 	Reached(id protocol.StepID) bool
 	// Retried reports whether the journal has a backoff after the first attempt of a local step.
 	Retried(id protocol.StepID) bool
-	// Registered reports whether a step has an operation, and Requested whether that is this call.
+	// Registered reports whether the journal has an operation for a step. Requested reports whether that operation has the
+	// given tool and request.
 	Registered(id protocol.StepID) bool
 	Requested(id protocol.StepID, tool string, request json.RawMessage, history []FieldHistory) bool
-	// Skipped lists the recorded steps, oldest first, for which a new call would block the run.
+	// Skipped lists, oldest first, the recorded steps that the code has not reached and must reach before it makes a new call.
+	// A new call before them would block the run.
 	Skipped() []protocol.StepID
 	// ExcusedAhead lists, oldest first, the recorded calls that an operator has let the run skip, and that the code may still reach.
 	ExcusedAhead() []protocol.StepID
@@ -89,9 +94,8 @@ type Engine interface {
 	// Flush journals the errors of steps as handled, so that no retry repeats those steps.
 	Flush(ctx context.Context) error
 
-	// Ahead returns the context for the work of a new local step that starts before the workflow reaches it,
-	// on another goroutine.
-	// It returns false if the run might not execute that step.
+	// Ahead returns a context in which the work of a new local step can start early, on another goroutine, before the engine is
+	// asked to journal the step. It returns false if the run might not execute that step.
 	Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool)
 	// Unseen says that the code has not yet received the error of a failed local step. A task retry then
 	// does not count the steps so far as reactions to that failure.
@@ -102,10 +106,11 @@ type Engine interface {
 	// Begin precedes the first step. End follows the last one, with the error that the workflow returns.
 	Begin(input, result Type)
 	End(err error)
-	// Declare precedes a step.
+	// Declare describes a step to the engine. Call it before executing the step.
 	Declare(id protocol.StepID, step Step)
-	// Check decides about a value that its type has read only in part, or not at all. In the first
-	// case misfit is nil. An empty id means the run's input.
+	// Check returns an error if the run must not go on with a stored value that no longer fits its Python type. misfit says why
+	// the type cannot read the value. It is nil if the type reads the value but drops a field. An empty id means the run's
+	// input.
 	Check(id protocol.StepID, value json.RawMessage, misfit error) error
 }
 
@@ -124,7 +129,9 @@ type Worker interface {
 	ProtectedResult(tool string) []string
 	// TraceParent returns the W3C traceparent of the execution, or "" if it is not traced.
 	TraceParent() string
-	// AwaitApp pauses a run that should keep its lease while the app is down. It returns false for any other run.
+	// AwaitApp is called when the app cannot be reached. For a run that is suspected of having crashed the app, it sleeps under
+	// the run's lease and returns true, and the caller connects again. Otherwise it returns false, and the caller parks the
+	// run.
 	AwaitApp(ctx context.Context) bool
 }
 

@@ -30,14 +30,16 @@ type Request struct {
 	Beta string `json:"beta"`
 	// Functions maps each function that the request offers to its tool, or to "" if it is local.
 	Functions map[string]string `json:"functions"`
-	// Withheld maps each function to the parameters of its tool that the model is not offered. The app sends all of them.
-	// The worker keeps those that hold a field with an `encrypt` rule, or none if the model is offered any such field.
+	// Withheld maps each function to the parameters of its tool that are hidden from the model. The app sends all such
+	// parameters, and the worker reduces each list to those that contain a field with an `encrypt` rule. The list becomes empty
+	// if any encrypted field is in a parameter that the model can set.
 	Withheld map[string][]string `json:"withheld"`
 }
 
-// Conversation is one model URL.
+// Conversation handles the requests that a framework sends to one URL from run.model_url.
 type Conversation interface {
-	// Send returns the body of a checked and journaled reply. It waits through outages and at its limits.
+	// Send calls the model, journals the checked reply and returns its body. It retries during an outage of the model. At the
+	// limit on turns or tokens, it waits until the limit is raised.
 	Send(ctx context.Context, id workflow.StepID, req Request) ([]byte, error)
 	// Prefetch returns a function that makes the first model call of the next Send, or nil if that call is not allowed.
 	// The function does not use the run, so another goroutine may call it. It reports whether Send needs no further call,
@@ -45,10 +47,10 @@ type Conversation interface {
 	Prefetch(ctx context.Context, id workflow.StepID, req Request) func() (final, callsTool bool)
 }
 
-// Agent is what the built-in agent lends to frameworks.
+// Agent is the part of package agent that the agent frameworks of a Python app use.
 type Agent interface {
-	// Open begins a conversation. It calls refuse, which must end the execution, for a request that only other code
-	// or settings can cure.
+	// Open begins a conversation. The conversation calls refuse if a request cannot succeed until the code or the configuration
+	// changes. refuse must end the execution.
 	Open(run *workflow.Run, options Options, refuse func(reason string)) Conversation
 	// Describe words the outcome of a call for a model. It leaves out the fixed arguments, which the workflow has supplied.
 	Describe(run *workflow.Run, id workflow.StepID, fixed []string, result json.RawMessage, outcome error) string
@@ -74,15 +76,16 @@ type Tool struct {
 	Check func(arguments string) (request json.RawMessage, refusal string) `json:"-"`
 }
 
-// RejectionError is a provider's refusal of a request, with the code by which a framework knows an overflow, for example.
-// Journals store its fields by name.
+// RejectionError is a provider's refusal of a request. Code is the provider's error code, from which a framework can tell, for
+// example, that the context window is full. Journals store its fields by name.
 type RejectionError struct{ Message, Code string }
 
 func (e *RejectionError) Error() string { return e.Message }
 
 var _ engine.OwnCause = (*RejectionError)(nil)
 
-// IsOwnCause keeps a task retry from asking about failed tool calls, which the model has been told of.
+// IsOwnCause marks this error as the run's only cause of failure. A task retry then does not ask an operator about earlier
+// failed tool calls, which the model has already been told of.
 func (*RejectionError) IsOwnCause() {}
 
 // LeaseholdJournalName returns the type's name in journals. It must never change.
@@ -91,7 +94,8 @@ func (*RejectionError) LeaseholdJournalName() string { return "leasehold.Rejecti
 // AgentKey is the context key of an [Agent].
 type AgentKey struct{}
 
-// Exchange replaces the request that a model client would encode. The client sets Reply.
+// Exchange carries a framework's raw request to a model client, through the context. The client sends it instead of encoding a
+// request of its own, and stores the raw response in Reply.
 type Exchange struct {
 	Request
 

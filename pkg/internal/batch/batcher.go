@@ -230,7 +230,7 @@ func (b *Batcher[T]) flush(ctx context.Context, q *queue[T], items []T, shared b
 	return overlap == nil || overlap.Stop()
 }
 
-// drain flushes q until it is empty. released counts the callers of the previous batch.
+// drain flushes q until it is empty. released is the number of callers that the previous flush has unblocked; see gather.
 func (b *Batcher[T]) drain(q *queue[T], released int) {
 	for owner := true; owner; {
 		b.gather(q, released)

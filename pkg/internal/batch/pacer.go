@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Policy sets the delays between two calls of a loop. A pause always runs to its end. A linger
-// ends early when the next call would be full. Both count from the end of the previous call.
+// Policy sets two delays between the database calls of a loop. The pause is the minimum delay. The linger is a wait for more
+// items, and ends early when the next call would get a full batch. Both count from the end of the previous call.
 type Policy struct {
 	// MaxPause limits the pause, which is twice the previous call's duration.
 	MaxPause time.Duration

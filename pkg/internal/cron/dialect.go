@@ -20,9 +20,9 @@ func Check(text string) error {
 	return err
 }
 
-// CheckDialect returns an error that names the scheduler whose syntax text has. It accepts
-// expressions that mean the same here, such as Quartz's "0 0 12 ? * FRI".
-// The doctor check schedule-dialect repeats the two patterns that Parse can accept.
+// CheckDialect returns an error if text has the syntax of another scheduler, and names that scheduler. It accepts expressions
+// that mean the same here, such as Quartz's "0 0 12 ? * FRI". Two of the patterns below match expressions that Parse accepts,
+// so a stored schedule can have them. The doctor check schedule-dialect has a copy of those two.
 func CheckDialect(text string) error {
 	if len(text) > maxLength {
 		return nil // Parse reports it

@@ -109,8 +109,9 @@ func (e *Election) SetReady(ready bool) {
 	}
 }
 
-// takeLead polls before it announces, so that the other followers can forget what they have skipped.
-// A replica that is not ready only stops following.
+// takeLead runs when the takeover timer fires. A follower first polls for the notifications that it has skipped, and then
+// announces itself as the leader. The other followers can therefore cancel their own takeovers. A replica that is not ready
+// stops following, but announces nothing.
 func (e *Election) takeLead() {
 	e.mu.Lock()
 	defer e.mu.Unlock()

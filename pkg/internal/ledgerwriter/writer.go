@@ -54,7 +54,7 @@ type Writer[T any] struct {
 	mu           sync.Mutex        // guards the fields below
 	unsettled    map[*entry[T]]int // with their order of arrival
 	arrivals     int
-	items, bytes int // the backlog; an entry leaves it before Settled, and unsettled afterwards
+	items, bytes int // the backlog; settle reduces it before calling Config.Settled, and updates unsettled only afterwards
 	draining     bool
 
 	// Only flush uses these.

@@ -12,7 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// prefix keeps a sender from having a reply overwrite another value of the workflow, such as its status.
+// prefix starts the name of every reply. The sender of a signal chooses that name, and could otherwise make the reply overwrite
+// another published value, such as the workflow's status.
 const prefix = "reply."
 
 // Request is the data of a signal that asks for a reply.

@@ -109,8 +109,8 @@ func invoke(
 		verdict.bug, verdict.panicked = isBug(facts.Ended), panicked
 	}
 	verdict.Took = took
-	// An inconclusive outcome after our own cancellation says nothing about the tool's health.
-	// Nor does a rejection without a response, as of a request that does not fit the tool's URL.
+	// Two outcomes say nothing about the tool's health: an inconclusive one after this process cancelled the call, and a
+	// rejection that the adapter made without a response, for example because the request does not fit the tool's URL template.
 	verdict.Local = ctx.Err() != nil && !verdict.Status.Final() || verdict.Kind == tools.Rejected && outcome.Answer == nil
 	return verdict
 }

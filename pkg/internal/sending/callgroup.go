@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// CallGroup tracks a role's calls in flight. The calls outlive the context that stops the role,
-// because interrupting a sent request would make its outcome unknown.
+// CallGroup tracks the tool calls in flight of a dispatcher or reconciler. The calls go on after its shutdown has begun,
+// because interrupting a sent request would make the outcome unknown.
 type CallGroup struct {
 	ctx    context.Context
 	cancel context.CancelCauseFunc
@@ -15,7 +15,8 @@ type CallGroup struct {
 
 	mu      sync.Mutex
 	running int // guarded by mu
-	// longUntil is the latest deadline of a long call. It is guarded by mu.
+	// longUntil is the latest deadline of a long call: one whose claim was lengthened for its tool's timeout. It is guarded by
+	// mu.
 	longUntil time.Time
 }
 
@@ -36,8 +37,8 @@ func (g *CallGroup) Go(fn func(ctx context.Context)) {
 	})
 }
 
-// CallContext returns the context for a call that a function of the group makes under d. A drain does not
-// cancel a long call, but waits until its deadline.
+// CallContext returns the context for a tool call with the deadline d. If the claim was lengthened for the tool's timeout,
+// Drain does not cancel that context, but waits until d.
 func (g *CallGroup) CallContext(ctx context.Context, d Deadline) context.Context {
 	if !d.isLong() {
 		return ctx

@@ -24,7 +24,7 @@ func NewDeadline(elapsed func() time.Duration, ttl, margin time.Duration) Deadli
 	return Deadline{elapsed: elapsed, limit: ttl - margin}
 }
 
-// CallDeadline is NewDeadline for a claim or grant of the tool's own length.
+// CallDeadline is like NewDeadline, but lengthens ttl if the tool's timeout does not fit in it, as the claim or grant does.
 func CallDeadline(elapsed func() time.Duration, tool tools.Tool, ttl, margin time.Duration) Deadline {
 	length := toolcall.ClaimLength(tool, ttl, margin)
 	d := NewDeadline(elapsed, length, margin)

@@ -28,8 +28,9 @@ type window struct {
 	MaxRequestMS int64 `json:"max_request_ms"`
 }
 
-// checkEnding corrects the adapter's account of how a call ended. Code that returns an error because
-// it was cancelled has not ended by itself.
+// checkEnding corrects o.Ended, the adapter's report of how a call ended. It clears the report if the call was cancelled,
+// because an error then comes from the cancellation and not from the tool. It reports a timeout if the call has used up the
+// tool's timeout.
 func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took time.Duration) {
 	timeout := toolcall.Timeout(tool)
 	switch {

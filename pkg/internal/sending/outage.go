@@ -67,7 +67,7 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 	if o.Kind != tools.NotExecuted {
 		return false
 	}
-	if o.RetryAfter > 0 { // only the delay of a lock concerns a single resource
+	if o.RetryAfter > 0 { // Retry-After applies to the whole tool, unless the response says that one resource is locked.
 		return isBusy(o)
 	}
 	switch statusOf(o) {

@@ -58,8 +58,8 @@ func NewPauser(cfg PauserConfig) *Pauser {
 const (
 	// strandedBeforePause is how many calls in a row must end as [Verdict.Stranded] before their tool is paused.
 	strandedBeforePause = 5
-	// skippedBackoffs is how many of the shortest backoff steps that pause skips. Each failed probe leaves one more
-	// call unknown, so probes must be rare.
+	// skippedBackoffs is how many of the shortest backoff steps are skipped when stranded calls pause a tool. Each failed probe
+	// leaves one more call unknown, so probes must be rare.
 	skippedBackoffs = 3
 )
 
@@ -75,9 +75,9 @@ type pauseState struct {
 	stranded int
 }
 
-// Limit returns how many calls of a tool may be in flight. That is none during a pause that the
-// database does not know, and then a single probe until the tool responds, so that the rest of the
-// queue stays prepared. Otherwise it is slots.
+// Limit returns how many calls of a tool may be in flight. A healthy tool gets all its slots. A tool that has been paused gets
+// one, as a probe, until it responds; its other operations stay prepared. The database holds that probe back until the pause
+// ends. If the pause is not stored in the database, Limit enforces it by returning 0.
 func (p *Pauser) Limit(tool string, slots int) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -91,8 +91,9 @@ func (p *Pauser) Limit(tool string, slots int) int {
 	return 1
 }
 
-// EndProbing ends this process's probing of the tools that have responded to another process. responding is given the tools that
-// are being probed, and returns those. EndProbing reports whether the limit of any tool has risen.
+// EndProbing lifts this process's limit of one call for the tools that have responded to another process. The function
+// responding gets the tools that are being probed, and returns those that have responded. EndProbing reports whether it lifted
+// a limit.
 func (p *Pauser) EndProbing(responding func(probed []string) []string) (raised bool) {
 	probed := p.probed()
 	if len(probed) == 0 {
@@ -112,7 +113,7 @@ func (p *Pauser) EndProbing(responding func(probed []string) []string) (raised b
 	return raised
 }
 
-// probed returns the end of the last pause of each tool whose pause the database knows.
+// probed returns the tools that are being probed after a pause that is stored in the database, each with the end of that pause.
 func (p *Pauser) probed() map[string]time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -12,8 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// RejectExhaustedRead turns the error of a read into its rejection, if the tool has answered as many attempts with
-// an error as its capabilities allow, and is not in an outage. Otherwise it returns v, and the read is resent.
+// RejectExhaustedRead fails a read-only call for good once the tool has answered all its allowed attempts with an error. It
+// returns a rejection with the last error as the result. Otherwise, and during an outage of the tool, the outcome stays unknown
+// and the read is resent.
 //
 // Call it after [Pauser.Observe], because this error may be the one that starts an outage. db may be nil.
 func RejectExhaustedRead(ctx context.Context, db dbquery.Database, timeout time.Duration, tool tools.Tool, id protocol.OperationID, v Verdict) Verdict {
@@ -54,7 +55,8 @@ func lastError(tool tools.Tool, req tools.Request, ended tools.Ending, o tools.O
 		return nil
 	}
 	var response struct{ Body, Stderr, Error string }
-	if tool.Guard == nil { // the rules for the evidence would not protect a copy in the result
+	// With a data policy, do not copy the response into the result: the policy's rules for evidence would not apply there.
+	if tool.Guard == nil {
 		_ = json.Unmarshal(o.Answer, &response) // not every adapter has these members
 	}
 	text := strings.TrimSpace(cmp.Or(o.ErrorText, response.Body, response.Stderr, response.Error, o.Detail))

@@ -27,8 +27,8 @@ type Slots struct {
 	size  map[string]int
 	// active holds the tools that may have work. The others are idle.
 	active map[string]bool
-	// woken is merged into active at the next offer, so that a claim in progress cannot undo a
-	// wake-up. The value true also ends a deferral for fleet slots.
+	// woken is merged into active at the next offer, so that a claim in progress cannot undo a wake-up. The value is true if
+	// Release woke the tool. That also removes the tool from deferred, if it was waiting for fleet slots.
 	woken    map[string]bool
 	deferred map[string]deferral
 	// alarms has the time at which a throttled tenant of each tool can be served.
@@ -222,7 +222,7 @@ func (s *Slots) Truncated() bool {
 	return s.truncated
 }
 
-// allIdle reports whether the last claim of each tool came back short.
+// allIdle reports whether no tool is known to have work: the last claim of each returned fewer operations than it asked for.
 func (s *Slots) allIdle() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -322,8 +322,8 @@ func (s *Slots) wake(tool string, released bool) {
 // meanwhile, it would otherwise still be reported as held back by a limit.
 const maxDeferral = 5 * time.Second
 
-// Defer keeps a tool out of offers for d, because a fleet-wide limit held it back. If that was a tenant's
-// rate, other tenants must not wait. The tool can then be woken as usual, and is woken after d at the latest.
+// Defer keeps a tool out of offers for d, because a fleet-wide limit held it back. If the limit is one tenant's rate, the tool
+// stays available for the other tenants, and Defer only schedules a wake-up after d.
 func (s *Slots) Defer(tool string, limit store.ToolLimit, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

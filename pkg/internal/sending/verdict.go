@@ -50,7 +50,8 @@ type Verdict struct {
 	// RequestScoped is set if the request was not executed for a reason that need not apply to the
 	// tool's other requests.
 	RequestScoped bool
-	// PauseReason describes the outcome to the other runs that a pause holds.
+	// PauseReason is shown as the reason if this outcome pauses the tool. Other tasks show it too, so it never quotes the
+	// response.
 	PauseReason string
 	// ClientError is set if the outcome is unknown, but a 4xx shows that the service is up.
 	ClientError bool
@@ -59,7 +60,8 @@ type Verdict struct {
 	Stranded bool
 	// AwaitsFix is set for a read that has used up its attempts, but is resent because its tool has a bug.
 	AwaitsFix bool
-	// Tenant is that of the call, and PauseByTenant that of its tool or its outcome.
+	// Tenant is the call's tenant. PauseByTenant is set if the tool's settings or the adapter ask to pause only that tenant's
+	// calls.
 	Tenant        string
 	PauseByTenant bool
 	// Took is the duration of the adapter call, or 0 if there was none.
@@ -67,7 +69,8 @@ type Verdict struct {
 
 	// lastError is the result with which [RejectExhaustedRead] would reject the call, or nil.
 	lastError json.RawMessage
-	// bug is set if the attempt ended in a programming error, and panicked if that was a panic, which never rejects a read.
+	// bug is set if the attempt ended in a programming error, and panicked if the adapter panicked. [RejectExhaustedRead] never
+	// fails a read after a panic.
 	bug, panicked bool
 }
 

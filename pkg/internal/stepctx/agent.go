@@ -20,7 +20,7 @@ func IsReadOnly(ctx context.Context, tool string) bool {
 
 // Extender is implemented by a local step's result that an older worker, which knows only journal format 4, may misread.
 type Extender interface {
-	// ExtendsFormat reports whether this result must keep the run from those workers.
+	// ExtendsFormat reports whether this result needs a journal format above 4. Older workers then skip the run.
 	ExtendsFormat() bool
 }
 
@@ -45,7 +45,8 @@ func Together(ctx context.Context) map[NamedIntent]struct{} {
 type AgentReportError struct {
 	// Usage has the members of an agent.Usage.
 	Usage map[string]int `json:"usage"`
-	// Requests has the start of the request of each effect.
+	// Requests has, for each effect of the sub-agent, the first bytes of its request. The parent's model reads them to avoid a
+	// repeat.
 	Requests map[protocol.OperationID]string `json:"requests"`
 }
 

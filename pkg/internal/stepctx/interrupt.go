@@ -6,11 +6,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// InterruptEvent exists while a conversation has an unread interrupt. It is never received.
+// InterruptEvent is the name of a pseudo-signal. A wait for it ends while the user of a conversation has sent an interrupt that
+// the run has not read. The workflow never consumes it.
 const InterruptEvent = "interrupt/"
 
-// InterruptPoint is a place where a conversation looks for an interrupt. Only a point that finds one is
-// journaled, so a journal without interrupts is one that released workers can write and replay.
+// InterruptPoint is a place where an agent checks whether its user has sent an interrupt. The check is journaled only if it
+// finds one. So a conversation without interrupts has the same journal as under older releases, whose workers can still replay
+// it.
 type InterruptPoint struct {
 	// Step is the id under which an interrupt is journaled.
 	Step protocol.StepID
@@ -30,8 +32,9 @@ func (*InterruptError) Error() string { return "the user has interrupted" }
 
 type interruptKey struct{}
 
-// WithInterruptPoint returns the context for a workflow.Join that resolves no future, and ends with an
-// [*InterruptError] at an interrupt. A backend's Await then also ends with [InterruptEvent].
+// WithInterruptPoint returns a context that makes workflow.Join check for an interrupt. Join then only waits until the futures
+// are ready, without reading their outcomes, and returns an [*InterruptError] if an interrupt comes first. For that purpose,
+// the backend's Await also waits for [InterruptEvent].
 func WithInterruptPoint(ctx context.Context, point InterruptPoint) context.Context {
 	return context.WithValue(ctx, interruptKey{}, point)
 }

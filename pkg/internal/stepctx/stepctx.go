@@ -29,7 +29,8 @@ func Edition(ctx context.Context) int {
 	return max(n, 1)
 }
 
-// WithProgress returns the context for a step. If progress is false, the step does not reset the run's attempts.
+// WithProgress returns the context for a step. Journaling a step normally counts as progress, which resets the run's count of
+// attempts. If progress is false, this step does not reset it.
 func WithProgress(ctx context.Context, progress bool) context.Context {
 	if progress {
 		return ctx

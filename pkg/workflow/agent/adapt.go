@@ -10,32 +10,34 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// overLimit ends a search whose next request would exceed max_tokens. It is never stored.
+// overLimit ends probe.search when its next request would exceed max_tokens. This kind is never journaled.
 const overLimit ErrorKind = "over_limit"
 
-// probe sends one request to one model, and adapts it until the model accepts it. What was wrong is
-// learnt from the request that succeeds, never from an error's wording.
+// probe sends a request to one model. If the model rejects it, probe tries variants, for example without images, until one is
+// accepted. The accepted variant shows what was wrong; the wording of errors is not used for that. It is unrelated to the probe
+// of a paused tool.
 type probe struct {
 	*agent
 	searchState
 
 	name string
 	req  request
-	// lastResort is set if no fallback could take the whole request instead.
+	// lastResort is set if this is the task's own model, and no fallback model is left to try the unchanged request.
 	lastResort bool
 	// refusal is the first response in which the model refused to answer. spent is the usage of all discarded responses.
 	refusal *Response
 	spent   Usage
 	// estimated is set if the usage of a response was estimated.
 	estimated bool
-	// accepted is the trial that succeeded.
+	// accepted is the variant of the request that the model has accepted.
 	accepted trial
 	// summaryWords limits a summary, unless it is 0.
 	summaryWords int
 }
 
-// search returns the first response that is no refusal. If there is none, it returns the first rejection or
-// refusal, or an error that adapting cannot cure. Only the first request streams.
+// search sends the request, and then its variants (see trials), until the model answers one. If the model rejects or refuses
+// them all, search returns the first refusal and the first rejection. An error that no variant can cure ends the search at
+// once. Only the first request streams.
 func (p *probe) search(ctx context.Context, onText func(string)) (Response, *ModelError) {
 	var (
 		trials    []trial
@@ -124,7 +126,7 @@ func (p *probe) change(what part, from, to int) []adaptation {
 	return []adaptation{{Issuer: p.issuer(p.name), Part: what, From: from, To: to}}
 }
 
-// send asks the model with the changes applied to its view.
+// send applies changes to a copy of the history, and sends the resulting request to the model.
 func (p *probe) send(ctx context.Context, changes []adaptation, onText func(string)) (Response, *ModelError) {
 	v := p.viewFor(p.name, changes...)
 	info := infoOf(p.cfg.Models[p.name])

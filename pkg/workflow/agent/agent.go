@@ -24,7 +24,8 @@ const Name = "agent"
 // Child runs an agent from another workflow, as a child run with its own transcript and limits.
 const Child workflow.Child[Input, Output] = Name
 
-// Config holds what a task can name. A stock worker fills it from its configuration file.
+// Config holds the models and tools that a task's input can name. The standard worker program fills it from its configuration
+// file.
 type Config struct {
 	Models map[string]Model
 	// A key of Tools can be a pattern such as "fs.*". A dispatcher is then asked for its tools.
@@ -111,9 +112,9 @@ type agent struct {
 	answerSchema *schemas.Schema
 	history      *history
 
-	// turn is the number of the next reply. turnsBefore is its value at the start of this run, less 1.
+	// turn is the number of the next reply. turnsBefore is the number of turns in the conversation's earlier runs.
 	turn, turnsBefore int
-	// answer is the latest one.
+	// answer is the model's latest final answer.
 	answer json.RawMessage
 	// lastMessage names the step of the newest message. ending is set once one has asked to end the conversation.
 	lastMessage attempt

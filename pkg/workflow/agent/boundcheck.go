@@ -43,7 +43,7 @@ func (v *validator) checkBounds(path string, in Input, taken [][]string) {
 	}
 }
 
-// family returns the input and those of all its sub-agents, by their fields.
+// family returns this input and those of all its sub-agents, keyed by field path, such as "input.agents.billing".
 func (in Input) family(path string) map[string]Input {
 	all := map[string]Input{path: in}
 	for name, sub := range in.Agents {
@@ -52,7 +52,8 @@ func (in Input) family(path string) map[string]Input {
 	return all
 }
 
-// fitBounds fails the run, before the model is called, if a bound does not fit the schemas of the tools.
+// fitBounds fails the run, before the model is called, if an entry of Bind or ApproveUnless does not fit the schemas of the
+// tools.
 func (a *agent) fitBounds(ctx context.Context) error {
 	family := a.in.family("input")
 	var names []string

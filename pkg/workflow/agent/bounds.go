@@ -10,13 +10,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// bound is what one agent's input imposes on its own calls and those of its sub-agents. It is a stored format.
+// bound holds the restrictions of one agent, [Input.Bind] and [Input.ApproveUnless]. They apply to its own calls and to those
+// of its sub-agents. It is a stored format.
 type bound struct {
 	Bind          Fields `json:"bind,omitempty"`
 	ApproveUnless Fields `json:"approve_unless,omitempty"`
 }
 
-// bounds returns those of the agent's ancestors, outermost first, and then its own.
+// bounds returns the restrictions that apply to the agent: those of its ancestors, outermost first, and then its own.
 func (in Input) bounds() []bound {
 	if len(in.Bind)+len(in.ApproveUnless) == 0 {
 		return in.inherited

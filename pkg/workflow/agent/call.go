@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// maxLost lost replies of one turn fail the run, because each may have been paid for.
+	// maxLost is the number of lost replies in one turn that fails the run. The provider may have billed each of them.
 	maxLost = 25
 
 	retryBase     = time.Second
@@ -27,8 +27,8 @@ const (
 	lostOutputTokens = 1000
 )
 
-// retries is what the failed calls of a turn mean for the next one. A round tries the model and then
-// each fallback. A backoff separates rounds.
+// retries is the retry state of one turn. Here, a round is one call to the task's model and then one to each fallback model. A
+// backoff separates rounds.
 type retries struct {
 	// fallback is the model to call, or "" for the first of a round. In a conversation whose own model rejected the
 	// request, that model is called again after all fallbacks, and may then leave out the rejected content.
@@ -44,7 +44,8 @@ type retries struct {
 	summaryWords int
 }
 
-// prepareRetry does what a failed reply has decided.
+// prepareRetry prepares the next model call after a failed one, as the journaled reply directs. It updates tried, and sleeps if
+// the reply asks for a backoff.
 func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, reply adaptedReply, tried *retries) error {
 	if tried.searches == nil {
 		tried.searches = map[string]searchState{}
@@ -142,8 +143,9 @@ func (a *agent) makeCall(ctx context.Context, step protocol.StepID, req request,
 
 	resp, failure := p.searchChecked(ctx, tried, onText)
 	if failure == nil && p.accepted.notice != "" {
-		// If this request was for a summary, give that up. The user must learn that content was refused before a
-		// summary without it replaces the history.
+		// The model accepted the request only without some content, so the user gets a notice instead of this response. If the
+		// request was for a summary, drop the summary: the user must be told before a summary without that content replaces the
+		// history.
 		req.Compacts = 0
 		p.discard(resp)
 		resp, failure = p.tellUser(ctx)
@@ -170,7 +172,7 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 			reply.SummaryWords = max(cmp.Or(tried.summaryWords, written)/2, minSummaryWords)
 		}
 		if endingOf(resp) == filtered {
-			resp.Usage = Usage{} // it is a part of spent
+			resp.Usage = Usage{} // p.spent, which is added below, already includes this refused response
 		} else if p.accepted.notice == "" {
 			resp.Usage = p.usageOf(resp)
 		}
@@ -186,7 +188,7 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 		reply.Adaptations = p.accepted.changes
 		reply.Adapted = a.describeAdaptations(p.accepted.changes)
 		if endingOf(resp) == filtered && resp.Message.Content != "" {
-			// The refusal becomes the answer, and may quote what was refused.
+			// The refusal becomes the answer, and may quote the refused content. Leave its text out of later requests.
 			at := a.history.position(len(a.history.exchanges))
 			reply.Adaptations = append(reply.Adaptations, adaptation{Part: partReply, From: at, To: at})
 		}
@@ -222,7 +224,8 @@ func (a *agent) failedReply(req request, failure ModelError, tried retries) Repl
 	case ContextFull:
 		return reply
 	case overLimit:
-		reply.Failure = Unavailable // without a backoff, because the next request step waits at the limit
+		// No backoff is needed: the next request step finds max_tokens reached, and waits until it is raised.
+		reply.Failure = Unavailable
 		return reply
 	case Rejected, ReasoningRejected, Unavailable:
 	case Lost:

@@ -48,8 +48,9 @@ func (a *agent) converse(ctx context.Context) (Output, error) {
 	return a.output(), nil
 }
 
-// isDueToContinue reports whether this run has journaled more than it would pass on. Continuing at a
-// fixed interval would copy a growing history each time, which makes the stored bytes quadratic.
+// isDueToContinue reports whether the conversation should continue in a new run. That copies the history, so it is due only
+// once this run has journaled more bytes than the copy would take. Continuing at a fixed interval would make the stored bytes
+// quadratic.
 func (a *agent) isDueToContinue() bool {
 	turns := a.turn - a.turnsBefore
 	journaled := a.history.written + turns*turnOverheadBytes

@@ -40,7 +40,8 @@ func (p placeholders) hide(doc json.RawMessage) json.RawMessage {
 
 var placeholderPattern = regexp.MustCompile(regexp.QuoteMeta(placeholderPrefix) + `[0-9a-f]{12}\]`)
 
-// resolve puts the values of the placeholders in plain into sealed, its encrypted form. A dispatcher
+// resolve replaces the placeholders in a call's arguments with the encrypted values that they stand for. plain has the
+// arguments as the model wrote them, and sealed has them after encryption; resolve returns the updated sealed. A dispatcher
 // decrypts only whole fields that the policy encrypts, so a placeholder anywhere else is an error.
 func (p placeholders) resolve(plain, sealed json.RawMessage) (json.RawMessage, error) {
 	_, err := protocol.ReplaceEach(plain, func(pointer string, value json.RawMessage) (_ json.RawMessage, err error) {
@@ -96,8 +97,8 @@ func (a *agent) namedTool(tc ToolCall) Tool {
 	return a.tool(a.toolOfFunction(functionName(leadingName(tc.Name))))
 }
 
-// suspectValues returns what may be a value to encrypt in calls that are not executed. The policy
-// cannot tell: the arguments may be malformed, cut off, or have the value in another field.
+// suspectValues returns the strings and numbers in refused calls that may be secrets, so that they can be redacted. The data
+// policy cannot find its fields in such a call: the arguments may be malformed, cut off, or have the value in another field.
 func (a *agent) suspectValues(calls ...ToolCall) (values []string) {
 	for _, tc := range calls {
 		if a.namedTool(tc).Encrypts || a.findTool(tc.Name) == nil && a.anyTool(func(t Tool) bool { return t.Encrypts }) {
@@ -134,7 +135,7 @@ func redact(reply *Reply, secrets, suspects []string) {
 	}
 	known, all := redactor(secrets), redactor(slices.Concat(secrets, suspects))
 	redactText := func(text string) string {
-		// Known secrets come first: their exact copies need not cost the rest of the text.
+		// Replace known secrets first. A suspect that occurs only inside one then does not cause the whole text to be removed.
 		text = known.Replace(text)
 		if slices.ContainsFunc(suspects, func(s string) bool { return strings.Contains(text, s) }) {
 			return redacted

@@ -22,7 +22,7 @@ func endingOf(resp Response) ending {
 	case "", "stop", "eos", "eos_token", "stop_sequence", "end_turn", "complete", "completed":
 		return complete
 	case "tool_calls", "tool_call", "tool_use", "function_call":
-		// Without a call, the server has failed to parse it, and the text only announces it.
+		// If this reason comes without a call, the server has failed to parse the model's call, and the reply is broken.
 		if len(resp.Message.Calls) > 0 {
 			return complete
 		}

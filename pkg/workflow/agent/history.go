@@ -28,7 +28,7 @@ type history struct {
 	adaptations         []adaptation
 	// size is the number of bytes in a request.
 	size int
-	// extraTokens is what the last request counted beyond the estimate from its size.
+	// extraTokens is how many more input tokens the provider reported for the last request than were estimated from size.
 	extraTokens int
 	// written is the number of bytes in the exchanges that this run has added.
 	written   int
@@ -148,7 +148,8 @@ func (h *history) awaitsAnswer() bool {
 	return h.prompt.Role != ""
 }
 
-// messages returns the request for a model. Replies of released versions have no issuer.
+// messages returns the messages to send to the model that issuer identifies. Replies of other models lose their
+// provider-specific fields (Extra). Replies that older releases journaled have no issuer, and keep those fields.
 func (h *history) messages(issuer string) (out []Message) {
 	add := func(m Message) {
 		// Some chat templates reject two user messages in a row.

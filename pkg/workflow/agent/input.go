@@ -66,7 +66,7 @@ type Input struct {
 
 	// continued is the state of a conversation that has continued in a new run.
 	continued json.RawMessage
-	// inherited has the bounds of a sub-agent's ancestors.
+	// inherited has the Bind and ApproveUnless settings of a sub-agent's ancestors.
 	inherited []bound
 }
 

@@ -28,9 +28,9 @@ func (p *probe) tellUser(ctx context.Context) (Response, *ModelError) {
 	return Response{Message: Message{Content: string(p.accepted.notice)}}, nil
 }
 
-// tellInSchema has the model write the notice, because only it can write an answer that fits answer_schema. An answer
-// that does not fit is requested again, like a lost one. The usual further turn to correct it would let the model make
-// calls.
+// tellInSchema asks the model to write the notice, because only the model can write an answer that fits answer_schema. An
+// answer that does not fit counts as a lost reply, and is requested again. It is not corrected in a further turn, as other
+// answers are, because the model could call tools in that turn.
 func (p *probe) tellInSchema(ctx context.Context) (Response, *ModelError) {
 	resp, failure := p.ask(ctx, Request{Messages: []Message{
 		{Role: RoleSystem, Content: p.history.system},

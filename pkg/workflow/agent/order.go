@@ -24,13 +24,15 @@ func (r adaptedReply) stages() []stage {
 
 var _ stepctx.Extender = adaptedReply{}
 
-// ExtendsFormat keeps an ordered reply from the workers that would start all its calls together.
+// ExtendsFormat makes older workers skip a run whose reply has Stages. They would ignore the order, and start all its calls
+// together.
 func (r adaptedReply) ExtendsFormat() bool { return r.Stages != nil }
 
 // isDuplicate reports whether a call of a reply was refused only because an earlier one is identical.
 func (c Call) isDuplicate() bool { return c.Problem != "" && c.Arguments != nil }
 
-// writes reports whether a call is meant to have an effect. A function that the model has invented may be.
+// writes reports whether a call may be meant to have an effect. That includes sub-agents, and functions that the model has
+// invented.
 func writes(ctx context.Context, kind CallKind, target string) bool {
 	return kind != CallQuestion && (kind != CallTool || !stepctx.IsReadOnly(ctx, target))
 }

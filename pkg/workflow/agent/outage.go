@@ -9,7 +9,8 @@ import (
 // minimalPrompt has nothing of the task. It names JSON, because a server in JSON mode requires that word.
 const minimalPrompt = "Reply with an empty JSON object."
 
-// outlastsRefusals reports whether the run waits for a model that refuses every request.
+// outlastsRefusals reports whether the run treats a model that rejects every request as an outage, and waits instead of
+// failing.
 func (a *agent) outlastsRefusals(ctx context.Context) bool {
 	return a.in.Conversation || stepctx.Edition(ctx) >= 2
 }
@@ -37,9 +38,9 @@ func (p *probe) checkOutage(ctx context.Context) *ModelError {
 	return failure
 }
 
-// sendChecked is send with a check for an outage. A broken server may reject every request, or call every request too
-// long, and the agent would then drop content for nothing. So it first sends a minimal request, and reports an outage
-// if that fails too. Otherwise it sends a rejected request once more.
+// sendChecked is send with a check for an outage. A broken server may reject every request, or call every request too long, and
+// the agent would then drop content for nothing. So after such a failure, sendChecked sends a minimal request, and reports an
+// outage if that fails too. If the minimal request succeeds, the rejected one is sent once more.
 func (p *probe) sendChecked(ctx context.Context, changes []adaptation, onText func(string)) (Response, *ModelError) {
 	resp, failure := p.send(ctx, changes, onText)
 	if p.Answered || !p.outlastsRefusals(ctx) {

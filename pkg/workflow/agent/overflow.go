@@ -32,8 +32,9 @@ func (h *history) hasLongPromptAtFallback() bool {
 	return len(h.exchanges) == 1 && h.exchanges[0].fallback != "" && h.prompt.size() > h.exchanges[0].size
 }
 
-// shorter halves the limit on each text until the request changes. It returns nil at the least limit.
-// The user's newest message stays whole, also once calls have followed it.
+// shorter returns changes that cut the history's texts, for a request that exceeds the context window. It halves the length
+// limit of previous until the request gets shorter, and returns nil once the limit has reached minViewBytes. The user's newest
+// message is never cut, even if calls have followed it.
 func (p *probe) shorter(changes, previous []adaptation) []adaptation {
 	if p.name == p.in.Model && (!p.in.Conversation || !p.lastResort) {
 		return nil

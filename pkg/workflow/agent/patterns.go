@@ -122,7 +122,8 @@ func (a *agent) listServers(ctx context.Context) error {
 	return nil
 }
 
-// expand replaces the offers that wait for a server's list.
+// expand returns a.tools with each placeholder offer (one with Server set) replaced by the matching tools that the server has
+// listed.
 func (a *agent) expand(listed map[string]protocol.ToolDescription) expansion {
 	var offers []*offer
 	for _, o := range a.tools {

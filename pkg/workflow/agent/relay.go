@@ -44,7 +44,8 @@ type relayer struct {
 	name       string
 	configured Config
 	refuse     func(reason string)
-	// exchange is that of the current call. prefetched is set if that call was made before its step.
+	// exchange has the raw request and reply of the current model call. prefetched is set if Prefetch has already made that
+	// call.
 	exchange   *relay.Exchange
 	prefetched *modelCall
 }
@@ -106,7 +107,7 @@ func (r *relayer) refused(reason string) error {
 	return errors.New(reason)
 }
 
-// fetch is the function of a step.
+// fetch makes one model call, or takes the prefetched one, and returns the result that Send journals.
 func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Request, tried retries) (out relayedReply, err error) {
 	call := r.prefetched
 	r.prefetched = nil
@@ -135,8 +136,8 @@ func (r *relayer) fetch(ctx context.Context, step protocol.StepID, req relay.Req
 	out.Extra = nil
 	out.Problem = ""
 	for i, c := range out.Calls {
-		// The arguments were encrypted by a rule that another process has reported. The raw reply has them in plain
-		// text, so it must not be journaled.
+		// The call's arguments were encrypted, by a data rule that another process has reported and this worker's configuration
+		// lacks. The raw reply has them in plain text, so it must not be journaled.
 		if protocol.HoldsSealed(c.Arguments) {
 			return out, r.refuseEncrypting(c.Target)
 		}
@@ -163,7 +164,7 @@ func hideLocalArguments(reply *Reply) {
 	redact(reply, nil, values)
 }
 
-// plan begins a call. limit describes the limit that prevents it, if one does.
+// plan sets up r for a model call, and estimates its input tokens. If max_turns or max_tokens prevents the call, limit says so.
 func (r *relayer) plan(req relay.Request, tried retries) (planned request, limit string, err error) {
 	r.exchange = &relay.Exchange{Request: req}
 	planned.InputTokens = estimateRequest(req.Body)

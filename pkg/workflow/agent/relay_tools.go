@@ -18,7 +18,7 @@ func (r relayAgent) Tools(ctx context.Context, run *workflow.Run, id workflow.St
 	a.compileTools()
 	tools := make([]relay.Tool, len(a.tools))
 	for i, o := range a.tools {
-		o.Kind = "" // checkArguments then encrypts nothing, which is left to the call
+		o.Kind = "" // without a Kind, checkArguments only validates; the tool call encrypts the arguments later
 		check := func(arguments string) (json.RawMessage, string) {
 			var c Call
 			_, _ = a.checkArguments("", o, arguments, &c) // only encrypting can fail

@@ -45,7 +45,9 @@ func (a *agent) checkReply(turn int, req request, resp Response, tried retries) 
 		if a.in.Conversation && a.answerSchema == nil && req.Compacts == 0 { // the user can ask for something else
 			reply.Text, reply.Extra, reply.Failure, reply.Error = "("+reply.Error+")", nil, "", ""
 		} else if a.modelName(tried) != a.in.Model {
-			return fail(Rejected, "the model refused the request") // the task's own model may recover
+			// Only a fallback model has refused, so let failedReply decide: the task's own model may still answer after its
+			// outage.
+			return fail(Rejected, "the model refused the request")
 		}
 	case req.Compacts > 0 && (end == truncated || strings.TrimSpace(reply.Text) == ""):
 		// Without a whole summary, the model would forget which effects it has caused.
@@ -116,7 +118,8 @@ func (a *agent) checkCalls(turn int, reply *Reply, calls []ToolCall, cutOff bool
 			// Some servers list a call twice, and others give all calls one id. Only the model knows which it meant.
 			c.Arguments, c.Problem = accepted[key], "it is identical to an earlier call of this reply; if you need it twice, request it again"
 		case cutOff && i == len(calls)-1:
-			// Even if they parse: a server may have closed the brackets of half a value.
+			// Refuse the last call even if its arguments are valid JSON: a server may have closed the brackets around half a
+			// value.
 			c.Problem = "the arguments were cut off at the output limit"
 		case len(reply.Calls) >= maxCalls:
 			c.Problem = fmt.Sprintf("a reply may have at most %d calls", maxCalls)

@@ -50,7 +50,8 @@ type offer struct {
 func (a *agent) loadTools(ctx context.Context) (err error) {
 	step := "tools"
 	if a.in.hasPattern() {
-		// An older worker must not replay this list: it would skip the approvals that a pattern asks for.
+		// Use a step id that older workers do not know, so that they cannot replay the run. They would not match patterns in
+		// Input.Approve, and would send calls without approval.
 		step = "tools.patterns"
 	}
 	if a.tools, err = workflow.Do(ctx, a.run, protocol.StepID(a.stepPrefix+step), a.listTools); err != nil {
@@ -157,8 +158,8 @@ func (a *agent) offerTool(name string) *offer {
 	return o
 }
 
-// nameFunctions drops the offers that repeat a target, and gives each of the others a unique name.
-// A target that providers accept keeps its own.
+// nameFunctions drops the offers that repeat a Target, and gives each of the others a unique Function name. A Target that is
+// already a valid function name is used unchanged.
 func nameFunctions(offers []*offer) []*offer {
 	seen := map[string]bool{}
 	offers = slices.DeleteFunc(offers, func(o *offer) bool {

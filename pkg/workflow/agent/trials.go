@@ -16,8 +16,9 @@ type trial struct {
 	notice notice
 }
 
-// trials lists what to try, with the least loss first. Each change is tried alone before it is combined,
-// so that harmless content is rarely set aside with the cause.
+// trials lists the variants of a rejected request to try, starting with those that leave out the least. Each change is tried
+// alone before it is combined with others, so that harmless content is rarely dropped along with the content that caused the
+// rejection.
 func (p *probe) trials() (list []trial) {
 	newest := p.history.newest()
 	requests := []Request{p.question(p.viewFor(p.name))}
@@ -131,8 +132,8 @@ func (p *probe) resultTrials(e exchange, at int) (singly, together []trial) {
 	return singly[:min(len(singly), maxSingleResults)], together
 }
 
-// withoutMessage sets the newest message aside for all models. The user is told that it was refused, so
-// none may act on it later.
+// withoutMessage returns the change that hides the user's newest message from all models. The user is told that the message was
+// refused, so no model may act on it later.
 func (p *probe) withoutMessage() []adaptation {
 	from, to := p.history.newestMessage()
 	return []adaptation{{Part: partText, From: from, To: to}}

@@ -33,8 +33,8 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 	var tried retries
 	// overflows counts ContextFull errors since the last compaction.
 	overflows := 0
-	// A call that was lost with its worker is no progress, and neither is the next request. A run that kills
-	// its worker would otherwise never use up its attempts.
+	// interrupted is set if the previous model call was lost because its worker stopped. The steps for that lost reply and for
+	// the next request must not reset the run's count of attempts, or a run that kills its worker would be retried forever.
 	interrupted := false
 	for at := (attempt{turn, 1}); ; at.number++ {
 		if read, err := a.readInterrupts(ctx, at); err != nil {
@@ -42,8 +42,8 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 		} else if read {
 			clear(tried.searches)
 		}
-		// Only the execution that commits a request may send it. To any other execution, a request
-		// without a reply may have been sent already.
+		// mine is set if this execution has journaled the request. Only then may it call the model. If the request comes from
+		// the journal and has no reply, an earlier execution may have sent it, so the reply counts as lost.
 		mine := false
 		requesting := stepctx.WithRole(stepctx.WithProgress(ctx, !interrupted), stepctx.Request)
 		req, err := workflow.Do(requesting, a.run, at.step("request"), func(context.Context) (request, error) {
@@ -84,7 +84,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 		case reply.Failure == "":
 			a.unanswered = nil
 			a.history.compact(reply.Compacts, reply.Text)
-			if stored.Writes.Calls != nil { // a released worker stores none
+			if stored.Writes.Calls != nil { // a summary that an older release journaled has no list of writes
 				a.history.setWrites(stored.Writes)
 			}
 			tried, overflows = retries{fallback: tried.fallback}, 0
@@ -130,8 +130,8 @@ func (a *agent) newRequest(tried retries, overflows int) (request, error) {
 	return req, nil
 }
 
-// awaitEncryption leaves the turn to another worker if this one would have to refuse a call that the fleet
-// can encrypt. Encrypt parks the run then.
+// awaitEncryption parks the run if this worker lacks the encrypt rules of one of the run's tools, and another worker has them.
+// This worker would have to refuse the model's calls of that tool. Run.Encrypt makes the check and parks the run.
 func (a *agent) awaitEncryption() error {
 	for _, o := range a.tools {
 		if !o.Encrypts || a.tool(o.Target).Encrypts {
@@ -145,7 +145,8 @@ func (a *agent) awaitEncryption() error {
 	return nil
 }
 
-// takeTurn is the function of a reply step.
+// takeTurn calls the model, and returns the reply to journal. It adds the decisions that a replay must repeat, such as the
+// order of calls.
 func (a *agent) takeTurn(ctx context.Context, at attempt, req request, tried retries) (adaptedReply, error) {
 	reply, err := a.callModel(ctx, at.step("reply"), at.turn, req, tried)
 	if reply.Failure == ContextFull && !a.history.canShrink(req) {

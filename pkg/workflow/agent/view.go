@@ -20,8 +20,8 @@ const (
 	partSize    part = "size"
 	partSchemas part = "schemas"
 	partTools   part = "tools"
-	// partResult is the result of the call CallID. It is a part of its own because older workers ignore CallID: as
-	// partText, the change would make them leave out all results of the exchange.
+	// partResult is the result of the call CallID. It cannot be stored as partText with a CallID: older workers ignore CallID,
+	// and would leave out all results of the exchange.
 	partResult part = "result"
 	// partReplyText is partReply, except that calls keep their arguments.
 	partReplyText part = "reply_text"
@@ -53,7 +53,8 @@ type view struct {
 	functions []Function
 }
 
-// viewFor applies the adaptations that have worked for a model, and those on trial. The history stays as it is.
+// viewFor returns a copy of the history and the functions for the model name. It applies the changes that this model has needed
+// before, and then those in trial.
 func (a *agent) viewFor(name string, trial ...adaptation) view {
 	v, issuer := view{*a.history, a.functions}, a.issuer(name)
 	list := slices.DeleteFunc(slices.Concat(v.adaptations, trial), func(c adaptation) bool { return c.Issuer != "" && c.Issuer != issuer })

@@ -128,7 +128,8 @@ func (r *reader) End() (agent.Response, error) {
 		fields := block.Fields()
 		if input := block.Text("partial_json"); json.Valid([]byte(input)) {
 			fields["input"] = json.RawMessage(input)
-		} else if strings.TrimSpace(input) != "" { // the agent refuses it, and tells the model
+		} else if strings.TrimSpace(input) != "" {
+			// Pass invalid JSON on, so that the agent refuses the call and tells the model.
 			fields["input"] = fields["partial_json"]
 		}
 		delete(fields, "partial_json")

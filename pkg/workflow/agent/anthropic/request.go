@@ -120,7 +120,9 @@ func markCache(params *request) {
 		params.Tools[n-1].CacheControl = mark
 	}
 	if len(params.Tools) == 0 && len(params.Messages) == 1 {
-		return // a write costs extra, and a summary's request is never continued
+		// This looks like a request for a summary, which no later request extends. Writing it to the cache would only cost
+		// extra.
+		return
 	}
 	marked := 0
 	for _, message := range slices.Backward(params.Messages) {

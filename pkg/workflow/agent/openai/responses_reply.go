@@ -166,8 +166,8 @@ func (r response) finishReason() string {
 
 func isType(item agent.Fields, name string) bool { return wire.Text(item["type"]) == name }
 
-// isPortableReasoning reports whether an item holds its reasoning. One that has only an id and a summary
-// refers to what the server has not stored.
+// isPortableReasoning reports whether a reasoning item has its content, and so can be sent back. An item with only an id and a
+// summary cannot: requests set store to false, so the server would not find that id.
 func isPortableReasoning(item agent.Fields) bool {
 	return isType(item, "reasoning") && (wire.Text(item["encrypted_content"]) != "" || len(wire.Objects(item["content"])) > 0)
 }

@@ -34,7 +34,7 @@ func (u usage) tokens() agent.Usage {
 	hidden := max(u.Total-input-output, 0)
 	reasoning := max(u.CompletionDetails.Reasoning, u.OutputDetails.Reasoning, u.Reasoning, hidden)
 	return agent.Usage{
-		// Some gateways count it in neither.
+		// Some gateways count reasoning in neither the output nor the total, so the output is raised to at least the reasoning.
 		InputTokens: input, OutputTokens: max(output+hidden, reasoning), ReasoningTokens: reasoning,
 		CachedTokens: min(input, max(u.PromptDetails.Cached, u.InputDetails.Cached, u.Cached, u.CacheHit, u.CacheRead, 0)),
 	}

@@ -57,7 +57,7 @@ func New(cfg Config) (*Endpoint, error) {
 			Proxy:                  http.ProxyFromEnvironment,
 			DialContext:            (&net.Dialer{Timeout: 10 * time.Second}).DialContext,
 			TLSHandshakeTimeout:    10 * time.Second,
-			IdleConnTimeout:        time.Second, // a request on a connection that the server has closed counts as lost
+			IdleConnTimeout:        time.Second, // short, because a request on a connection that the server closed counts as a lost reply
 			MaxIdleConnsPerHost:    100,
 			MaxResponseHeaderBytes: 64 << 10,
 		},
@@ -118,7 +118,7 @@ func (c *call) setSecretHeaders(field string, sources map[string]string, read se
 			return fmt.Errorf("headers: %s of %s: %w", field, name, err)
 		}
 		c.header.Set(name, value)
-		// A server repeats a token without the scheme before it.
+		// For a value such as "Bearer abc", also redact "abc", which a server's error may quote alone.
 		c.secrets = append(c.secrets, value, value[strings.LastIndexByte(value, ' ')+1:])
 	}
 	return nil

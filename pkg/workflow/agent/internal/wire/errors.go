@@ -34,16 +34,18 @@ var (
 		`thought[_ ]?signature|redacted_thinking|without its required .{0,12}item|item with id .{0,100}not found|` +
 		`(unsupported|unknown|unrecognized|unexpected|extra).{0,60}reasoning_(content|details)|` +
 		`messages.{0,80}reasoning\w*.{0,40}(unsupported|not permitted|not allowed)`)
-	// badGeneration is a server that cannot parse what its own model wrote.
+	// badGeneration matches the error of a server that cannot parse its own model's output.
 	badGeneration = regexp.MustCompile(`(?i)tool_use_failed|output_parse_failed|json_validate_failed|error parsing tool call|` +
 		`failed to parse (tool call|input at pos)`)
 	// permanent errors have a status that invites a retry, but need an operator.
 	permanent = regexp.MustCompile(`requires --jinja|image input is not supported|both json_schema and grammar`)
-	// aboutImages is how local servers without vision explain their status 500.
+	// aboutImages matches the message with which a local server without image support answers an image, under status 500.
 	aboutImages = regexp.MustCompile(`(?i)image|multi-?modal`)
-	// aboveRate is one request that exceeds a limit per minute, so waiting does not help.
+	// aboveRate matches the error for a single request that is larger than the limit of tokens per minute, so waiting does not
+	// help.
 	aboveRate = regexp.MustCompile(`(?i)request too large`)
-	// throttled messages may speak of too many tokens, also under a gateway's own status.
+	// throttled matches the message of a rate limit, which a gateway may send with a status other than 429. Such a message can
+	// say "too many tokens", so classify uses this pattern to avoid mistaking it for a full context window.
 	throttled = regexp.MustCompile(`(?i)rate.?limit|please wait|per (min|hour|day)`)
 )
 
@@ -82,7 +84,8 @@ func (c *call) reportedError(r *Reported) *agent.ModelError {
 	return e
 }
 
-// classify takes the status 0 for an error that names none.
+// classify turns a server's error into a ModelError, whose Kind decides how the agent retries. status is 0 if the error has no
+// HTTP status.
 func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 	e := &agent.ModelError{Kind: agent.Rejected, RetryAfter: rejection.RetryAfter(c.resp.Header, time.Now())}
 	if c.exchange != nil {

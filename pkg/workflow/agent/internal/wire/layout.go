@@ -15,8 +15,8 @@ const KeyPrefix = "leasehold."
 
 // Layout converts between an [agent.Message] and an API's ordered list of reasoning, texts and calls.
 //
-// The message's Extra holds the reasoning, and only the positions of the texts and calls. A data policy
-// encrypts and redacts those, so a second copy would leak them. Journals contain this form.
+// The message's Extra holds the reasoning. For texts and calls it holds only their positions: a data policy encrypts or redacts
+// them in the message's Content and Calls, and a second copy in Extra would leak them. Journals contain this form.
 type Layout struct {
 	// Key is the key in Extra, after [KeyPrefix].
 	Key string
@@ -92,8 +92,8 @@ func (l Layout) Split(m agent.Message) (parts []Part) {
 	return parts
 }
 
-// fillTexts cuts content into the stored texts. If it has changed, the last of them gets all of it.
-// It reports whether there is such a place.
+// fillTexts splits content among the text parts of stored, by their recorded lengths. If content no longer fits those lengths,
+// the last text part gets all of it. It returns false if stored has no text part.
 func (l Layout) fillTexts(stored []Part, content string) bool {
 	var places []*Part
 	for i := range stored {
