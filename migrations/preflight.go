@@ -77,7 +77,8 @@ func (r run) tryRoles(ctx context.Context, conn *pgx.Conn) error {
 	return nil
 }
 
-// $1 is true if the watchdog is enabled, $2 if a migration follows. A migration grants the roles itself.
+// settingProblemsSQL lists the unsuitable server settings and the missing role memberships. $1 is true if the watchdog
+// is enabled. $2 is true if a migration follows; missing memberships are then not reported, because it grants them.
 const settingProblemsSQL = `-- name: SettingProblems
 SELECT subject, detail, fix, warning FROM (VALUES
   (current_setting('server_version_num')::integer < 150000, 'server_version', 'is ' || current_setting('server_version'),
@@ -155,7 +156,8 @@ SELECT pg_is_in_recovery(), g.name, count(p.oid) > 0,
 FROM (SELECT coalesce(to_regrole('leasehold_owner')::text, 'public')) AS g(name)
 LEFT JOIN pg_proc p ON p.proname = $1::text AND p.pronamespace = 'pg_catalog'::regnamespace GROUP BY g.name`
 
-// check calls the function too: a service may list it and refuse every call.
+// check returns the problem with the function, or nil. It also calls the function, because a managed service may have it in the
+// catalogue and still refuse every call.
 func (f serverFunction) check(ctx context.Context, conn *pgx.Conn) (*Problem, error) {
 	var (
 		standby, exists bool
@@ -172,14 +174,14 @@ func (f serverFunction) check(ctx context.Context, conn *pgx.Conn) (*Problem, er
 	case f.call == "" || standby:
 		return nil, nil
 	}
-	// A commit could wait for a missing standby.
+	// Roll back, because a commit could wait forever for a missing standby.
 	_, err := conn.PgConn().Exec(ctx, "BEGIN; SELECT pg_catalog."+f.call+"; ROLLBACK").ReadAll()
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
 		return nil, err
 	}
 	if _, err := conn.PgConn().Exec(ctx, "ROLLBACK").ReadAll(); err != nil || refused.Code == "42501" {
-		return nil, err // only the owner needs the privilege, and has it
+		return nil, err // the connected login may not call it, but leasehold_owner may, which is enough
 	}
 	return &Problem{Subject: f.name, Detail: refused.Message, Fix: "enable it in the service's settings"}, nil
 }

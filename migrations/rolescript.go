@@ -56,9 +56,8 @@ func (w Without) roleSteps(logins []Login) ([]step, error) {
 	return steps, nil
 }
 
-// grantsOf returns SQL that repeats the GRANT statements of the migrations, to restore any that
-// were revoked manually. The SQL does nothing unless this release's functions are installed; a
-// migration then makes the grants.
+// grantsOf returns SQL that repeats the GRANT statements of the migrations, to restore any that were revoked manually. If this
+// release's functions are not installed yet, the SQL does nothing: the migration that installs them also makes the grants.
 func grantsOf(src source) string {
 	var grants strings.Builder
 	fmt.Fprintf(&grants, `DO $grants$

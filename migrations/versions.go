@@ -48,7 +48,7 @@ END $$`
 
 // Insert records that a migration was applied.
 func (s versionStore) Insert(ctx context.Context, db database.DBTxConn, req database.InsertRequest) error {
-	// A migration that builds an index concurrently raises the timeout for itself.
+	// Restore the short lock timeout. The migration may have raised it, to build an index concurrently.
 	if _, err := db.ExecContext(ctx, shortLockTimeoutSQL); err != nil {
 		return fmt.Errorf("reset lock timeout: %w", err)
 	}

@@ -44,7 +44,8 @@ func (w Without) flags() string {
 	return "--without-" + strings.Join(w.names(), " --without-")
 }
 
-// apply adapts the scripts. The digest is unchanged, because every program can use every variant.
+// apply changes the migration scripts so that they do not use the disabled features. It keeps source.digest, so that a program
+// accepts the database whichever features were disabled.
 func (w Without) apply(s source) source {
 	if w.WAL {
 		s.schema = schemaWithoutWAL{s.schema}

@@ -84,8 +84,8 @@ func (p *Problem) Unwrap() error {
 	return nil
 }
 
-// mayHaveApplied reports whether the request may have taken effect despite the error. That is so if
-// the API says so, or if the response may not come from its handler.
+// mayHaveApplied reports whether the request may have taken effect despite the error. That is so if the API reports an unknown
+// outcome, or if the status may come from a proxy that had already forwarded the request.
 func (p *Problem) mayHaveApplied() bool {
 	switch strings.TrimPrefix(p.Type, problemType) {
 	case "outcome-unknown", "unavailable":

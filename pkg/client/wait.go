@@ -115,7 +115,8 @@ func decodeVisible[T any](data json.RawMessage, masked string) (value T, err err
 	switch {
 	case masked != "":
 		err = fmt.Errorf("%w: %s", ErrMasked, masked)
-	case bytes.Contains(data, []byte(`{"$masked":`)): // a mask decodes into a struct, and would pass for zero values
+	case bytes.Contains(data, []byte(`{"$masked":`)):
+		// This placeholder for a hidden value decodes into a struct without an error, and would look like real zero values.
 		err = ErrMasked
 	}
 	return value, err

@@ -8,7 +8,7 @@ const DescribeTool = "leasehold.describe"
 
 // DescribeRequest is the request of [DescribeTool].
 type DescribeRequest struct {
-	// Tool is a tool's name, or the pattern of a server's entry.
+	// Tool is a tool's name, or a pattern such as "fs.*" for all tools of an MCP server.
 	Tool string `json:"tool"`
 }
 
@@ -19,6 +19,6 @@ type ToolDescription struct {
 	InputSchema json.RawMessage `json:"input_schema,omitempty"`
 	// ReadOnly is the server's unverified annotation. It is set only in Tools.
 	ReadOnly bool `json:"read_only,omitempty"`
-	// Tools is the description of a pattern: its tools by their full names.
+	// Tools is set if a pattern was requested. It describes each matching tool, by its full name.
 	Tools map[string]ToolDescription `json:"tools,omitempty"`
 }

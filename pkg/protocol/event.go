@@ -24,8 +24,8 @@ type Event struct {
 	FromSubmitter bool `json:"-"`
 }
 
-// Effect is an operation that has succeeded or still may, or a cancelled one whose intent was held by
-// such an operation. Without an OperationID it is a task that is still running.
+// Effect is an operation that has succeeded or still may. It can also be a call that once_within stopped, because another
+// operation with its intent has succeeded or still may. Without an OperationID, it stands for a task that is still running.
 type Effect struct {
 	TaskID      TaskID          `json:"task_id"`
 	OperationID OperationID     `json:"operation_id,omitempty"`
@@ -33,7 +33,7 @@ type Effect struct {
 	Status      OperationStatus `json:"status,omitempty"`
 }
 
-// Comparison says how the request of a stopped repeat relates to that of the earlier operation.
+// Comparison says whether a call that once_within has stopped as a repeat has the same request as the earlier call.
 type Comparison string
 
 // The results of a comparison.

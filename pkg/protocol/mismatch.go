@@ -24,7 +24,8 @@ type MismatchDetail struct {
 	Sends string `json:"sends,omitempty"`
 	// Skips has the recorded calls and children that the code has not reached, and whose effect exists or still may.
 	Skips []SkippedEffect `json:"skips,omitempty"`
-	// Repeats is set if the new call is a skipped one under another tool's name. To continue, an operator must allow the repeat.
+	// Repeats is set if the new call appears to be one of Skips, with only the tool's name changed. Continuing would then cause
+	// that effect again, so an operator must allow it explicitly.
 	Repeats bool `json:"repeats,omitempty"`
 	// Unreadable is set if a stored value does not fit the code's type. A run that continues gets an error or an empty field for it.
 	Unreadable bool `json:"unreadable,omitempty"`

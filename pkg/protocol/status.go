@@ -22,8 +22,8 @@ func (s RunStatus) Terminal() bool {
 	return s == RunSucceeded || s == RunFailed || s == RunCancelled
 }
 
-// CanBecome reports whether a run may change from s to the given state. Running to
-// running is allowed, for steps, plans, checkpoints and parking.
+// CanBecome reports whether a run may change from s to the given state. Running to running is allowed, for the writes that
+// record a step, register calls, save a checkpoint or park the run.
 func (s RunStatus) CanBecome(to RunStatus) bool {
 	switch s {
 	case RunPending:

@@ -59,8 +59,8 @@ type ArchiveState struct {
 	Bytes  int64      `json:"bytes"` // of the archive tables and their indexes
 	// LiveBytes is the size of the corresponding live tables and their indexes.
 	LiveBytes int64 `json:"live_bytes"`
-	// TotalBytes is the size of all tables and indexes. BytesPerDay is its change over the last day,
-	// extrapolated at first. It is nil in the first minute after the schema was installed.
+	// TotalBytes is the size of all tables and indexes. BytesPerDay is its change over the last day, which is extrapolated until
+	// a day has been measured. BytesPerDay is nil in the first minute after the schema was installed.
 	TotalBytes  int64  `json:"total_bytes"`
 	BytesPerDay *int64 `json:"bytes_per_day,omitempty"`
 	// ExportedThrough is the time that [Store.RecordExport] has stored.

@@ -84,8 +84,8 @@ func (s *Store) FindExported(ctx context.Context, entries []ArchivedTask) ([]Exp
 
 const recordExportSQL = `SELECT leasehold.record_export($1, $2, $3)::text`
 
-// RecordExport states that a verified export holds every entry that was archived up to through. It
-// releases those entries for rules with RequireExport, and replaces any earlier statement.
+// RecordExport states that a verified export holds every entry that was archived up to through. Retention rules with
+// RequireExport may then purge those entries. The time replaces the one that an earlier call has recorded.
 func (s *Store) RecordExport(ctx context.Context, through time.Time, by Actor) error {
 	return s.exec(ctx, retried("record the export", recordExportSQL, through, by.Name, by.Reason).limitedTo(retentionTaskLimit))
 }

@@ -56,8 +56,8 @@ func (r Retention) columns() ruleColumns {
 	}
 }
 
-// The server ends a transaction of a pass after these times. One task has the longer limit, because
-// it cannot be split.
+// The server cancels an archiving or purging transaction after these times. A transaction for a single task has the longer
+// limit, because it cannot be split into smaller ones.
 const (
 	retentionBatchLimit = 30 * time.Second
 	retentionTaskLimit  = 10 * time.Minute

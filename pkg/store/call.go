@@ -23,8 +23,8 @@ const (
 // call is one statement and the rules for running it. Build it with retried or once.
 type call dbcall.Call
 
-// retried returns a call that is safe to repeat after a lost reply. It is a read, or an idempotent
-// write, or a write that the database recognises by its call id or fresh owner.
+// retried returns a call that is safe to repeat after a lost reply. Use it for a read, an idempotent write, or a write whose
+// repeat the database detects by a unique id in it: a call id, or a newly generated lease or claim owner.
 func retried(verb, sql string, args ...any) call {
 	return call(dbcall.Retried(verb, sql, args...))
 }

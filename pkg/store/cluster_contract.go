@@ -63,16 +63,17 @@ type Contract struct {
 	At      time.Time     `json:"at"`
 }
 
-// ServerIdentity distinguishes servers, and the restarts and promotions of one server.
-// The live System ends in "-copy" while a dump that was restored into its own server awaits acknowledgement.
+// ServerIdentity distinguishes servers, and the restarts and promotions of one server. Restoring a dump into the server that it
+// came from changes none of these values. So Contract.Live.System then has the suffix "-copy", until an operator acknowledges
+// the restore.
 type ServerIdentity struct {
 	System   string    `json:"system_identifier"`
 	Timeline string    `json:"timeline,omitempty"`
 	Start    time.Time `json:"postmaster_start"`
 }
 
-// Beat is a heartbeat: one commit of the contract's row. An acknowledged heartbeat is a high-water
-// mark for all commits acknowledged before it.
+// Beat is a heartbeat: a small commit that a reconciler makes periodically. A server that has this commit also has all commits
+// that were acknowledged before it.
 type Beat struct {
 	Incarnation protocol.Incarnation `json:"incarnation"`
 	System      string               `json:"system_identifier"`
@@ -83,7 +84,8 @@ type Beat struct {
 	TopEpoch    protocol.Epoch       `json:"top_epoch"` // the highest epoch of any live lease, measured recently
 	At          time.Time            `json:"at"`        // by the database's clock
 
-	// Lagging is set by a witness that skips heartbeats: later ones may have been acknowledged.
+	// Lagging is set by a witness that stores only some heartbeats. It means that this one may not be the newest that was
+	// committed.
 	Lagging bool `json:"lagging,omitempty"`
 }
 

@@ -38,10 +38,10 @@ type EffectVerdict struct {
 	RecordedAs protocol.OperationID
 	// SameCall reports whether the ledger's operation with the effect's id is proven to have caused this effect.
 	SameCall bool
-	// Records reports whether that operation is marked succeeded.
+	// Records reports whether the audit marks the operation with the effect's id as succeeded.
 	Records bool
-	// Keeps reports whether the effect is stored in lost_effects. While it is there and no operation accounts for it,
-	// the writes of its task family are not sent.
+	// Keeps reports whether the audit stores the effect in the table lost_effects. The task's family then sends no call that
+	// writes, until the effect has been matched to one of the ledger's operations.
 	Keeps bool
 	// RestoresIntent reports whether the effect's intent is recorded again, so that once_within stops repeats of the effect.
 	RestoresIntent bool

@@ -63,10 +63,11 @@ type Acknowledgement struct {
 	By    Actor
 	// NoDispatch leaves the gate at no_dispatch, so that nothing is sent until an operator opens it.
 	NoDispatch bool
-	// LookUp, with Lost, makes reconcilers look up each write of the surviving tasks before it is sent.
+	// LookUp applies only with Lost. Before an unfinished task sends a call that writes, a reconciler then asks the service
+	// whether the call was already made in the lost history.
 	LookUp bool
-	// DeferSuccess, with LookUp and NoDispatch, keeps those tasks from succeeding until the gate opens, so that
-	// lost cancellations can be repeated.
+	// DeferSuccess applies only with LookUp and NoDispatch. It keeps the unfinished tasks from succeeding until the gate opens.
+	// An operator then has time to cancel again the tasks whose cancellation was lost.
 	DeferSuccess bool
 }
 

@@ -44,8 +44,8 @@ func (s *Store) WithdrawWorker(ctx context.Context, id uuid.UUID) error {
 type LiveWorkers struct {
 	// Reports has at most 1,000 entries, ordered by name.
 	Reports []WorkerReport `json:"reports"`
-	// Incomplete is set if further workers may be running, such as those of a release that does
-	// not report. Work that no report covers may then be served all the same.
+	// Incomplete is set if workers may be running that Reports lacks, such as those of an older release, which send no reports.
+	// A workflow or queue that is missing from Reports may then still have a worker.
 	Incomplete bool `json:"incomplete"`
 }
 

@@ -16,7 +16,8 @@ import (
 const setIsolationSQL = `SELECT set_config('default_transaction_isolation', 'read committed', false)
   WHERE pg_backend_pid() = $1::bigint`
 
-// setIsolation overrides the server's default isolation level, which the gate may refuse.
+// setIsolation makes the session use READ COMMITTED. The server's default may be a stricter level, at which Leasehold's SQL
+// functions refuse to write.
 func setIsolation(ctx context.Context, conn *pgx.Conn) error {
 	if _, err := conn.Exec(ctx, setIsolationSQL, pgx.QueryExecModeExec, int64(conn.PgConn().PID())); err != nil {
 		return fmt.Errorf("set isolation level: %w", err)

@@ -75,7 +75,7 @@ type notifier struct {
 type notification struct {
 	channel string
 	names   []string // of the subjects; none means any subject
-	count   int      // of the events behind it, which sets the delay before the next NOTIFY
+	count   int      // how many events it announces; more events lengthen the pause before the next NOTIFY
 }
 
 func newNotifier(s *Store) *notifier {
@@ -106,7 +106,8 @@ func (n *notifier) sendTools(count int, tools []string) {
 	n.batcher.Add(notification{ChannelOperations, mapSlice(tools, ToolHintName), count})
 }
 
-// sendProgress tells consoles that the clients of the runs have something to read, after count events.
+// sendProgress tells console processes that these runs have new events, so that they can wake the HTTP clients that wait for
+// them. count is the number of events.
 func (n *notifier) sendProgress(count int, runs ...protocol.RunID) {
 	if len(runs) > 0 {
 		names := mapSlice(runs, func(id protocol.RunID) string { return hintName(id.String()) })
@@ -114,8 +115,8 @@ func (n *notifier) sendProgress(count int, runs ...protocol.RunID) {
 	}
 }
 
-// pacing returns the policy of a channel. No work waits for progress, so a worker that ends over 333
-// runs a second announces them only ten times a second.
+// pacing returns how long a channel's notifications may wait to be merged. Progress notifications start no work, so they may
+// wait longer: 3 ms for each event, up to 100 ms. A busy worker then sends only ten of them a second.
 func pacing(channel string) batch.Policy {
 	if channel == dbconn.ChannelProgress {
 		return batch.Policy{PerItem: 3 * time.Millisecond, MaxLinger: 100 * time.Millisecond}
@@ -128,12 +129,13 @@ const (
 	notifyTimeout = time.Second
 	// closeTimeout, plus the notifier's latency, bounds how long an unreachable database delays Store.Close.
 	closeTimeout = 250 * time.Millisecond
-	// maxLatency keeps one slow start, as of a server that was suspended, from delaying a shutdown for long.
+	// maxLatency caps notifier.latency, which is measured once, in Open. Without the cap, one slow first connection, as to a
+	// serverless database that was waking up, would lengthen the timeout of every later shutdown.
 	maxLatency = 5 * time.Second
 )
 
-// allowFor takes the time that the store needed to connect and to run its first statement. A notification
-// needs at most the same round trips: a new connection, the statement's preparation, and its execution.
+// allowFor extends the notifier's timeouts by firstCall, the time that Open needed to connect and to run its first statement.
+// That is enough for a distant database, because a notification needs at most the same round trips.
 func (n *notifier) allowFor(firstCall time.Duration) { n.latency = min(firstCall, maxLatency) }
 
 // close sends the queued notifications, so that the task of a command that exits at once still wakes a worker.

@@ -141,7 +141,7 @@ func (s *Store) listen(ctx context.Context, channels []string) error {
 	}
 	s.listener.each(ctx, func(sub *subscription) {
 		s.channels.report(ctx, sub.channel, true, s.logger)
-		sub.f(Hint{}) // covers the notifications that were sent until now
+		sub.f(Hint{}) // makes the subscriber poll once, because it missed all notifications before the LISTEN
 	})
 	for {
 		n, err := s.awaitNotification(wait, c)

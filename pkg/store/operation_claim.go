@@ -100,7 +100,7 @@ func (s *Store) claimColumnsOf(ctx context.Context, r ClaimRequest) (c claimColu
 	return c
 }
 
-// claimRow is a claimed operation or, if limited is set, a limit on op.Tool.
+// claimRow is a claimed operation. If limited is set, the row instead reports that a fleet-wide limit has held back op.Tool.
 type claimRow struct {
 	limited     bool
 	op          ClaimedOperation

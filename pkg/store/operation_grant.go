@@ -54,7 +54,8 @@ func (s *Store) grant(
 	r := rows[0]
 	switch r.Outcome {
 	case "ok":
-		// The caller may be repeating a call whose commit has not reached the standby.
+		// If the caller is repeating a call whose reply was lost, the grant's commit may not have reached the standby. Wait until
+		// it has. Otherwise a failover could lose the record of a request that the caller is about to send.
 		if err := dbcall.Barrier(ctx, s.pool); err != nil {
 			return protocol.Claim{}, fmt.Errorf("%s: %w: %w", verb, protocol.ErrOutcomeUnknown, err)
 		}

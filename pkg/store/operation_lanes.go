@@ -36,12 +36,13 @@ const (
 	maxLanes = 8
 	// priorityLen is the length of the priority at the start of a lane's name.
 	priorityLen = 8
-	// slack is how far before a lane's head a claim starts to read. At 10,000 operations a second, the claim then
-	// passes 1,000 dead index entries.
+	// slack is how far before laneMark.head a claim starts to read, to find operations that committed late. At 10,000 operations
+	// a second, the claim then passes 1,000 dead index entries.
 	slack = 100 * time.Millisecond
 )
 
-// sweeps lists the wider bounds, widest first. A slack of 0 means no bound.
+// sweeps says how often a claim reads further back than usual, and how far, to find operations whose commit was very slow. The
+// widest comes first. A slack of 0 reads the whole lane.
 var sweeps = [2]struct{ every, slack time.Duration }{
 	{10 * time.Second, 0},
 	{500 * time.Millisecond, 5 * time.Second},
@@ -86,7 +87,8 @@ func (t *toolMarks) nextSlack(now time.Time) time.Duration {
 	return slack
 }
 
-// served records that a lane was served. The head moves back if a sweep found older operations.
+// served records that a claim has taken an operation from a lane. head is the time of the lane's oldest prepared operation. It
+// can be earlier than the stored one, if the claim read further back than usual (see sweeps).
 func (l *laneMarks) served(tool, lane string, head time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -111,8 +113,8 @@ func (l *laneMarks) served(tool, lane string, head time.Time) {
 	}
 }
 
-// evict forgets the least recently served lane. It prefers one that does not hold its
-// priority's place in the rotation.
+// evict forgets the least recently served lane. It avoids lanes with laneMark.last, because the round robin among tenants
+// continues from those.
 func (t *toolMarks) evict() {
 	victim := 0
 	for i, m := range t.lanes {

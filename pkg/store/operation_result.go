@@ -79,7 +79,8 @@ func (s *Store) notifyFinished(out []OperationOutcome, final func(i int) bool) {
 	}
 }
 
-// singleWait returns the lock timeout in milliseconds. Only a call with one item waits for its row.
+// singleWait returns the lock timeout in milliseconds for a call that stores this many results. A batch skips locked rows, so
+// that one row cannot delay the other results. Only a call with a single result waits.
 func singleWait(items int) int {
 	if items == 1 {
 		return 1000

@@ -46,8 +46,9 @@ type Operation struct {
 	ToolError string
 	// Settled reports that the call has succeeded, and that an operator had undone its effect before that was known.
 	Settled bool
-	// Comparison and ChangedBy describe a stopped repeat: how its request compares with that of Repeats,
-	// and a later call on the same resource.
+	// Comparison and ChangedBy are set if once_within has stopped this operation as a repeat. Comparison says whether its
+	// request equals that of the operation Repeats. ChangedBy is a call that may have changed the same resource after Repeats,
+	// if any.
 	Comparison protocol.Comparison
 	ChangedBy  protocol.OperationID
 }

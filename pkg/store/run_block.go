@@ -44,7 +44,8 @@ func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protoc
 	return s.continueRun(ctx, run, seen, false, by)
 }
 
-// ContinueRunWithRepeat is [Store.ContinueRun] that also allows the repeat which [protocol.MismatchDetail] reports.
+// ContinueRunWithRepeat is like [Store.ContinueRun], but also accepts that the run repeats an effect. See the field Repeats of
+// [protocol.MismatchDetail].
 func (s *Store) ContinueRunWithRepeat(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, by Actor) error {
 	return s.continueRun(ctx, run, seen, true, by)
 }

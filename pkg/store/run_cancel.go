@@ -43,7 +43,7 @@ func (s *Store) cancel(ctx context.Context, verb, sql, id string, by Actor) (pro
 	case "ok":
 		s.notifier.sendProgress(1, protocol.RunID(*got.Run))
 		s.notifier.send(ChannelRuns) // the run may have held a concurrency slot
-		_ = s.RelayChildUpdates(ctx) // the cancel is committed, and the next sweep relays what is left
+		_ = s.RelayChildUpdates(ctx) // tells the parent and the children; if it fails, a reconciler does that later
 		return protocol.RunID(*got.Run), nil
 	case "missing":
 		return protocol.RunID{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)

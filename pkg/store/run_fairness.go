@@ -8,7 +8,8 @@ import (
 	"sync"
 )
 
-// maxServedPriorities bounds what is remembered for a worker. A forgotten priority starts again at its first tenant.
+// maxServedPriorities limits for how many priorities lastServed remembers a tenant. If a priority is forgotten, its round robin
+// starts again at the first tenant.
 const maxServedPriorities = 100
 
 // lastServed remembers whose run each worker has acquired last, so that tenants are served round robin

@@ -70,7 +70,7 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 		case o.outcome == "ok":
 			out = append(out, o.Acquired)
 			if o.Keyed && o.Exhausted {
-				s.notifier.send(ChannelRuns) // its slot is free
+				s.notifier.send(ChannelRuns) // the run has ended, so another run with its concurrency key may start
 			}
 		case o.outcome != "mark" && r.Missed != nil:
 			r.Missed(o.outcome)

@@ -12,8 +12,9 @@ const (
 	maxQueueMarks = 100
 )
 
-// queueMarks remembers how far acquisitions have read the queue (order/queue_mark.sql). An older mark
-// is as correct as a newer one, so concurrent calls may record theirs in any order.
+// queueMarks remembers how far acquisitions have read the queue. A mark is an opaque cursor that the database returns, and that
+// lets the next poll read only the rows that have changed since (order/queue_mark.sql). An older mark only makes a poll read
+// more, so concurrent calls may record theirs in any order.
 type queueMarks struct {
 	mu sync.Mutex // guards last
 	// last has a mark for each set of workflows and queues.
@@ -28,7 +29,8 @@ func (m *queueMarks) of(r AcquireRequest) string {
 	return cmp.Or(m.last[acquireKey(r)], noMark)
 }
 
-// record keeps the mark among the rows of an acquisition. If there is none, it forgets the last one.
+// record stores the mark that an acquisition has returned in one of its rows. If no row has one, the next poll reads the queue
+// from its head.
 func (m *queueMarks) record(r AcquireRequest, rows []offeredRun) {
 	mark := ""
 	for _, row := range rows {

@@ -42,7 +42,8 @@ func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
 
 const releaseLeasesSQL = `SELECT outcome FROM leasehold.release_leases($1, $2, $3) ORDER BY item`
 
-// flushReleases has the time limit of a worker's release, so that an unreachable database does not delay Store.Close for longer.
+// flushReleases releases a batch of leases. A batch that several callers share gets a short timeout of its own, so that an
+// unreachable database does not delay Store.Close for long.
 func (s *Store) flushReleases(ctx context.Context, pending []*pendingRelease, shared bool) {
 	if shared {
 		var stop context.CancelFunc

@@ -105,8 +105,8 @@ type Acquired struct {
 	Exhausted bool
 	// Fresh reports that the journal holds only the run's start, and that the run resumes no other.
 	Fresh bool
-	// Keyed is set by [Store.AcquireRuns] if the run has a concurrency key. After the run has
-	// ended, the next call admits the key's next run.
+	// Keyed is set by [Store.AcquireRuns] if the run has a concurrency key. Call AcquireRuns again when the run has ended: that
+	// call admits the next run that waits for the key.
 	Keyed bool
 	// LockWait is how long the call waited for row locks.
 	LockWait time.Duration
@@ -138,10 +138,10 @@ type WriteKind string
 const (
 	WriteStart      WriteKind = "start"      // pending -> running
 	WriteStep       WriteKind = "step"       // a step's result
-	WritePlan       WriteKind = "plan"       // operations registered with their step
+	WritePlan       WriteKind = "plan"       // registers a step's operations; unrelated to the built-in workflow "plan"
 	WriteCheckpoint WriteKind = "checkpoint" // replaces the run's checkpoint
 	WriteNote       WriteKind = "note"       // needed for replay, but no progress; raises the journal format to 2
-	WriteEvent      WriteKind = "event"      // a child, a receipt, a selection or a cancellation; raises the journal format to 2
+	WriteEvent      WriteKind = "event"      // starts a child, receives an event, or records a select or cancel; journal format 2
 	WritePark       WriteKind = "park"       // waits; releases the lease
 	WriteRetry      WriteKind = "retry"      // gives up this attempt; releases the lease
 	WriteComplete   WriteKind = "complete"   // running -> succeeded
@@ -165,8 +165,8 @@ type Write struct {
 	Call     protocol.CallID
 	Kind     WriteKind
 	StepID   protocol.StepID // step and plan
-	// Payload is the step's result, the plan's record, the checkpoint, the run's result (complete)
-	// or its failure (fail, retry). It must be JSON that jsonb can hold. Nil means null.
+	// Payload is the step's result (WriteStep), the record of the registered calls (WritePlan), the checkpoint, the run's result
+	// (WriteComplete) or its failure (WriteFail, WriteRetry). It must be JSON that jsonb can hold. Nil means null.
 	Payload    json.RawMessage
 	Operations []NewOperation // plan
 	Wait       Wait           // park
@@ -248,8 +248,8 @@ type RunState struct {
 	ReadAt time.Time
 	// CreatedAt is when the run was created, by the same clock.
 	CreatedAt time.Time
-	// Journal has the finished steps and plans of the runs that this one
-	// resumes, oldest run first, then this run's own entries.
+	// Journal starts with the finished steps and registered calls of the runs that this one resumes, oldest run first. This
+	// run's own entries follow.
 	Journal []JournalEntry
 	// Operations holds the operations of the same runs, by id.
 	Operations map[protocol.OperationID]Operation
@@ -277,7 +277,8 @@ type WorkDue struct {
 	At time.Time
 	// Schedule is when the first schedule is due. It is zero if none is active.
 	Schedule time.Time
-	// Recovery reports that a lookup is due after a loss of commits, or that tasks may have caught up.
+	// Recovery reports that a reconciler has work after a failover or restore that lost commits. Either a lookup is due, or it
+	// must check whether the holds of some tasks can be lifted.
 	Recovery bool
 }
 

@@ -127,8 +127,8 @@ func (w *Write) size() int {
 	return n
 }
 
-// Two variants of a write are stored in the journal as reserved step ids. Only these methods
-// interpret them.
+// Continue-as-new and a repeated checkpoint have no WriteKind of their own. A reserved step id marks each of them, and only
+// these two methods test for it.
 
 func (w *Write) continues() bool { return w.Kind == WriteComplete && w.StepID == ContinueAsNew }
 
@@ -170,7 +170,7 @@ func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 			}
 		}
 		if w.Kind == WriteEvent || w.continues() {
-			s.notifier.send(ChannelRuns) // it may have created a run
+			s.notifier.send(ChannelRuns) // the write may have created a child's run, or the next run after continue-as-new
 		}
 		if w.Kind == WriteComplete || w.Kind == WriteFail || w.Kind == WritePark && len(w.Wait.Operations) == 0 {
 			progressed = append(progressed, w.Lease.RunID)
@@ -179,8 +179,9 @@ func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 	s.notifier.sendProgress(len(progressed), progressed...)
 	switch {
 	case parked:
-		// A park locks the awaited operations, so a claim may have skipped them. Their
-		// tools are not known here.
+		// The transaction that parks a run locks the operations that the run waits for. A dispatcher that polled meanwhile has
+		// skipped those rows, and would not see them until its next poll. Their tools are not known here, so wake all
+		// dispatchers.
 		s.notifier.sendTools(max(1, registered), nil)
 	case registered > 0:
 		s.notifier.sendTools(registered, tools)

@@ -28,8 +28,8 @@ type Config struct {
 	MaxConns int32
 	// AppName appears in pg_stat_activity.
 	AppName string
-	// Logger receives events that have no caller to return to, such as a lost notification or a
-	// tainted connection. Nil means slog.Default.
+	// Logger receives events that have no caller to return to, such as a lost notification or a commit that the standby has not
+	// confirmed. Nil means slog.Default.
 	Logger *slog.Logger
 	// Flushed, if not nil, is called with the size of each batch of protected writes.
 	Flushed func(writes int)
@@ -70,7 +70,7 @@ type Store struct {
 
 	creations *batch.Batcher[*creation]
 
-	// senders is from SetSenders. The pointer keeps Store comparable, as it was released.
+	// senders is from SetSenders. It is a pointer because a func field would make Store incomparable, which would break the API.
 	senders *func(ctx context.Context, tools []string) *string
 }
 

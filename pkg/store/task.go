@@ -58,8 +58,8 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 	return out, nil
 }
 
-// taskRow is a valid task with its encoded values. It may outlive the call that gave it, so
-// NewTask.Input and NewTask.Labels, which belong to the caller, must not be read.
+// taskRow is a valid task with its encoded values. A batch may still use it after CreateTasks has returned, when the caller is
+// free to change NewTask.Input and NewTask.Labels. So read only the copies, input and labels.
 type taskRow struct {
 	NewTask
 

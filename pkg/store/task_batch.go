@@ -17,7 +17,7 @@ const (
 	// groupLockTimeout limits how long a batch waits for a task id that another transaction has
 	// inserted.
 	groupLockTimeout = 20 * time.Millisecond
-	// groupOverlap is how long a call can delay the next one.
+	// groupOverlap is how long a new batch waits for the previous one to finish. After that, both run at once.
 	groupOverlap = 50 * time.Millisecond
 )
 
@@ -29,7 +29,8 @@ type creation struct {
 
 	rows []createdRow
 	err  error
-	// retryAlone is set if the batch wrote nothing, and another creation may be the cause.
+	// retryAlone is set if the whole batch was rolled back, possibly because of another caller's tasks. The call is then
+	// repeated in a transaction of its own.
 	retryAlone bool
 }
 

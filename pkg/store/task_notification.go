@@ -22,7 +22,8 @@ type NotificationRoute struct {
 	ConsoleURL string
 	// Brief leaves out questions, responses and error messages, also for tasks without hidden fields.
 	Brief bool
-	// Stuck has the runs for the event stuck. Only the kind, the start and the operation of a cause are used.
+	// Stuck lists the runs to report under the event "stuck", with their causes. Only Kind, Since and OperationID of a Cause are
+	// used.
 	Stuck map[protocol.RunID]Cause
 }
 

@@ -21,7 +21,7 @@ const retryTaskSQL = `SELECT outcome, run_id, effects FROM leasehold.retry_task_
 //     is not set; or Steps must choose among unclear steps.
 //   - ErrInvalid: Steps names a step that has not failed.
 func (s *Store) RetryTask(ctx context.Context, r RetryTask) (protocol.RunID, error) {
-	_ = s.RelayChildUpdates(ctx) // the retry is refused if a cancellation stays pending
+	_ = s.RelayChildUpdates(ctx) // passes pending cancellations to the children; an error is ignored, because the retry is then refused
 	// A second call after a lost reply would find the first call's run, and report it as live.
 	got, err := queryRow(ctx, s, once(fmt.Sprintf("retry task %q", r.TaskID), retryTaskSQL,
 		string(r.TaskID), r.Fresh, r.RepeatEffects, r.KeepSignals, r.steps(), r.Actor.Name, r.Actor.Reason), pgx.RowToStructByPos[retryOutcome])
@@ -56,8 +56,9 @@ type RetryPlan struct {
 	Message string `json:"message,omitempty"`
 	// Command is a retry to run instead of a refused one, or empty. It repeats no effect that Repeats does not list.
 	Command string `json:"command,omitempty"`
-	// Repeats has up to 1,000 of the TotalRepeats effects that a fresh retry may repeat: those of the task and its
-	// descendants that were not undone. An item without an operation is a descendant that is live or has lost records.
+	// Repeats has up to 1,000 of the TotalRepeats effects that a retry with [RetryTask.Fresh] may repeat: those of the task and
+	// its descendants that were not undone. An item without an operation stands for a descendant whose effects cannot be listed,
+	// because it is still running or its records are gone.
 	Repeats      []protocol.Effect `json:"repeats,omitempty"`
 	TotalRepeats int               `json:"total_repeats,omitempty"`
 	// FollowedBy has, for an unclear or repeated step, the first ten steps that the code took after its failure.
@@ -81,7 +82,8 @@ type RetryStep struct {
 	Repeats bool `json:"repeats,omitempty"`
 	// Undone reports that the workflow's own code has undone the step's effect.
 	Undone bool `json:"undone,omitempty"`
-	// Outdated reports that the step was stopped as a repeat of another task's effect, which has been undone since.
+	// Outdated reports that once_within stopped the step's call because another task had already caused the effect, and that
+	// this effect has been undone since.
 	Outdated bool `json:"outdated,omitempty"`
 }
 

@@ -70,11 +70,11 @@ type RunView struct {
 	// The API and the CLI set both. The store does not.
 	Cause *Cause `json:"cause,omitempty"`
 	Error string `json:"error,omitempty"`
-	// RunningStep is the local step that a worker reports to be executing. It is set like Cause.
+	// RunningStep is the local step that a worker reports to be executing. The API and the CLI set it. The store does not.
 	RunningStep *RunningStep `json:"running_step,omitempty"`
 	// Blocked is set while the workflow's code does not fit the journal.
 	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
-	// BlockedDetail is set like Cause.
+	// BlockedDetail says more about Blocked. The API and the CLI set it. The store does not.
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`
 	// LastError is the error of the last attempt while the run is retried. Lists leave it out.
 	LastError json.RawMessage `json:"last_error,omitempty"`
@@ -147,7 +147,7 @@ type OperationView struct {
 	Repeats protocol.OperationID `json:"repeats,omitempty"`
 	// Follows is the operation that it deliberately repeats.
 	Follows protocol.OperationID `json:"follows,omitempty"`
-	// RepeatAllowed reports that an operator has allowed one operation to follow it.
+	// RepeatAllowed reports that an operator has allowed one more call with this operation's intent, despite once_within.
 	RepeatAllowed bool `json:"repeat_allowed,omitempty"`
 	// Holds are all reasons for which an open operation is not sent. Hold shows one of them.
 	Holds []string `json:"holds,omitempty"`

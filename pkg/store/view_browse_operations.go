@@ -35,7 +35,7 @@ const (
 	WaitingDecision      Waiting = "decision"      // the outcome is unknown, and only an operator can resolve it
 	WaitingApproval      Waiting = "approval"      // the operation needs approval before it is sent
 	WaitingContradiction Waiting = "contradiction" // an unacknowledged response contradicts its final state
-	WaitingUndo          Waiting = "undo_failed"   // a compensation has stopped at its undo
+	WaitingUndo          Waiting = "undo_failed"   // the operation's undo has failed, and the compensation waits for an operator
 )
 
 // InboxItem is an operation that needs an operator.

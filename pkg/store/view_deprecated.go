@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// These reads and their types keep their released form. The console uses those of internal/db/dbquery.
+// These methods and types remain only because earlier releases exported them, so they must not change. The console now uses
+// their counterparts in internal/db/dbquery.
 
 // StatusCount is the number of runs or operations in one status.
 type StatusCount struct {
@@ -69,7 +70,8 @@ type HiddenValues struct {
 
 // CallView is the state of a call of the MCP endpoint.
 type CallView struct {
-	// ID is the call's task, or the operation of another task that has its intent.
+	// ID is the id of the task that was created for the call. If an operation of another task already has the call's intent, it
+	// is that operation's id.
 	ID     string `json:"call"`
 	Tenant string `json:"tenant"`
 	Tool   string `json:"tool"`
@@ -84,7 +86,7 @@ type CallView struct {
 	// Unsent reports that cancelling the call's task would withdraw it.
 	Unsent  bool   `json:"unsent"`
 	Receipt string `json:"receipt"`
-	// TimesDone counts the effects of the intent inside their window.
+	// TimesDone counts how often the call's intent has taken effect within the tool's once_within window.
 	TimesDone int    `json:"times_done"`
 	Reason    string `json:"reason"`
 	// Digests are those of the caller's request and of the operation's. A purged call has none.
@@ -98,7 +100,7 @@ type CallQuery struct {
 	// Request is canonical and encrypted, as a worker would register it.
 	Request json.RawMessage
 	Digest  string
-	// Receipt optionally names the call that the request deliberately repeats.
+	// Receipt is the token that an earlier call returned when it succeeded. A client passes it to repeat that call on purpose.
 	Receipt string
 }
 
@@ -109,7 +111,8 @@ type FoundCall struct {
 	NextTask protocol.TaskID
 	// Follows is the operation of the call that [CallQuery.Receipt] names.
 	Follows protocol.OperationID
-	// Approval reports that an operator may have amended the same request, in a call that is purged.
+	// Approval reports that the new call needs an operator's approval. One reason is that an operator may have amended the same
+	// request in an earlier call, which is now purged.
 	Approval bool
 }
 

@@ -12,7 +12,8 @@ import (
 
 // TaskEffects says what a task and its descendants have done in the outside world, and what still stands.
 type TaskEffects struct {
-	// Effects has up to 1,000 of the Total, oldest first. Old ones that stand or are undone are left out first.
+	// Effects has up to 1,000 of the Total, oldest first. If there are more, the oldest effects in the states standing and
+	// undone are left out first.
 	Effects []EffectView `json:"effects"`
 	Total   int          `json:"total"`
 }
@@ -25,7 +26,8 @@ type EffectView struct {
 	Tool        string               `json:"tool"`
 	// State is not_sent for a call that was still unsent when its run failed, and was cancelled for that reason.
 	State string `enum:"possible,standing,being_undone,undone,undo_failed,given_up,not_sent" json:"state"`
-	// UndoOperationID is the last call to undo the effect, and UndoTaskID the compensation that has taken it on.
+	// UndoOperationID is the latest call that tries to undo the effect. UndoTaskID is the compensation task that is responsible
+	// for undoing it.
 	UndoOperationID protocol.OperationID `json:"undo_operation_id,omitempty"`
 	UndoTaskID      protocol.TaskID      `json:"undo_task_id,omitempty"`
 	CreatedAt       time.Time            `json:"created_at"`

@@ -24,7 +24,8 @@ type TaskEvent struct {
 	//	end      the task has ended
 	Type  string         `json:"type" enum:"text,discard,turn,message,run,value,step,cause,end"`
 	RunID protocol.RunID `json:"run_id"`
-	// StepID and Epoch are the attempt of text, discard, turn, message and value. A step event has only StepID.
+	// StepID and Epoch identify the execution of a step that the event comes from. Both are set for the types text, discard,
+	// turn, message and value. An event of the type step has only StepID.
 	StepID protocol.StepID `json:"step_id,omitempty"`
 	Epoch  protocol.Epoch  `json:"epoch,omitempty"`
 	// At is when a turn, message or value was stored.
@@ -44,7 +45,7 @@ type TaskEvent struct {
 
 // StepState is what a task's stream says about a step.
 type StepState struct {
-	// Kind is what the step does. Publishing a value is a do.
+	// Kind is as in [StepView]. A step that publishes a value has the kind "do".
 	Kind   string     `json:"kind" enum:"do,call,sleep,signal,child,select"`
 	Status StepStatus `json:"status"`
 }

@@ -108,7 +108,8 @@ type journal struct {
 	// allowed has the mismatches that an operator let pass, and excused the steps that were skipped then.
 	allowed []protocol.Mismatch
 	excused []protocol.StepID
-	// excusedAt has the position of the first permission that excused each of them. The execution adds to it.
+	// excusedAt maps each step that an operator has allowed the code to skip to the journal position of the first note that
+	// allowed it. The running workflow adds further steps.
 	excusedAt map[protocol.StepID]int
 }
 

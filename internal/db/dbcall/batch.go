@@ -13,9 +13,10 @@ import (
 const (
 	// maxHalvings reduces a batch of 1,000 rows to one.
 	maxHalvings = 9
-	// timeoutHalvings is what one timeout takes off. It is more than one because each timeout is slow.
+	// timeoutHalvings is how many times one timeout halves the batch size. Halving only once would take many slow timeouts to
+	// reach a size that works.
 	timeoutHalvings = 3
-	// splitCalls is how many calls serve one half of the tenants.
+	// splitCalls is for how many calls a loop serves only half of the tenants, after even its smallest batch has timed out.
 	splitCalls = 12
 
 	queryCanceled = "57014"

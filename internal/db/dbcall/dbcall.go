@@ -149,9 +149,9 @@ func Query[T any](ctx context.Context, pool *pgxpool.Pool, c Call, scan pgx.RowT
 	if last == nil {
 		last = err
 	}
-	// After a lost reply, only a function's result is conclusive, because the function has checked
-	// for an earlier commit by then. It may raise an error, such as a lock timeout or a closed gate,
-	// before that check. ErrInvalid is the exception: the first attempt was invalid too.
+	// Decide whether the error proves that nothing was written. After a lost reply it does not: the first attempt may have
+	// committed, and a retry can fail on a lock timeout or a closed gate before the SQL function has looked for that commit.
+	// ErrInvalid is the exception, because the first attempt had the same invalid arguments.
 	if refusal := ProtocolError(last); !*unconfirmed && Classify(last) != Unknown || errors.Is(refusal, protocol.ErrInvalid) {
 		return nil, fmt.Errorf("%s: %w", c.Verb, refusal)
 	}
@@ -241,7 +241,7 @@ type notSent struct{ error }
 func (notSent) SafeToRetry() bool { return true }
 func (e notSent) Unwrap() error   { return e.error }
 
-// TaintKey marks a connection whose last commit may not be replicated. Such a connection is not
-// used again. The mark is checked on acquire, because pgx runs release hooks in a new goroutine. A
-// lone writer would then get another connection and backend for each call.
+// TaintKey marks a connection whose last commit may not be replicated. Such a connection is not used again. The mark is checked
+// on acquire and not on release, because pgx runs release hooks in a new goroutine. The connection would then return to the pool
+// too late for the same caller's next call, which would have to switch to another one.
 const TaintKey = "leasehold.tainted"

@@ -34,7 +34,8 @@ type withheld struct {
 
 func (e *withheld) Error() string { return e.text }
 
-// Unwrap puts a copy of the server's error first, because callers print the message that they find.
+// Unwrap returns the cause. If that is a PgError, a copy with the safe text comes first. Callers print the PgError that
+// errors.As finds, and the original message could quote a password.
 func (e *withheld) Unwrap() []error {
 	pg, ok := errors.AsType[*pgconn.PgError](e.cause)
 	if !ok {
@@ -62,7 +63,7 @@ func Redact(err error) error {
 // Describe names the causes of a PostgreSQL or Redis client's error in fixed words.
 func Describe(err error) string {
 	found := causes(err)
-	// These errors have no type. The text only selects among constants.
+	// Some errors have no type, so match their text. Only the fixed phrase is returned, never the error's own text.
 	for _, p := range phrases {
 		if strings.Contains(err.Error(), p.match) {
 			found = append(found, cmp.Or(p.say, p.match))

@@ -13,7 +13,8 @@ import (
 const (
 	// stallAfter is how long a connection waits for a quiet server before a probe starts.
 	stallAfter = time.Second
-	// probePause follows a probe that reached a server, and limits the logins during a long statement.
+	// probePause is the wait after a probe that reached a server. Without it, a long statement would cause a constant stream of
+	// probe connections.
 	probePause = 2 * time.Second
 	// identifyTimeout bounds the first query of a connection, which a busy pooler may queue.
 	identifyTimeout = 10 * time.Second
@@ -52,7 +53,8 @@ func MonitorFor(config *pgx.ConnConfig) *Monitor {
 // other changes, on a separate copy for each connection.
 func (m *Monitor) Watch(config *pgx.ConnConfig) {
 	l := newLink(config)
-	// Without target_session_attrs, the order of the hosts is the user's choice of server.
+	// Try the last known primary first, but only with target_session_attrs, which sets ValidateConnect. Without it, pgx takes
+	// the first host that responds, so another order could select a server that the user did not intend.
 	if config.ValidateConnect != nil {
 		m.mu.Lock()
 		preferred := m.preferred

@@ -4,8 +4,8 @@ import "context"
 
 type tenantsKey struct{}
 
-// WithTenants narrows the lists of the inbox, so that other tenants cannot fill them. Nil means all tenants.
-// Other queries ignore it.
+// WithTenants returns a context under which the inbox queries list only these tenants' items. Those lists have a size limit, so
+// filtering afterwards would let other tenants' items crowd them out. Nil means all tenants. Other queries ignore the setting.
 func WithTenants(ctx context.Context, tenants []string) context.Context {
 	return context.WithValue(ctx, tenantsKey{}, tenants)
 }

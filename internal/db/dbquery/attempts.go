@@ -41,7 +41,7 @@ const readToolBugSQL = `SELECT recorded, waits FROM leasehold.read_tool_bug($1)`
 type ToolBug struct {
 	// Recorded is set if the newest journaled attempt that ran the tool ended in a programming error.
 	Recorded bool
-	// Waits is set if such an error must not fail the call.
+	// Waits is set if the call must wait for a fix after a programming error, because failing it could start an undo.
 	Waits bool
 }
 

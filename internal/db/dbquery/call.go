@@ -15,7 +15,8 @@ import (
 
 // CallView is the state of a call of the MCP endpoint.
 type CallView struct {
-	// ID is the call's task, or the operation of another task that has its intent.
+	// ID is the id of the task that was created for the call. If an operation of another task already has the call's intent, it
+	// is that operation's id.
 	ID     string `json:"call"`
 	Tenant string `json:"tenant"`
 	Tool   string `json:"tool"`
@@ -30,7 +31,7 @@ type CallView struct {
 	// Unsent reports that cancelling the call's task would withdraw it.
 	Unsent  bool   `json:"unsent"`
 	Receipt string `json:"receipt"`
-	// TimesDone counts the effects of the intent inside their window.
+	// TimesDone counts how often the call's intent has taken effect within the tool's once_within window.
 	TimesDone int    `json:"times_done"`
 	Reason    string `json:"reason"`
 	// Digests has the digest of the request that created the call, and that of its operation's request,
@@ -59,16 +60,16 @@ type CallQuery struct {
 	// Request is canonical and encrypted, as a worker would register it.
 	Request json.RawMessage
 	Digest  string
-	// Receipt optionally names the call that the request deliberately repeats.
+	// Receipt is the token that an earlier call returned when it succeeded. A client passes it to repeat that call on purpose.
 	Receipt string
 }
 
-// FoundCall has either the call that answers a [CallQuery], or the task to create for it. It is zero if
-// the receipt is not one of the request's intent.
+// FoundCall has either the existing call that a [CallQuery] matches, or the id of the task to create for it. It is zero if
+// CallQuery.Receipt belongs to no call with the request's intent, or if the tool forbids repeats.
 type FoundCall struct {
 	Existing *CallView
 	NextTask protocol.TaskID
-	// Follows is the operation of the receipt.
+	// Follows is the operation that the new call repeats on purpose, as named by CallQuery.Receipt.
 	Follows protocol.OperationID
 	// Approval reports that the new call needs an approval: it follows a refused call, it is a repeat under
 	// `repeat: approve`, or an operator may have amended the same request in a call that is now purged.

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A check of live runs precedes a deploy and its migration. So these statements need only the
-// schema of the last release, and the auditor's privileges.
+// The statements in this file let new code be checked against the live runs before it is deployed. The database has not been
+// migrated at that point. So they may use only the previous release's schema, and the auditor's privileges.
 
 // LiveRun is what a worker would read to replay a run. Nothing is masked.
 type LiveRun struct {

@@ -55,11 +55,12 @@ type RunFacts struct {
 	} `json:"concurrency"`
 	Blocked       *protocol.Mismatch       `json:"blocked"`
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail"`
-	// DeferredSuccess is set if the run has reached its end, and a recovery has parked it.
+	// DeferredSuccess is set if the workflow has finished, but the run may not succeed yet because a recovery from lost history
+	// is unfinished.
 	DeferredSuccess bool `json:"deferred_success"`
 	// UndoFound is set with DeferredSuccess if a service shows that an undo of the run was sent in the lost history.
 	UndoFound bool `json:"undo_found"`
-	// Rules are the disputed rules of MissingTool.
+	// Rules are the settings of MissingTool on which the running processes disagree, each with a process that reported it.
 	Rules        []RuleSource       `json:"rules"`
 	MissingTool  string             `json:"missing_tool"`
 	MissingModel string             `json:"missing_model"`
@@ -101,11 +102,11 @@ type RunFacts struct {
 	} `json:"key_holder"`
 	// AncestorsHoldKey reports that runs which wait for this one have all slots of Concurrency.
 	AncestorsHoldKey bool `json:"ancestors_hold_key"`
-	// HoldsScheduleSince is when a tick first waited for the run or was skipped for it, or zero.
+	// HoldsScheduleSince is when the run's schedule first delayed or skipped a tick because this run was unfinished, or zero.
 	HoldsScheduleSince time.Time `json:"holds_schedule_since"`
 	// NeedsNewerWorker reports that the workers of its queue cannot read the run's journal.
 	NeedsNewerWorker bool `json:"needs_newer_worker"`
-	// Creators have submitted the task. They are set only with Operations.
+	// Creators names those who have submitted or retried the task. It is set only if Operations is not empty.
 	Creators []string `json:"creators"`
 }
 
@@ -133,7 +134,8 @@ type OperationFacts struct {
 	LimitedBy    string `json:"limited_by"`
 	// BasisFromQuery is set if Basis is the response to a query, which is then newer than ResponseStatus.
 	BasisFromQuery bool `json:"basis_from_query"`
-	// MissesRule is set if it is no longer resent, because a resend would skip a newer approval or once_within.
+	// MissesRule is set if the operation is no longer resent because its tool has since got an approval rule or once_within. A
+	// resend would bypass that rule.
 	MissesRule bool `json:"misses_rule"`
 	// Pause is the tool's last pause, which may have run out. It is zero after a resume.
 	Pause struct {
@@ -141,14 +143,15 @@ type OperationFacts struct {
 		Reason     string    `json:"reason"`
 		ByOperator bool      `json:"by_operator"`
 	} `json:"pause"`
-	// HasSignature is set if its sender tells a function tool which signature the caller knew.
+	// HasSignature is set if the operation stores the signature of the function tool that the workflow was written for.
 	HasSignature bool `json:"has_signature"`
 	// LookupDueAt is set if, after a failover or restore, the operation waits only for a reconciler to ask
 	// its service whether it was sent.
 	LookupDueAt time.Time `json:"lookup_due_at"`
 	// Misfit is set if it is held because its request fits no input schema.
 	Misfit bool `json:"misfit"`
-	// Rules are the tool's rules that some running process lacks, and those that may cause the hold "rule".
+	// Rules are the tool's settings on which the running processes disagree, and those that the operation may be held for
+	// breaking (the hold "rule").
 	Rules []RuleSource `json:"rules"`
 	// DueAt is when a reconciler should take the operation, or zero.
 	DueAt time.Time `json:"due_at"`

@@ -17,7 +17,8 @@ type ResultReader struct {
 	// Own is false if the step is a repeat that waits to reuse the operation's result. Live is set while the step's run has not ended.
 	Own, Live bool
 	Edition   int
-	// Plan is the input of a plan. Undo is the request of another workflow's compensation for the step.
+	// Plan is the run's input if it runs the built-in plan workflow. For any other workflow, Undo is the request template of the
+	// step's compensation. Both can refer to fields of the result.
 	Plan, Undo json.RawMessage
 	// Fields are the paths of a Go workflow's result type, such as "Items.*.Price".
 	Fields []string

@@ -171,14 +171,14 @@ func (l Lag) Moves() bool { return l.Reason == "runnable" || l.Reason == "sendin
 
 const laggingSQL = `SELECT task_id, reason, coalesce(operation_id, '') FROM leasehold.lagging_families('', false)`
 
-// LaggingFamilies returns those that a release of all tools would leave out.
+// LaggingFamilies returns the task families whose holds "failover release" would not lift yet.
 func (d Recovery) LaggingFamilies(ctx context.Context) ([]Lag, error) {
 	return queryRecovery(ctx, d, dbcall.Retried("list the tasks that are catching up", laggingSQL), pgx.RowToStructByPos[Lag])
 }
 
 // Release is the result of ReleaseCaughtUp.
 type Release struct {
-	// Operations counts those whose wait has ended.
+	// Operations counts the operations whose failover hold was lifted.
 	Operations int64
 	// Lagging counts the families that were left out, and LeftOut has the first of them.
 	Lagging int64

@@ -92,7 +92,7 @@ const recordLookupSQL = `SELECT true FROM leasehold.record_lookup($1, $2, $3, $4
 
 // Record stores an outcome. It does nothing if the reservation has been replaced.
 func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
-	result, _ := storableText(o.Result) // an operator supplies a result that cannot be stored
+	result, _ := storableText(o.Result) // a result that cannot be stored is dropped, and an operator must then supply one
 	evidence, _ := storableText(o.Evidence)
 	record := dbcall.Retried("record a lookup", recordLookupSQL,
 		string(l.OperationID), l.Until, o.Kind, o.Conclusive, o.RemoteID, result, evidence, d.senders(ctx, []string{l.Tool}))

@@ -23,14 +23,14 @@ type Subject struct {
 	Kind string `json:"kind"`
 	// ID is that of the operation or task, or the tool's name.
 	ID string `json:"id"`
-	// Version identifies the state in which it was read.
+	// Version identifies the subject's state when it was read. An answer is refused if that state has changed.
 	Version string `json:"-"`
 	// Task is the root of its family.
 	Task     protocol.TaskID `json:"task_id,omitempty"`
 	Workflow string          `json:"-"`
 	Tool     string          `json:"-"`
 	Finding  string          `json:"-"`
-	// Answers is empty if it is too early to ask.
+	// Answers are the choices that the operator has. It is empty if the question cannot be answered yet.
 	Answers  []string `json:"answers"`
 	RemoteID string   `json:"remote_id,omitempty"`
 	// HasResult is set if a list or a lookup supplies the call's result.

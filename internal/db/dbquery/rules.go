@@ -81,7 +81,8 @@ func FleetRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 
 const senderRulesSQL = `SELECT leasehold.sender_rules()`
 
-// SenderRules reads the data rules of each tool.
+// SenderRules reads what dispatchers and reconcilers need to protect data: each tool's rules in force, and the fields that it
+// has ever encrypted.
 func SenderRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 	return queryValue[T](ctx, pool, "read the data rules", senderRulesSQL, nil)
 }
@@ -98,14 +99,16 @@ func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, ro
 
 const renewReportSQL = `SELECT leasehold.renew_report(@id, @role, @ttl)`
 
-// RenewReport returns the subjects that differ from the fleet, or nil if the database lacks the report.
+// RenewReport extends a process's report, and returns what [ReportRules] does. It returns nil if the report is missing or has
+// expired, so the process must call ReportRules again.
 func RenewReport(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, role string, ttl time.Duration) ([]string, error) {
 	return queryValue[[]string](ctx, pool, "renew the report", renewReportSQL, pgx.NamedArgs{"id": id.String(), "role": role, "ttl": ttl.Milliseconds()})
 }
 
 const dismissReportsSQL = `SELECT leasehold.dismiss_reports(@process, @tool, @intents, @dry, @actor, @reason)`
 
-// DismissReports drops reports, and returns the rules that end with them.
+// DismissReports drops the rule reports of a process, or else the stale reports of a tool.
+// It returns the rules that are then no longer in force.
 func DismissReports[T any](ctx context.Context, pool *pgxpool.Pool, process, tool string, changeIntents, dryRun bool, actor, reason string) (T, error) {
 	return queryValue[T](ctx, pool, "dismiss reports", dismissReportsSQL, pgx.NamedArgs{
 		"process": process, "tool": tool, "intents": changeIntents, "dry": dryRun, "actor": actor, "reason": reason,

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A worker manages and reports its load with these calls. They affect only when runs execute and how much they
-// read, so a worker is correct without them.
+// A worker uses the calls in this file to manage and report its load. They affect only when runs execute and how much they read,
+// so their failure cannot make a run incorrect.
 
 // Database is a *store.Store, or a wrapper that embeds one.
 type Database interface {

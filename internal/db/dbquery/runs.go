@@ -42,8 +42,8 @@ const (
 	allRuns = `(SELECT ` + runRow + ` FROM leasehold.all_runs x) x`
 )
 
-// otherRuns selects the other runs of r's task as x. Continue-as-new ends one run and creates the
-// next with one timestamp.
+// otherRuns selects the other runs of r's task as x. Its users find the runs before and after a continue-as-new by time: the old
+// run's finished_at equals the new run's created_at.
 const otherRuns = allRuns + ` WHERE ` + whole + ` AND x.task_id = r.task_id AND x.run_id <> r.run_id`
 
 // unreceivedSignals and standingEffects are the RunView fields of a run r, as JSON.

@@ -58,9 +58,9 @@ const streamMessage = `SELECT jsonb_build_object('text', d.data -> 'text', 'end'
                         (SELECT x.key FROM leasehold.archived_run_events x WHERE x.task_id = $1 AND x.event_id = d.id)))
       FROM (SELECT j.payload #> '{received,data}', (j.payload #>> '{received,event_id}')::bigint) d(data, id)`
 
-// nextRun is the run that follows a finished run r, unless r is its task's active run. The active run
-// comes last even if the clock was set back. Continue-as-new ends one run and creates the next with
-// one timestamp.
+// nextRun selects the run that follows a finished run r, unless r is its task's active run. If no run has a later creation time,
+// as after the clock was set back, it selects the active run. 'fresh' is true for a retry that starts with an empty journal. A
+// run that continue-as-new has created is not fresh, and is recognized by a created_at that equals r.finished_at.
 const nextRun = `SELECT jsonb_build_object('run_id', n.run_id, 'fresh', n.resumed_from IS NULL AND n.created_at <> r.finished_at)
       FROM leasehold.agent_tasks t CROSS JOIN LATERAL (
         (SELECT x.*, 1 AS choice FROM ` + streamRuns + `

@@ -19,14 +19,16 @@ type TaskState struct {
 	Status, Version  string
 	Progress         string
 	Executing        bool
-	// Call and Result are JSON as it is stored, or empty if the client must read them.
+	// Call is the state of an MCP call, and Result the task's result, both as stored JSON. They save the caller a second query,
+	// which it must still make if they are empty.
 	Call, Result string
 }
 
 const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, progress, executing, call, result
   FROM leasehold.watch_tasks_v2($1, $2, coalesce($3::text[], '{}'))`
 
-// ReadTaskStates returns a state for each id and its kind, in order. privateTools are the configured tools with hidden fields.
+// ReadTaskStates returns a state for each id, in order. kinds[i] says what a client waits for on ids[i], such as "result" or
+// "stream". privateTools are the configured tools with hidden fields.
 func ReadTaskStates(ctx context.Context, pool *pgxpool.Pool, ids, kinds, privateTools []string) (states []TaskState, err error) {
 	err = dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error {
 		rows, err := conn.Query(ctx, watchTasksSQL, ids, kinds, privateTools)

@@ -57,8 +57,8 @@ const newestUnread = `SELECT jsonb_agg(jsonb_build_object(
       FROM (SELECT x.event_id, x.data, x.sender, x.created_at FROM ` + unreadEvents + ` ORDER BY x.event_id DESC LIMIT $2) e
       CROSS JOIN LATERAL (SELECT CASE WHEN jsonb_typeof(e.data -> 'text') = 'string' THEN e.data ->> 'text' END OFFSET 0) t(text)`
 
-// hiddenReplies searches the last entries of the run and of those that it resumes. A turn has at most
-// 100 calls, so the entries include a reply.
+// hiddenReplies finds a model reply that is marked as hidden. It reads only the last 500 steps of the run, and of each run that
+// it resumes. At most 100 tool calls follow one reply, so those steps include the latest reply.
 const hiddenReplies = `WITH RECURSIVE resumed(run_id) AS (
         SELECT a.run_id
         UNION SELECT (SELECT x.resumed_from FROM leasehold.all_runs x WHERE x.run_id = r.run_id) FROM resumed r)

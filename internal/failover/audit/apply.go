@@ -86,10 +86,11 @@ type auditStep struct {
 	keepOnly bool
 }
 
-// applyOrder orders the listed effects in three passes. The first stores the effects of prepared operations without
-// recording them, so that an orphan with the same once_within intent does not turn those operations into repeats. The
-// second stores the orphans, which are effects without an operation. The third records the known operations. It comes
-// last because their runs then go on, and must find the orphans of their next calls stored.
+// applyOrder orders the listed effects in three passes. The first only stores the effects of prepared operations (keepOnly). The
+// second stores the orphans, which are effects without an operation. Without the first pass, an orphan with the same once_within
+// intent would make a prepared operation count as its repeat. The third pass marks the known operations as succeeded. It comes
+// last because their runs then continue, and would send their next calls again unless the effects of those calls were already
+// stored as orphans.
 func applyOrder(found []*Difference) []auditStep {
 	var prepared, orphans, known []auditStep
 	for _, d := range found {

@@ -52,7 +52,8 @@ type Difference struct {
 
 	effect    *tools.Effect // nil unless the remote service has it
 	accounted bool          // the report omits it, as when another operation has recorded the effect
-	// held is set once the held operation has been looked up, and pending if that must be repeated.
+	// held is set once this audit has looked up the held operation. pending is set if the lookup was inconclusive and must be
+	// repeated.
 	held, pending bool
 	// lacksIntent is set for an effect of a tool with once_within whose intent the list does not give.
 	lacksIntent bool

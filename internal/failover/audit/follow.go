@@ -48,11 +48,11 @@ func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error
 	}
 }
 
-// conclude adds the findings that are not about a held call: signals, undos and successes that may be lost, and the
-// tasks that a release would leave out.
+// conclude adds the findings that are not about a held call: signals, undos and successes that may be lost, and the tasks whose
+// holds "failover release" would not lift yet.
 func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
-	// A release assumes that the operator has seen every wait for a signal that began before the audit was recorded.
-	// So record it first, and list the waits afterwards.
+	// "failover release" assumes that the operator has seen every task that began to wait for a signal before the audit was
+	// recorded. So record the audit first, and list the waiting tasks afterwards.
 	if a.applyAs != nil {
 		if err := a.recordShown(ctx); err != nil {
 			return err
@@ -95,7 +95,8 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitU
 	if e.Undo == nil || l.openUndo(e) != nil || !l.tool.Capabilities.Query {
 		return nil
 	}
-	// An undo of the lost history may still have been running at the acknowledgement.
+	// An undo that was sent in the lost history may still have been running when the failover was acknowledged. visible is the
+	// time from which a query is sure to find it.
 	visible := e.Undo.AcknowledgedAt.Add(l.tool.Capabilities.MaxRequest() + l.tool.Capabilities.Settle())
 	if a.applyAs != nil && visible.Before(waitUntil) {
 		loops.Sleep(ctx, time.Until(visible))

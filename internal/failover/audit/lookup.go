@@ -72,8 +72,8 @@ type lookup struct {
 	call    dbquery.HeldCall
 	tool    tools.Tool
 	policy  *datapolicy.Policy
-	// ownsID means that an effect under the call's id is the effect of its request. Unlike call.Fixed,
-	// it does not mean that the lost history would have used this id.
+	// ownsID is set if an effect that the service has under the call's id must come from this same request. call.Fixed is
+	// stronger: it also means that the lost history could not have sent the request under another id.
 	ownsID bool
 	// protects has the tool's data rules, for store.ListedEffect.
 	protects json.RawMessage
@@ -123,7 +123,7 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 	case a.listed[entry.Tool] && !a.since.After(call.FirstSentAt):
 		l.absent(auditNotListed, "planned at "+textfmt.Timestamp(entry.CreatedAt))
 		return nil
-	case hasList && !a.listed[entry.Tool]: // the list's error stands for its calls
+	case hasList && !a.listed[entry.Tool]: // reading the list has failed, and that error is reported once for all the tool's calls
 		d.accounted = true
 		d.pending = true
 		return nil
@@ -138,7 +138,8 @@ func (a *Auditor) lookUp(ctx context.Context, d *Difference, entry store.LedgerE
 	return l.query(ctx)
 }
 
-// idProvesRequest asks the database, in a dry run, whether an effect of which only the id is known would be this call's.
+// idProvesRequest reports whether an effect with this call's id must come from this call's request. It asks the database, and
+// changes nothing.
 func (l *lookup) idProvesRequest(ctx context.Context) (bool, error) {
 	if l.call.Fixed {
 		return true, nil
@@ -153,15 +154,16 @@ func (l *lookup) mayOutlastList() bool {
 	return isLong(l.cfg, l.tool) && l.call.SettleLeft+time.Since(l.began) > 0
 }
 
-// isLong reports whether the tool's calls can outlast a usual claim. Operators wait for the calls of
-// other tools before they acknowledge a loss.
+// isLong reports whether the tool's calls can run for longer than the dispatcher's claim TTL. Before operators acknowledge a
+// failover, they wait only for shorter calls to end (InFlightLimit). So a long call may still be running during the audit.
 func isLong(cfg *config.Config, tool tools.Tool) bool {
 	ttl := cfg.Dispatcher.ClaimTTL
 	return toolcall.ClaimLength(tool, ttl, cfg.Dispatcher.SendMargin) > ttl
 }
 
-// InFlightLimit returns for how long after the old database has stopped a call that it had allowed may still start or be
-// running. It ignores the duration of read-only calls, and of calls for which isLong is true.
+// InFlightLimit returns how long a call can still be in flight after the old database has stopped. A sender can start a call
+// until its claim expires, and the request then takes its own time. The limit ignores the request time of read-only tools, and
+// of those for which isLong is true.
 func InFlightLimit(cfg *config.Config, reg *tools.Registry) time.Duration {
 	var request time.Duration
 	for _, name := range reg.Names() {
@@ -215,7 +217,7 @@ func (l *lookup) coversEntry(entry string) bool {
 	return l.ownsID && entry != ""
 }
 
-// take hands a found effect, whose result is protected, to the database.
+// take passes an effect that was found to the database. The caller has already applied the data policy to its result.
 func (l *lookup) take(ctx context.Context, effect tools.Effect) error {
 	if l.policy != nil {
 		effect.RemoteID = ""

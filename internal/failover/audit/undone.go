@@ -22,8 +22,8 @@ func newListedSteps(found []*Difference) listedSteps {
 	return steps
 }
 
-// undoOf returns the listed call with which a compensation task has undone id, or "".
-// Its step is that of the SQL function undo_step_id.
+// undoOf returns the listed call with which a compensation task has undone id, or "". It derives that call's step id from id, as
+// the SQL function undo_step_id does.
 func (s listedSteps) undoOf(id protocol.OperationID) protocol.OperationID {
 	parts, err := protocol.ParseOperationID(id)
 	if err != nil {

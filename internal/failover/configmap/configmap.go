@@ -23,7 +23,8 @@ import (
 
 const (
 	requestTimeout = 5 * time.Second
-	// reloadAfter is well below the two minutes by which the kubelet renews a token early.
+	// reloadAfter is how often the credentials are reloaded. The kubelet replaces a token at least two minutes before it
+	// expires, so a loaded token is still valid.
 	reloadAfter = time.Minute
 	// maxResponse leaves room for the JSON encoding of a full ConfigMap, which holds 1 MiB.
 	maxResponse = 4 << 20

@@ -15,8 +15,8 @@ import (
 // stall would fail the process's liveness check.
 const acknowledgeLimit = 2 * time.Minute
 
-// acknowledge acknowledges a failover that has lost nothing. judged is the state of the new server from which that was
-// concluded.
+// acknowledge accepts a failover that has lost no commits, and so opens the gate. judged is the new server's state at the time
+// when loss was ruled out.
 func (k *Keeper) acknowledge(ctx context.Context, judged store.Contract, loss Loss) {
 	done, err := k.startIncarnation(ctx, judged, loss)
 	switch {
@@ -66,8 +66,8 @@ func (k *Keeper) awaitLosslessPrimary(ctx context.Context, judged store.Contract
 		call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 		c, err := k.store.Contract(call)
 		stop()
-		// Unlike no_dispatch, a closed gate does not stop the acknowledgement. Other reconcilers may have closed it, because the
-		// witness is already ahead of this server, which therefore looks like an old primary.
+		// An operator's no_dispatch stops the acknowledgement, but a closed gate does not. The witness already has the next
+		// incarnation, so other reconcilers may have taken this server for an old primary and closed its gate.
 		switch {
 		case err != nil || c.Standby || c.ReadOnly || c.Stuck:
 		case c.Incarnation > judged.Incarnation:

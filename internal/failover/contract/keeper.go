@@ -150,7 +150,7 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	defer stop()
 	highWater := k.highWater
 	if highWater.System != r.Contract.Live.System {
-		highWater.LSN = "0/0" // the witness keeps the previous system's position until the first heartbeat
+		highWater.LSN = "0/0" // the stored WAL position is another cluster's, as after a restored dump, and cannot be compared
 	}
 	result, err := k.store.ReopenAfterRestart(call, highWater)
 	switch {
@@ -164,8 +164,8 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 		return
 	}
 	loss := Missing(r.Contract, k.highWater)
-	// Acknowledging opens the gate, which must not undo an operator's restriction. A drained
-	// gate was closed for this switchover.
+	// Acknowledging opens the gate, so do not acknowledge if an operator has restricted it. The exception is a drained gate: the
+	// operator closed that in order to switch servers, and expects it to open on the new one.
 	restricted := r.Contract.State != "open" && !r.Contract.Drained
 	if result != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone || restricted {
 		k.awaitOperator(ctx, r, string(result))

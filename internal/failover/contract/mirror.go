@@ -84,8 +84,9 @@ func newMirror(r remote, interval time.Duration, log *slog.Logger) *mirror {
 func (m *mirror) Read() (store.Beat, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// If the stored heartbeat is not marked Lagging, it counts as the last one. While the witness is unreachable, the mark cannot
-	// be set, so the keeper must stop: a failover could lose further heartbeats and still be judged lossless.
+	// A stored heartbeat without Lagging tells every reader that no later one was committed. While the witness is unreachable,
+	// this process cannot set Lagging on it. So return the error, which stops the keeper's heartbeats. Otherwise a failover
+	// could lose the later ones and still be judged lossless.
 	claimsLast := m.own.Number > 0 && !m.stored.Lagging
 	if m.synced.IsZero() || claimsLast || time.Since(m.synced) > outageGrace {
 		return m.stored, m.err

@@ -108,7 +108,7 @@ func openShared(path string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	// A link would let a member of the group choose which file is shared.
+	// Do not follow a symlink. A member of the group could plant one, to have another file made group-writable below.
 	file, err := os.OpenFile(path, os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
 	if errors.Is(err, fs.ErrPermission) {
 		return nil, fmt.Errorf("%w (every user of the witness needs a group that may write its directory)", err)
@@ -118,7 +118,8 @@ func openShared(path string) (*os.File, error) {
 	}
 	// In a sticky directory, such as /tmp, only a file's owner can replace it.
 	groupWrites := dir.Mode()&0o020 != 0 && dir.Mode()&fs.ModeSticky == 0
-	// Only the file's owner can make these changes, and some file systems refuse them. This process needs neither.
+	// Ignore failures of Chown and Chmod. Only the file's owner may call them, some file systems refuse them, and this process
+	// can already write the file.
 	if owner, ok := dir.Sys().(*syscall.Stat_t); ok && groupWrites && file.Chown(-1, int(owner.Gid)) == nil {
 		_ = file.Chmod(0o664)
 	}

@@ -84,10 +84,10 @@ const unexplainedAttemptSQL = `
       WHERE c.operation_id = f.operation_id AND c.revision >= s.last AND c.message IS NOT NULL AND c.trusted
         AND c.basis = 'rejected')))) IS NOT TRUE`
 
-// A success that arrives after an operator's decision is reported as a contradiction instead. This
-// check finds a success that was recorded earlier, or that refutes an automatic verdict.
-// A success is no finding for a read, or if an operator or a cancellation at the service may have removed the effect since.
-// A reconciler must still never fail an operation whose success is already in the journal.
+// This check finds failed operations whose journal has a trusted report of success. It skips a success that arrived after an
+// operator's decision, because the contradiction check reports that. If the success arrived late, or an operator decided despite
+// it, the check also skips read-only calls, and effects that were since settled or may have been cancelled at the service. If a
+// reconciler failed the operation although the success was already journaled, that is always a finding.
 const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
   FROM checked_operation_journal e JOIN leasehold.tool_operations o USING (operation_id)

@@ -16,9 +16,9 @@ const intentRepeatedSQL = `
    AND b.tool_name = a.tool_name AND b.request_digest = a.request_digest
   WHERE a.status NOT IN ('failed_final','cancelled') AND b.status NOT IN ('failed_final','cancelled')`
 
-// A resumed run reuses the successful results of the runs that it resumes. It may repeat a failed
-// or cancelled operation, and a fresh run may repeat any. OFFSET 0 keeps the two subqueries as
-// lookups; otherwise the planner might first join all operations by step.
+// This check finds a retry that registered a step again although the step had succeeded in a run that the retry resumes.
+// Repeating a failed or cancelled operation is allowed, and so is any repeat by a retry that starts with an empty journal.
+// OFFSET 0 keeps the two subqueries as lookups; otherwise the planner might first join all operations by step.
 const intentAfterSuccessSQL = `
   WITH RECURSIVE line(run_id, ancestor) AS (
     SELECT r.run_id, r.resumed_from FROM checked_runs r WHERE r.resumed_from IS NOT NULL
@@ -35,7 +35,8 @@ const intentAfterSuccessSQL = `
     WHERE a.run_id = l.run_id AND a.step_id = o.step_id AND a.effect_version = o.effect_version
       AND a.status <> 'cancelled' OFFSET 0) n`
 
-// A plan entry and its operations are written in one transaction, with the same timestamp.
+// A worker registers operations together with a run journal entry of the kind 'plan'. Both are written in one transaction, so
+// this check matches them by their timestamp.
 const operationUnplannedSQL = `
   SELECT o.operation_id, 'registered at ' || o.created_at
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)

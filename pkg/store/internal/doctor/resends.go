@@ -1,7 +1,7 @@
 package doctor
 
-// recordedWindowEnd is when the attempt with the journal entry e could no longer act, if its sender recorded that.
-// The sender of a long call does.
+// recordedWindowEnd is the time after which the attempt with the journal entry e can no longer take effect. It is null unless
+// the sender stored that time with its result, as it does for long-running calls.
 const recordedWindowEnd = `(
   SELECT max(w.created_at + (w.evidence #>> '{window,left_ms}')::bigint * interval '1 millisecond') FROM leasehold.operation_journal w
   WHERE w.operation_id = e.operation_id AND w.claim_revision = e.revision AND w.owner = e.owner AND w.kind IN ('result','query') AND w.trusted)`
@@ -9,10 +9,10 @@ const recordedWindowEnd = `(
 // provesAbsence is true if the journal entry q is a proof of absence.
 const provesAbsence = `q.kind = 'query' AND q.evidence @> '{"absence_proven":true}'`
 
-// The journal does not record when each grant ends, so this uses the time of each send and the end
-// of each expired claim. A clock change cannot explain a finding, because grant_resend compared the
-// same timestamps. A resend need not wait for a read-only tool, or for an attempt that its sender
-// recorded as not executed.
+// This check finds resends that were made while an earlier request could still be in flight. The journal does not record when
+// each grant ends, so the check uses the time of each send and the end of each expired claim. A clock change cannot explain a
+// finding, because grant_resend compared the same timestamps. A resend need not wait if the tool is read-only, or if the earlier
+// attempt is recorded as not executed.
 const resendTooEarlySQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until ' || s.busy
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(

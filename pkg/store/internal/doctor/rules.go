@@ -8,7 +8,9 @@ const rulesDifferSQL = `
     || CASE WHEN d.stopped THEN '; it has stopped, and its report counts until it is dismissed' ELSE '' END
   FROM leasehold.differing_reports(NULL) d WHERE NOT d.stopped OR d.awaits_dismissal`
 
-// A tool whose reports have all stopped, while a newer process runs without it, was renamed or removed.
+// This check finds tools whose once_within may miss a repeat, because the tool has changed within that window. Either its
+// intents are now computed differently, or it was renamed or removed. A tool counts as renamed or removed if no running process
+// reports it any more, although other processes run.
 const intentsChangedSQL = `
   SELECT t.tool_name, c.what || ' at ' || c.at FROM leasehold.tool_rules t CROSS JOIN LATERAL (
     SELECT 'its intents changed', t.intent_changed_at
@@ -25,7 +27,8 @@ const rulesUnreportedSQL = `
     AND coalesce(s.last_active > now() - interval '1 min', true) AND s.since < now() - $2
     AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p)`
 
-// It reads the 1,000 newest runs, which show whether a submitter still lacks the policy.
+// This check finds task inputs with a plain value in a field that must be encrypted. It reads only the 1,000 newest runs. That
+// is enough to show whether an application still submits tasks without applying the data policy.
 const inputUnencryptedSQL = `
   SELECT r.task_id, u.field
   FROM (SELECT x.task_id, x.workflow, x.input FROM leasehold.agent_runs x ORDER BY x.run_id DESC LIMIT 1000) r,

@@ -65,8 +65,9 @@ const rowWithoutRunSQL = `
   SELECT DISTINCT j.operation_id, 'in operation_journal' FROM checked_operation_journal j
   WHERE j.entry = 0 AND NOT EXISTS (SELECT FROM leasehold.tool_operations o WHERE o.operation_id = j.operation_id)`
 
-// The plan entry names each operation's compensating call. A failed run with a compensation cannot
-// be retried, so there are no resumed runs to consider. The effects are read once for each run, whatever the statistics say.
+// This check finds failed or cancelled runs that have an effect to undo, but no compensation task. The journal entry that
+// registers a call (kind 'plan') also names its undo. A failed run with a compensation cannot be retried, so there are no
+// resumed runs to consider. OFFSET 0 makes the planner read the effects only once for each run.
 const notCompensatedSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', and ' || e.operation_id || ' is ' || e.status
   FROM (SELECT x.run_id, x.status FROM checked_runs x
@@ -77,7 +78,8 @@ const notCompensatedSQL = `
                       WHERE j.run_id = x.run_id AND j.kind = 'plan' AND j.payload @? '$.calls.compensate.tool' OFFSET 0) END OFFSET 0) r
   CROSS JOIN LATERAL leasehold.uncompensated_effects(r.run_id) e WHERE split_part(e.operation_id, '/', 2) = r.run_id::text`
 
-// Only a task with children or several runs can have such effects.
+// This check finds effects of a failed or cancelled run's family whose declared undo will never run. Only a task with children
+// or several runs can have them, so the check skips all other tasks.
 const standingEffectSQL = `
   SELECT r.run_id::text, 'is ' || r.status || ', and ' || e.operation_id || ' (' || e.tool || ') of task ' || e.task_id || ' is ' || e.status
   FROM (SELECT x.run_id, x.status FROM checked_runs x
@@ -98,9 +100,9 @@ const callUnsentSQL = `
         WHERE x.status = 'failed' OFFSET 0) r
   CROSS JOIN LATERAL leasehold.unsent_calls(r.run_id) u`
 
-// Workers note the effects that a finished run skipped. Workers of protocol 1 did not, so the last
-// part looks for their traces in operations from before the upgrade: a replay that called a tool a
-// second time, as a new version, under a new step id, or after a task retry.
+// This check finds runs whose replay skipped a call that had already had an effect. Workers record that in a journal note.
+// Workers of protocol 1 did not, so the last part of the query searches the operations from before the upgrade. It looks for a
+// replay that called a tool a second time: with a new effect version, under a new step id, or after a task retry.
 const skippedEffectSQL = `
   SELECT j.run_id::text, 'ended without reaching ' || (j.payload #>> '{note,skipped}')
   FROM checked_run_journal j WHERE j.kind = 'note' AND j.payload -> 'note' ? 'skipped'

@@ -1,6 +1,6 @@
 package doctor
 
-// The last task itself may have been purged.
+// This check reads the tick's time from the end of the task's id, because the task's row may have been purged.
 const scheduleTaskSQL = `
   SELECT s.name, 'its last task is ' || coalesce(s.last_task_id, 'not recorded') FROM leasehold.schedules s
   WHERE s.fired > 0 AND (s.last_task_id IS NULL

@@ -19,8 +19,8 @@ type Scope struct {
 
 func (s Scope) whole() bool { return s.From == uuid.Nil && s.first() }
 
-// first reports whether s starts at the newest run. Only that scope includes the rows that belong
-// to no range, so that consecutive scopes report each of them once.
+// first reports whether s starts at the newest run. Some rows belong to no run, such as evidence without an operation. Only the
+// first scope examines those, so that a series of scopes reports each of them once.
 func (s Scope) first() bool { return s.Before == uuid.Nil }
 
 // Includes reports whether c has anything to examine in s.

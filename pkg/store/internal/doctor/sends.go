@@ -23,9 +23,9 @@ const sendWindowSQL = `
      OR o.last_send_until <= j.last OR o.last_send_until > j.last + interval '1 hour'
      OR (o.status = 'dispatching' AND o.dispatch_until <> o.last_send_until)`
 
-// This finding is proof. A retry takes its timestamp after the old run's end is visible, and a
-// claim reads the run after taking its own timestamp. A later claim of the old run therefore saw
-// that the run had finished.
+// This check finds operations that were sent after their task had been retried. A race cannot explain a finding. The retry takes
+// its timestamp after the old run's end is visible, and a claim reads the run after taking its own timestamp. So a claim with a
+// later timestamp must have seen that the run had finished.
 const claimAfterRetrySQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; its task was retried at '
       || min(n.created_at)
@@ -39,11 +39,10 @@ const claimAfterRetrySQL = `
                      WHERE w.operation_id = c.operation_id AND w.kind = 'authorize' AND w.revision = c.revision - 1))
   GROUP BY c.operation_id, c.kind, c.revision, c.created_at`
 
-// This finding is not proof, because both timestamps are taken before their commits. The run's
-// final commit may wait indefinitely for a lock or a standby, so a claim with a later timestamp may
-// still have seen a live run. PostgreSQL does not record when a commit became visible; its commit
-// timestamp precedes the wait for the standby. On a healthy system this race takes less than a
-// second.
+// This check finds operations that were sent over a second after their run had ended. A race can explain a finding, because both
+// timestamps are taken before their commits. The run's final commit may wait indefinitely for a lock or a standby, so a claim
+// with a later timestamp may still have seen a live run. PostgreSQL does not record when a commit became visible; its commit
+// timestamp precedes the wait for the standby. On a healthy system this race takes less than a second.
 const claimAfterEndSQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; ' || e.kind
       || ' of its run at ' || e.created_at

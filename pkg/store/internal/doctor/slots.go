@@ -1,7 +1,7 @@
 package doctor
 
-// Runs of one key may have different limits. The holder that was admitted last had room under its
-// own limit, so the count never exceeds the highest one.
+// Tasks with the same concurrency key may have different limits. Each run was admitted only while the count was below its own
+// limit. So the count must never exceed the highest limit among the admitted runs.
 const keyOverLimitSQL = `
   SELECT t.concurrency_key, count(*) || ' runs are admitted, and the limit is ' || max(t.concurrency_limit)
   FROM leasehold.agent_runs r JOIN leasehold.agent_tasks t USING (task_id)
