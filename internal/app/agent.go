@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent/openai"
 )
 
-// servesAgent reports whether a worker runs the built-in agent workflow. One without a model must not
-// take runs of that name, because they may belong to a user's own workflow.
+// servesAgent reports whether a worker runs the built-in agent workflow. A worker without a model does not run it: runs
+// with that workflow's name may then belong to a user's own workflow on another worker.
 func servesAgent(workflows []workflow.Workflow, cfg *config.Config, linked map[string]agent.Model) bool {
 	return len(cfg.Models)+len(linked) > 0 && (len(cfg.Worker.Workflows) == 0 || slices.Contains(cfg.Worker.Workflows, agent.Name)) &&
 		!slices.ContainsFunc(workflows, func(w workflow.Workflow) bool { return w.Name() == agent.Name })

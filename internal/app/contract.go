@@ -75,8 +75,8 @@ func (p *process) sessionUsable(ctx context.Context) error {
 	return st.CheckSession(ctx, string(p.role.Name))
 }
 
-// watched wraps run so that a contract watcher runs until run returns. A reconciler gets a Keeper
-// instead.
+// watched wraps run so that a contract.Watcher checks the database for a failover until run returns. A reconciler uses a
+// contract.Keeper instead, which also commits heartbeats and can reopen the gate.
 func (p *process) watched(st *store.Store, run func(context.Context) error) func(context.Context) error {
 	m := telemetry.NewContract(p.registry, contract.Reasons()...)
 	cfg := ContractConfig(p.cfg.Contract)
@@ -85,7 +85,7 @@ func (p *process) watched(st *store.Store, run func(context.Context) error) func
 		Looked: func(r contract.Report) {
 			gate := r.Contract.State
 			if r.Contract.Difference != "" {
-				gate = "closed" // an identity change closes the gate, regardless of its stored state
+				gate = "closed" // a failover or restore closes the gate, regardless of its stored state
 			}
 			m.Looked(r.Broken, gate, int64(r.Contract.Incarnation), time.Now())
 		},

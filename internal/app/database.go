@@ -37,7 +37,7 @@ type database struct {
 
 // storeHooks are the store's metrics callbacks. Either may be nil.
 type storeHooks struct {
-	// flushed is called for each batch of protected writes.
+	// flushed is called for each batch of run writes that the store commits together.
 	flushed func(writes int)
 	// notified reports whether notifications arrive on a channel.
 	notified func(channel string, heard bool)

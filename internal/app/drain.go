@@ -8,11 +8,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// drainTimes returns the drain timeout of a dispatcher or reconciler, and the time by which its drain can exceed configured.
+// drainTimes returns the drain timeout of a dispatcher or reconciler. extra is how much longer than the configured
+// timeout the whole drain can take.
 //
-// A tool whose timeout needs a claim longer than ttl adds only to extra, because the role waits for such
-// calls by itself. A tool's timeout can also fit the claim but exceed dispatcher.drain_timeout, as 50s does
-// by default. The drain timeout is then raised to the tool's, so that a shutdown does not cut the call off.
+// The timeout is raised for a tool whose own timeout exceeds dispatcher.drain_timeout, so that a shutdown does not cut
+// its calls off. A tool that needs claims longer than ttl only increases extra, because the role already waits for the
+// calls under those claims.
 func drainTimes(cfg config.Dispatcher, reg *tools.Registry, configured, ttl time.Duration) (timeout, extra time.Duration) {
 	timeout = configured
 	for _, name := range reg.Names() {

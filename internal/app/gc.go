@@ -52,8 +52,8 @@ func setGCPercent() {
 	}
 }
 
-// softLimit keeps gcPercent from multiplying the memory that large responses take. A process with
-// much live memory collects about as often as with Go's default.
+// softLimit returns the memory limit for a process with this many live bytes. Without it, gcPercent would let the heap
+// grow to five times the size of large responses. Twice the live bytes matches Go's default collection rate.
 func softLimit(live int64) int64 { return max(256<<20, 2*live) }
 
 // adjustMemoryLimit applies softLimit now and after each collection. It can run a cycle late, which
@@ -65,6 +65,7 @@ func adjustMemoryLimit(ceiling int64) {
 	if limit := min(softLimit(live), ceiling); limit != current {
 		debug.SetMemoryLimit(limit)
 	}
-	// The next collection frees this object. It holds a pointer, so it is allocated on its own.
+	// The next collection frees this object, which calls adjustMemoryLimit again. The object is a pointer because the
+	// runtime packs tiny pointer-free objects together, and might then never run the cleanup.
 	runtime.AddCleanup(new(*byte), adjustMemoryLimit, ceiling)
 }

@@ -22,8 +22,8 @@ func notificationRoutes(cfg *config.Config, reg *tools.Registry) ([]store.Notifi
 		scheme = "https://"
 	}
 	console := strings.TrimSuffix(cmp.Or(cfg.Console.PublicURL, scheme+cfg.Console.Listen), "/")
-	// Send brief notifications if any tool has a data policy. A question or an error may quote a protected
-	// value before the tool's first operation, from which the database learns the policy.
+	// If any tool has a data policy, send only brief notifications. The database may not know that policy until the
+	// tool's first operation, and before then a question or an error could quote a protected value.
 	brief := slices.ContainsFunc(cfg.Tools, func(t config.Tool) bool { return t.Data != nil })
 	routes := make([]store.NotificationRoute, len(cfg.Notify))
 	for i, n := range cfg.Notify {

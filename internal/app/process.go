@@ -35,7 +35,7 @@ type process struct {
 	database *database
 	traces   *traces
 	grace    time.Duration
-	// reported tells readiness that the first report is stored.
+	// reported lets the readiness check pass. It is called once the database has stored the process's rules.
 	reported func()
 }
 
@@ -135,7 +135,8 @@ func (p *process) supervise(
 				drain("parent context ended")
 			}
 		case err := <-served:
-			// Without probes the process will soon be killed, so drain while there is time.
+			// The admin server has stopped serving the health probes, so the host will soon kill this process. Drain
+			// before that.
 			served <- nil // run also receives from served
 			served = nil
 			failure = fmt.Errorf("admin server ended: %w", err)

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Reporting runs work as a process that reports its rules.
+// Reporting runs work, and meanwhile keeps this process's safety settings (report) registered in the database.
 func Reporting(
 	ctx context.Context, st *store.Store, report rules.Report, r prometheus.Registerer, log *slog.Logger, work func(context.Context, *rules.Process) error,
 ) error {

@@ -144,7 +144,7 @@ func newPrefilter(
 	})
 }
 
-// timedStore measures protected writes from the worker's side.
+// timedStore records how long each Commit takes, as the worker sees it.
 type timedStore struct {
 	*store.Store
 
@@ -154,7 +154,8 @@ type timedStore struct {
 
 var _ rules.ReportingStore = timedStore{}
 
-// Rules gives the worker its reported rules, for which worker.Config has no place.
+// Rules implements rules.ReportingStore. The worker gets its rules.Process from the store, because worker.Config has no
+// field for it.
 func (s timedStore) Rules() *rules.Process { return s.process }
 
 func (s timedStore) Commit(ctx context.Context, w store.Write) store.WriteResult {

@@ -8,7 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// PolicyWith returns the tool's data policy with the adopted rules, or nil if there is neither.
+// PolicyWith returns the tool's data policy plus adopted, the data rules that this process takes over from other
+// processes. It returns nil if there is neither a policy nor an adopted rule.
 func (t Tool) PolicyWith(adopted []rules.Field) *datapolicy.Policy {
 	if len(adopted) == 0 {
 		return t.Data
@@ -19,8 +20,8 @@ func (t Tool) PolicyWith(adopted []rules.Field) *datapolicy.Policy {
 		maps.Copy(p.Result, t.Data.Result)
 		p.Evidence = t.Data.Evidence
 	}
-	// Adopt no rules for the evidence: views hide its omitted fields anyway. Any rule in p.Evidence would
-	// turn off the default, which encrypts or masks the whole response.
+	// Skip adopted rules for the evidence. Operators' views already hide evidence fields that are marked omit-from-logs.
+	// And any rule in p.Evidence would turn off the default, which encrypts or masks the whole response.
 	parts := map[string]map[string]datapolicy.Action{"request": p.Request, "result": p.Result}
 	for _, f := range adopted {
 		if part := parts[f.Part]; part != nil && part[f.Field] != datapolicy.ActionEncrypt {

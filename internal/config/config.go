@@ -46,10 +46,10 @@ type Database struct {
 	// Have `serve` and the Helm chart send the passwords of their logins as text, over TLS, for a service
 	// that refuses SCRAM verifiers. The server may log them.
 	PlainPasswords bool `yaml:"plain_passwords"`
-	// Text that a pooler needs after the name of each of those logins, such as `.PROJECT`.
+	// Text that a pooler needs after the name of each login that `serve` or the Helm chart creates, such as `.PROJECT`.
 	LoginSuffix string `yaml:"login_suffix"`
-	// The DSN whose hosts and options those logins get, such as another `sslkey` or a proxy's address. The default is `dsn`.
-	// Its user, password and database are replaced.
+	// DSN that supplies the hosts and options, such as another `sslkey` or a proxy's address, for the logins that
+	// `serve` or the Helm chart creates. The default is `dsn`. Its user, password and database are replaced.
 	LoginDSN Secret `yaml:"login_dsn"`
 	// Overrides of dsn for processes that share a file. Each role takes `dsn` or `dsn_file`.
 	Roles DatabaseRoles `yaml:"roles"`
@@ -193,8 +193,9 @@ type Contract struct {
 	WitnessConfigMap string `yaml:"witness_configmap"`
 	// Interval of database checks and heartbeats.
 	Interval time.Duration `yaml:"interval"`
-	// `manual` waits for `leasehold failover acknowledge`. `lossless` reopens the gate if no
-	// commit was lost and the old primary is fenced. Under `platform` durability, a restart needs it too.
+	// How the gate reopens after a failover. `manual` waits for `leasehold failover acknowledge`. `lossless` reopens it
+	// if no commit was lost and the old primary is fenced. Under `platform` durability, `manual` also waits after a
+	// plain database restart.
 	Reopen string `yaml:"reopen"`
 	// Declares that the database platform stops the old primary's writes before a promotion,
 	// and promotes only a standby with every acknowledged commit. Makes fenced_command optional.

@@ -8,8 +8,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// Export returns what another process needs to load c: a file, and the settings of type Secret as environment
-// variables. The file has every other setting, whatever its source. Its lists are those of document.
+// Export returns what another process needs to load c: a file, and the settings of type Secret as environment variables.
+// The file has every other setting, whatever its source. Its tools, models and notify sections are copied from document.
 func (c *Config) Export(document *yaml.Node) (file []byte, secrets []string, err error) {
 	values := map[string]any{}
 	for _, l := range leavesOf(c) {

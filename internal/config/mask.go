@@ -106,8 +106,9 @@ func maskQuery(raw string) string {
 	return strings.Join(pairs, "&")
 }
 
-// MaskCall masks the values with the name of a secret in an HTTP request, and returns its masked body.
-// Such a value may stand in the configuration file, which an approver cannot read.
+// MaskCall masks the query parameters, headers and body fields of an HTTP request whose names suggest a secret. It
+// changes address and header in place, and returns the masked body. A secret may come from the configuration file,
+// which the approver who previews the call cannot read.
 func MaskCall(address *url.URL, header map[string][]string, body []byte) string {
 	address.RawQuery = maskQuery(address.RawQuery)
 	for name := range header {

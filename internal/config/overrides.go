@@ -131,8 +131,8 @@ func withChild(n *yaml.Node, key string, value *yaml.Node) *yaml.Node {
 	return &out
 }
 
-// validatePatterns rejects a separate entry under a server's prefix. It would take a tool's place
-// without the server's data policy and approval.
+// validatePatterns rejects a separate entry, such as fs.read, whose name matches an MCP server's pattern, such as fs.*.
+// That entry would replace the server's tool, but lack the server's data policy and approval setting.
 func (c *Config) validatePatterns(p *problems) {
 	for _, t := range c.Tools {
 		pattern := protocol.ToolPattern(t.Name)

@@ -97,7 +97,7 @@ func (c *Config) intentSealing(ctx context.Context, t rules.Tool) (string, error
 	if err != nil {
 		return "", err
 	}
-	// Encrypting any value shows the current key.
+	// Encrypt a dummy value to learn the ID of the current digest key.
 	_, sealing, err := sealer.Seal("", "report", "default", json.RawMessage("0"), &protocol.Sealing{Fields: []string{""}}, false)
 	if err != nil {
 		return "", err

@@ -20,7 +20,8 @@ import (
 type Tool struct {
 	// Unique name, used by steps and metrics. `NAME.*` offers all tools of an MCP server as `NAME.TOOL`.
 	Name string
-	// The first name of a renamed tool with `once_within`. Its intents stay under that name.
+	// The original name of a renamed tool with `once_within`. Intents stay stored under that name, so repeats of earlier
+	// calls are still caught.
 	Formerly string
 	// Adapter, such as `http`.
 	Kind string
@@ -249,7 +250,8 @@ func collectEnv(n *yaml.Node, names *[]string) {
 	}
 }
 
-// joinIntentKeys replaces a list at capabilities.intent_key with the one string that adapters take. n is the value of the key name.
+// joinIntentKeys replaces a list at capabilities.intent_key with the one string that adapters take. It searches n
+// recursively. name is the YAML key whose value is n.
 func joinIntentKeys(n *yaml.Node, name string) error {
 	for i := 0; n.Kind == yaml.MappingNode && i+1 < len(n.Content); i += 2 {
 		key, value := n.Content[i].Value, n.Content[i+1]

@@ -175,10 +175,9 @@ type Capabilities struct {
 	// ResourceKey is an optional JSON Pointer into the request, such as "/account". At
 	// most one of the tool's operations per value is in flight or unknown at a time.
 	ResourceKey string `json:"resource_key,omitempty"`
-	// IntentKey is an optional JSON Pointer into the request, such as "/invoice".
-	// Several are written as "/charge, /amount".
-	// It names the intent for OnceWithinMS. Without that, an operation needs approval
-	// while another with the same task, tool and value is open.
+	// IntentKey is an optional JSON Pointer into the request, such as "/invoice". Several are written as "/charge,
+	// /amount". It names the intent for OnceWithinMS. If OnceWithinMS is zero, an operation instead needs approval while
+	// another with the same task, tool and value is open.
 	IntentKey string `json:"intent_key,omitempty"`
 	// Approval requires an operator to approve each operation before it is sent.
 	Approval bool `json:"approval,omitempty"`
@@ -203,11 +202,12 @@ type Capabilities struct {
 	// operations with the same intent, in milliseconds. The intent is the value at IntentKey, or
 	// else the whole request.
 	OnceWithinMS int64 `json:"once_within_ms,omitempty"`
-	// TrustAnnotations gives an operation ReadOnly if the server of its pattern annotates the tool
-	// so. Such an operation has no OnceWithinMS and no IntentKey.
+	// TrustAnnotations applies to a pattern. It makes an operation ReadOnly if the MCP server annotates its tool as
+	// read-only. That operation then has no OnceWithinMS and no IntentKey.
 	TrustAnnotations bool `json:"trust_annotations,omitempty"`
-	// SetsState declares that a call sets its resource to a state, such as on or off. A later call on
-	// that resource then frees the intent. Never set it for a call that adds something, such as a payment.
+	// SetsState declares that a call sets its resource to a state, such as on or off. OnceWithinMS then allows a repeat
+	// after another call has changed that resource, as in on, off, on. Never set it for a call that adds something, such
+	// as a payment.
 	SetsState bool `json:"sets_state,omitempty"`
 	// Attempts, if positive, is how often a call is tried. With AbsenceIsProof, a call that is proven absent is resent
 	// until this many attempts have reached the tool. With ReadOnly, this many errors of the tool reject the call.

@@ -151,7 +151,7 @@ func ParseCapabilities(snapshot json.RawMessage) (Capabilities, error) {
 		return Capabilities{}, fmt.Errorf("read stored capabilities: %w", err)
 	}
 	if !c.allowsAttempts() {
-		c.Attempts = 0 // the database withholds both capabilities from a reconciler whose settings differ from the sender's
+		c.Attempts = 0 // the database removes ReadOnly and AbsenceIsProof if the reconciler's settings differ from the sender's
 	}
 	if err := c.Validate(); err != nil {
 		return Capabilities{}, fmt.Errorf("read stored capabilities: %w", err)
@@ -178,7 +178,7 @@ type CapabilityConfig struct {
 	OnceWithin      time.Duration `yaml:"once_within"`
 
 	SeparateApprover bool `yaml:"separate_approver"`
-	// SetsState lets a later call on the same resource free an intent.
+	// SetsState lets a call repeat within once_within if another call has changed its resource since.
 	SetsState bool `yaml:"sets_state"`
 	// Attempts is how often a read, or a call that is proven absent, is tried.
 	Attempts int `yaml:"attempts"`

@@ -103,8 +103,9 @@ func NewRegistry(list ...Tool) (*Registry, error) {
 // Get returns the named tool, or else its pattern, and reports whether either exists.
 func (r *Registry) Get(name string) (Tool, bool) { return protocol.LookupTool(r.tools, name) }
 
-// Group returns the name under which a tool's calls are limited, paused automatically and counted:
-// its pattern if it has no entry or a shared one, and otherwise its own. It is "" for an unknown tool.
+// Group returns the name under which a tool's calls are limited, paused automatically and counted. That is the tool's
+// pattern if the tool has no entry of its own or sets [Tool.Shared], and otherwise the tool's name. It is "" for an
+// unknown tool.
 func (r *Registry) Group(name string) string {
 	t, _ := r.Get(name)
 	if t.Shared {

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Checklist returns doctor's warning about the open items of the checklist in docs/operations/production.md.
-// cfg is the user's configuration, without the first user and token.
+// Checklist returns a warning for `leasehold doctor` that lists the unmet items of the checklist in
+// docs/operations/production.md. cfg is the user's configuration, before [Secret.CompleteConsole] has added to it.
 func (d *Database) Checklist(ctx context.Context, cfg *config.Config, environment Environment) ([]store.Finding, error) {
 	facts, err := d.facts(ctx)
 	if err != nil {

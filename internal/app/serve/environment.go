@@ -20,8 +20,9 @@ func secretsOf(role config.Role) *regexp.Regexp {
 	return regexp.MustCompile(`^` + config.EnvPrefix + `(DATA_SEAL|DATA_DIGEST|` + own[role] + `)_`)
 }
 
-// Environment divides the variables of `serve` among its children. They get the user's variables as under `dev`,
-// because a missing one would silently become its default: an approval limit, or the URL of another database.
+// Environment divides the environment variables of `serve` among its child processes. The children inherit the user's
+// own variables, as under `dev`. Otherwise the user's code would silently fall back to a default, for example for an
+// approval limit or a database URL.
 type Environment struct {
 	// Variables are the NAME=VALUE pairs from [Database.Withhold].
 	Variables []string

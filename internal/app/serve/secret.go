@@ -86,8 +86,8 @@ func (s Secret) Credentials() Credentials {
 	return Credentials{User: firstUser, Password: s.deriveText("password", 16), Token: token, tokenDigest: digest}
 }
 
-// CompleteConsole adds the first user, the first token and a cookie key. A configured user or token of the same
-// name takes its place, and OpenID Connect takes that of the user.
+// CompleteConsole adds the user "admin", the token "app" and a cookie key, all derived from s. It keeps a configured
+// cookie key, and a configured user or token of the same name. With OpenID Connect, it adds no user.
 func (s Secret) CompleteConsole(c *config.Console) error {
 	if c.CookieKeys.IsZero() && c.CookieKeysFile == "" {
 		c.CookieKeys = config.NewSecret(base64.StdEncoding.EncodeToString(s.derive("cookie key", 32)))

@@ -29,7 +29,7 @@ var (
 func reapOrphans(ctx context.Context) {
 	interval := time.Second
 	if !usesPidfd() {
-		interval = 10 * time.Minute // then only its age shows that no code will wait for a zombie
+		interval = 10 * time.Minute // without pidfds, only a zombie's age shows that no code here will wait for it
 	}
 	var earlier []int
 	for loops.Sleep(ctx, interval) {

@@ -7,12 +7,12 @@ import (
 	"syscall"
 )
 
-// SetUpProcess prepares this process for running a role, the console, `dev` or `serve`, until release is called.
-// A broken log no longer ends it, and as process 1 it reaps orphans.
+// SetUpProcess prepares this process for running a role, the console, `dev` or `serve`, until release is called. A write
+// to a closed log pipe no longer kills the process. If its PID is 1, the process also reaps orphans.
 //
-// The first value on stops asks for a drain. It follows SIGTERM, SIGINT, or SIGHUP unless nohup ignores that.
-// A second value asks to exit at once. A supervised process never gets it, because its host and its supervisor
-// may each send a signal.
+// The first value on stops asks for a drain. It is sent after SIGTERM, SIGINT or, except under nohup, SIGHUP. A second
+// value asks to exit at once. A supervised process never gets a second value, because its host and its supervisor may
+// each signal the same shutdown.
 func SetUpProcess() (stops <-chan os.Signal, release func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	if os.Getpid() == 1 {
@@ -37,7 +37,8 @@ func SetUpProcess() (stops <-chan os.Signal, release func()) {
 }
 
 func forwardStops(ctx context.Context, received <-chan os.Signal, stops chan<- os.Signal, stopPipe *os.File) {
-	// A closing terminal sends SIGHUP twice, and a logout sends it together with SIGTERM. So it is not counted.
+	// SIGHUP can start a drain, but does not count toward the two requests that force an exit. A closing terminal sends
+	// it twice, and a logout sends it together with SIGTERM.
 	requests := 0
 	for first := true; requests < 2; first = false {
 		select {

@@ -59,7 +59,8 @@ func EstimateDisk(h History) (Disk, error) {
 		return Disk{}, err
 	}
 	d := Disk{LiveRun: liveCost().of(h), ArchivedRun: archivedCost().of(h)}
-	// A run has one size until it reaches the next configured age.
+	// A run shrinks in stages: live, archived, purged, forgotten. Add up the space of each stage that has a configured
+	// end.
 	size, since := d.LiveRun, time.Duration(0)
 	if h.ForgetAfter > 0 {
 		h.ForgetAfter += h.PurgeAfter

@@ -12,8 +12,7 @@ import (
 
 // Load is the input of [Compute]. Durations are wall-clock times.
 type Load struct {
-	// DatabaseP99 is the 99th percentile of one protected call as a worker sees it,
-	// network and commit included.
+	// DatabaseP99 is the 99th percentile latency of a worker's write to a run, network and commit included.
 	DatabaseP99 time.Duration
 	// Pause is the longest stall of a live worker, such as from garbage collection, CPU throttling
 	// or VM migration.

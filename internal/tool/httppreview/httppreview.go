@@ -1,4 +1,5 @@
-// Package httppreview lets control preview the call of an HTTP tool, without a name in httptool's public API.
+// Package httppreview lets package control preview the request that an HTTP tool would send. It exists so that package
+// httptool need not export anything for that.
 package httppreview
 
 import (

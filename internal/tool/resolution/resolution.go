@@ -57,7 +57,8 @@ func CoversAll(basis tools.Kind, delivered int, noneExecuted bool) bool {
 func WeighLate(c tools.Capabilities, f tools.Facts, late protocol.OperationStatus) (_ tools.Facts, _ Decision, decides bool) {
 	switch {
 	case late == protocol.OperationSucceeded:
-		// A cancellation may have removed the effect since.
+		// The success does not decide the operation if a cancellation was requested, which may have removed the effect
+		// since.
 		f.Basis = tools.Succeeded
 		return f, Decision{Status: late, Basis: tools.Succeeded, ResolvedBy: ByLateResponse}, !f.Cancelling && tools.Converge(c, f).Do != tools.ActionWait
 	case late == protocol.OperationFailedFinal && (!f.Cancelling || f.ResendAfter <= 0):
@@ -79,7 +80,7 @@ func Conclude(stored tools.Kind, f tools.Facts, s tools.Step) Decision {
 	switch {
 	case s.Do == tools.ActionConcludeSucceeded && reply == tools.Succeeded:
 		return Decision{Status: protocol.OperationSucceeded, Basis: reply, ResolvedBy: by}
-	case s.Do == tools.ActionConcludeSucceeded: // the run would lack the operation's result
+	case s.Do == tools.ActionConcludeSucceeded: // an earlier response confirmed the effect, but there is no result to give the run
 		open.Attention, open.Parks = attentionNoResponse, true
 	case s.Do == tools.ActionConcludeFailed && reply != "":
 		return Decision{Status: protocol.OperationFailedFinal, Basis: reply, ResolvedBy: by}
@@ -136,7 +137,8 @@ type LongCall struct {
 
 // Window returns how long after its end the attempt can still take effect.
 func (c LongCall) Window() time.Duration {
-	// An error shortens nothing. After a gateway's 504 or a broken connection, the service may work for the whole timeout.
+	// An error response does not shorten the window. After a gateway's 504 or a broken connection, the service may keep
+	// working for the whole timeout.
 	acts := max(c.MaxRequest, c.Timeout)
 	if c.Response == tools.NotSent || c.Response == tools.NotExecuted {
 		acts = min(c.MaxRequest, c.UsualTTL)

@@ -23,9 +23,10 @@ type use struct {
 	// pointer is a JSON Pointer.
 	pointer string
 	reader  string
-	// required is set if a decision without it is refused.
+	// required is set if a result that lacks this part is refused. Otherwise it only causes a warning.
 	required bool
-	// typed marks a field of a Go type. The service may omit it, so any result meets the requirement.
+	// typed marks a field of the Go type into which a workflow decodes the result. The service may omit that field, so a
+	// required typed use refuses only a null result.
 	typed bool
 }
 
@@ -82,7 +83,8 @@ func Of(readers []dbquery.ResultReader) Uses {
 	return uses
 }
 
-// planUses returns the references of a plan to its step r.Step. After the plan's end, only a retry would make its other calls.
+// planUses returns the parts of the result of step r.Step that its plan refers to. Other steps' references are required
+// only while the run is live, because afterwards those steps run only if the task is retried.
 func planUses(r dbquery.ResultReader) (uses Uses) {
 	var plan struct {
 		Steps []struct {

@@ -13,8 +13,8 @@ const (
 	actionOmit    = "omit-from-logs"
 )
 
-// Adoptable returns the data rules in force that a process with the rules own lacks, and can apply anyway.
-// hasKeys says whether it has the keysets of its role.
+// Adoptable returns the data rules in force that a process has not configured, but can still apply ("adopt"). own has
+// the process's configured rules. hasKeys says whether the process has the keysets that its role needs.
 func Adoptable(inForce, own Tool, hasKeys bool) (adopted []Field) {
 	for _, f := range inForce.Protected {
 		if !own.satisfies(f) && (f.Action == actionOmit || hasKeys && f.EncryptsRequest() && !inForce.reserves(f) && !own.reserves(f)) {
@@ -48,7 +48,8 @@ func (t Tool) satisfies(f Field) bool {
 	})
 }
 
-// reserves reports whether encrypting f would change a key, an intent or another encrypted field.
+// reserves reports whether f overlaps t's resource key, its intent or another encrypted field, which encrypting f would
+// change.
 func (t Tool) reserves(f Field) bool {
 	return t.ResourceKey != "" && protocol.PointersOverlap(t.ResourceKey, f.Field) ||
 		(t.IntentKey != "" || t.OnceWithinMS > 0) && intentkey.Overlaps(t.IntentKey, f.Field) ||

@@ -77,7 +77,8 @@ func (d *Database) Fleet(ctx context.Context) (Fleet, error) {
 	return dbquery.FleetRules[Fleet](ctx, d.pool)
 }
 
-// HiddenTasks returns those of the tasks that are masked whole. tools has the caller's own tools with hidden fields.
+// HiddenTasks returns those of tasks whose data must be masked entirely, because it may contain a protected value. tools
+// names the tools that have hidden fields in the caller's own configuration.
 func (d *Database) HiddenTasks(ctx context.Context, tasks []protocol.TaskID, tools []string) ([]protocol.TaskID, error) {
 	ids := make([]string, len(tasks))
 	for i, id := range tasks {

@@ -10,11 +10,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Dismissal selects all reports of Process. Without one, it selects those of stopped processes for Tool, or for everything.
+// Dismissal selects the reports of rules that an operator wants to drop. If Process is set, it selects all reports of
+// that process. Otherwise it selects the reports of stopped processes: for Tool if that is set, or else all of them.
 type Dismissal struct {
 	Process, Tool string
-	// ChangeIntents also drops reports without which intents would be computed differently, so that once_within could
-	// miss a repeat of an earlier call. With Process, those are dropped in any case.
+	// ChangeIntents allows dropping a report even if that changes how a tool's intents are computed. once_within could
+	// then miss a repeat of an earlier call. It is implied if Process is set.
 	ChangeIntents bool
 	DryRun        bool
 }
@@ -30,7 +31,7 @@ type Dismissed struct {
 	RetentionEnds bool `json:"retention_ends"`
 	// SchemaEnds has the tools that lose one of several input schemas.
 	SchemaEnds []string `json:"schema_ends"`
-	// Kept has the tools whose reports need ChangeIntents.
+	// Kept has the tools whose reports were not dropped, because ChangeIntents was not set.
 	Kept []string `json:"kept"`
 }
 
@@ -60,8 +61,8 @@ func (d Dismissed) Ends() (list []string) {
 	return list
 }
 
-// Dismiss drops reports. That of a running process returns when it restarts. The error wraps
-// protocol.ErrNotFound if the process or the tool has none.
+// Dismiss drops the reports that q selects. A running process reports its rules again when it restarts. The error wraps
+// protocol.ErrNotFound if the process or the tool has no report.
 func (d *Database) Dismiss(ctx context.Context, q Dismissal, actor, reason string) (Dismissed, error) {
 	done, err := dbquery.DismissReports[Dismissed](ctx, d.pool, q.Process, q.Tool, q.ChangeIntents, q.DryRun, actor, reason)
 	if err == nil && !done.Found {

@@ -26,7 +26,7 @@ type MisfitError struct {
 	error
 
 	schemas schemasInForce
-	// signatures has the digests of the printed schemas that have refused the request.
+	// signatures has the signature digests of those refusing schemas that were generated from a Python function.
 	signatures []string
 }
 
@@ -149,8 +149,8 @@ func (d *Database) compile(text string) (schema *schemas.Schema, err error) {
 	return d.compiled[text], err
 }
 
-// CheckRequest is [Database.CheckRequest] with the process's own schema. It returns the signature that
-// the fitting schema was printed from, if any.
+// CheckRequest is [Database.CheckRequest] with the process's own schema. If the schema that fits was generated from a
+// Python function, CheckRequest returns the digest of that function's signature.
 func (p *Process) CheckRequest(ctx context.Context, tool string, request json.RawMessage, draft bool) (signature string, err error) {
 	own := p.Own(tool)
 	schema, err := p.db.findFit(ctx, tool, own.InputSchema, request, draft)
@@ -160,5 +160,5 @@ func (p *Process) CheckRequest(ctx context.Context, tool string, request json.Ra
 	return schemas.Signature([]byte(schema)), err
 }
 
-// InputType returns that of a function tool which is linked into the process, or nil.
+// InputType returns the input type of a function tool that is linked into the process, or nil.
 func (p *Process) InputType(tool string) engine.InputType { return p.report.Inputs[tool] }

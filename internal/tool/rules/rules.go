@@ -33,18 +33,21 @@ type Tool struct {
 	Repeat string `json:"repeat,omitempty"`
 	// IntentSealing identifies the encrypted parts of the intent and their digest key. Only workers report it.
 	IntentSealing string `json:"intent_sealing,omitempty"`
-	// Sender is [Sender.Contract]. It is reported for display, and is never in force.
+	// Sender is [Sender.Contract]. It is reported only for display, and is not combined into the rules in force.
 	Sender string `json:"sender,omitempty"`
-	// Paths is [Sender.Paths], and like Sender never in force.
+	// Paths is [Sender.Paths]. It is not combined into the rules in force either.
 	Paths Paths `json:"paths,omitzero"`
 	// InputSchema is reported under edition 2. It is too large for the rules in force, which have only ChecksInput.
 	InputSchema string `json:"input_schema,omitempty"`
 	ChecksInput bool   `json:"checks_input,omitempty"`
-	// Signature is the digest in a printed input_schema, under any edition. It is not reported.
+	// Signature is the digest of the Python function signature from which input_schema was generated, if any. It is set
+	// under any edition, and is not reported to the database.
 	Signature string `json:"-"`
-	// Mapping is a digest of the settings with which a dispatcher builds a request. It is never in force.
+	// Mapping is a digest of the settings with which a dispatcher builds a request. It is not combined into the rules in
+	// force.
 	Mapping string `json:"mapping,omitempty"`
-	// KeysChangedAt is when a key or once_within last came into force. It is not reported.
+	// KeysChangedAt is when intent_key or resource_key last changed in the rules in force, or once_within was added. The
+	// database sets it; processes do not report it.
 	KeysChangedAt time.Time `json:"keys_changed_at,omitzero"`
 }
 
@@ -95,10 +98,11 @@ type Sender struct {
 	Protects []Field `json:"protects"`
 }
 
-// Paths has digests of the settings for calls and for queries. Unlike the contract's digest, they cover the paths of
-// URLs. Two senders are compared by them if both have them; older releases have none.
+// Paths has digests of a sender's settings for calls and for queries. Unlike [Sender.Contract], these digests include
+// the paths of URLs. The database uses them to compare two senders, unless one is of an older release that reports none.
 type Paths struct {
-	// Call must be equal for a resend, and Query too for a proof of absence.
+	// Call must match that of the operation's original sender, or a reconciler may not resend. Query must match too
+	// before the reconciler may treat "not found" as proof that the call had no effect.
 	Call  string `json:"call"`
 	Query string `json:"query"`
 }
@@ -142,8 +146,9 @@ func (f InForce) For(tool string) Tool {
 	return t
 }
 
-// Missing returns a rule in force that a process must apply itself before it stores a part of a call, and that its rules own lack.
-// part is as in [Field]. The database cannot mask or encrypt on the process's behalf. The result is "" if no rule is missing.
+// Missing returns a data rule that is in force for one part of a call, but absent from own, the process's rules. It
+// returns "" if there is none. part is as in [Field]. The process must apply every such rule before it stores that part,
+// because the database cannot mask or encrypt on its behalf.
 func (f InForce) Missing(tool, part string, own Tool) string {
 	inForce := f.For(tool)
 	for _, field := range inForce.Protected {

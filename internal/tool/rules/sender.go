@@ -15,19 +15,21 @@ import (
 type senderRules struct {
 	Tool
 
-	// EverEncrypted also has the request fields whose rules have lapsed.
+	// EverEncrypted lists the request fields that a rule encrypts now, or has encrypted in the past.
 	EverEncrypted []string `json:"ever_encrypted"`
 }
 
-// AdoptAsSender makes the process claim the calls whose data rules it can adopt. The caller must apply
-// AdoptedFor to each call. Call it before the role starts.
+// AdoptAsSender lets the process claim calls that need data rules which it has not configured but can apply (see
+// [Adoptable]). The caller must then apply the rules from AdoptedFor to each call. Call AdoptAsSender before the role
+// starts.
 func (p *Process) AdoptAsSender(decrypts bool) {
 	p.adopts = true
 	p.decrypts = decrypts
 }
 
-// AdoptedFor returns the data rules that a sender applies to a stored request besides its own: those
-// that it has adopted, and lapsed ones under which the request was encrypted. They are at least as new as the claim.
+// AdoptedFor returns the data rules that a sender must apply to a stored request besides its configured ones. These are
+// the rules from [Adoptable], and an encrypt rule for each field that is stored encrypted, even if that rule is no
+// longer in force. It uses the rules that Senders last read, so it knows all those with which the call was claimed.
 func (p *Process) AdoptedFor(tool string, request json.RawMessage) []Field {
 	stored, _ := protocol.LookupTool(p.db.forSenders.last(), tool)
 	adopted := Adoptable(stored.Tool, p.Own(tool), p.decrypts)

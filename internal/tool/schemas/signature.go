@@ -8,7 +8,8 @@ import (
 // A Python app puts the digest of a function's signature into the $comment of its schema, which every release accepts.
 const signaturePrefix = "leasehold-signature:"
 
-// Signature returns the digest of the signature that a schema was printed from. It is empty for a handwritten schema.
+// Signature returns the digest of the Python function signature from which a schema was generated. It is empty for a
+// handwritten schema.
 func Signature(schema json.RawMessage) string {
 	var root struct {
 		Comment string `json:"$comment"`

@@ -12,8 +12,8 @@ type Snapshot struct {
 	values map[string]string // by file; guarded by mu
 }
 
-// Add records a file's value, which is "" if it could not be read. A file keeps its first value,
-// because a client that reads it again may still use that one.
+// Add records a file's value, which is "" if it could not be read. Only the first value of each file is kept: a client
+// that rereads the file may still be using the first value as well.
 func (s *Snapshot) Add(file, value string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

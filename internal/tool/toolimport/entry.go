@@ -38,7 +38,8 @@ type Options struct {
 // location names a header or query parameter.
 type location struct{ in, name string }
 
-// presetKeys says where each preset sends its key. The other presets also shape the URL or the body.
+// presetKeys says where each preset that an import supports sends its idempotency key. The presets that are not listed
+// also determine the URL or the body, which an import takes from the document.
 func presetKeys() map[string]location {
 	return map[string]location{
 		"stripe":  {openapi3.ParameterInHeader, "Idempotency-Key"},

@@ -20,13 +20,14 @@ import (
 // refuses a whole document for a flaw in any part. A value of the wrong type is copied for the parser to refuse.
 type excerpt struct {
 	refs *resolver
-	// schemas has a copy of each schema that a reference leads to, and names its key there.
+	// schemas has a copy of each schema that a reference leads to. names maps each original to the key of its copy.
 	schemas *yaml.Node
 	names   map[*yaml.Node]string
 	err     error
 }
 
-// parserNoise matches a repeat of the parser's error, and its line in our JSON copy of the file.
+// parserNoise matches the useless parts of the parser's error: a prefix that repeats the error, and a line number that
+// refers to the JSON passed to the parser instead of the user's file.
 var parserNoise = regexp.MustCompile(`^failed to unmarshal data: .*construct errors:\s*|line 1: `)
 
 // parse returns a document with only op, and with only the server and security that apply to it.
@@ -158,7 +159,8 @@ func (x *excerpt) field(key string, value source) *yaml.Node {
 	return value.node
 }
 
-// content keeps only the names of the media types that are not sent.
+// content copies a mapping of media types. Only the type that the tool will send keeps its schema. The others keep just
+// their names.
 func (x *excerpt) content(s source) *yaml.Node {
 	sent := preferredType(mediaTypes(s))
 	return x.each(s, func(name string, media source) *yaml.Node {

@@ -24,7 +24,7 @@ const (
 	wildcard
 	urlencoded
 	suffixJSON
-	mergePatch // Kubernetes gives all its kinds of patch one schema, which JSON Patch does not fit
+	mergePatch // preferred to JSON Patch: Kubernetes declares one schema for all patch types, and a JSON Patch does not fit it
 	plainJSON
 )
 

@@ -171,7 +171,7 @@ func (e *entry) list(list, group string, fields []field) error {
 }
 
 func (e *entry) body() error {
-	if e.Preset == "stripe" { // its default is a form
+	if e.Preset == "stripe" { // this preset would send a form by default
 		set(e.config, "content_type", text(jsonType))
 	}
 	body := &openapi3.RequestBody{}
@@ -184,7 +184,8 @@ func (e *entry) body() error {
 	reads := e.Method == http.MethodGet || e.Method == http.MethodHead
 	if len(body.Content) == 0 {
 		if !reads && e.Method != http.MethodDelete {
-			// Without a template, the tool would send the whole call. The schema allows no body.
+			// The operation takes no body. Without a template, the tool would send the call's whole input as the body.
+			// This optional placeholder is always empty, because the input schema has no member "body".
 			set(e.config, "body", text(placeholder(false, "body")))
 		}
 		return nil

@@ -39,7 +39,8 @@ func (e *entry) readResponses(operation source) {
 	}
 }
 
-// answers adds the rules that follow from the declared responses, and offers those that need the user's knowledge.
+// answers adds the response rules that follow from the operation's declared responses. Where only the user can know
+// whether a rule is right, it suggests the rule in a YAML comment.
 func (e *entry) answers() {
 	rejected := sequence()
 	for _, r := range e.responses {

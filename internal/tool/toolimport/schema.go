@@ -61,7 +61,7 @@ func convertSchema(input *openapi3.Schema, version30 bool) (_ *yaml.Node, notes 
 		case group == nil:
 		case name == "body":
 			set(groups, name, c.reference(group, name, nil))
-		default: // a parameter may have the schema of a read-only field, such as an ID
+		default: // keep read-only schemas here: a parameter, such as an ID, may reuse the schema of a read-only field
 			set(groups, name, c.schema(group.Value, name, nil))
 		}
 	}

@@ -113,8 +113,8 @@ func addProperty(s *openapi3.Schema, name string, property *openapi3.Schema, req
 	}
 }
 
-// closeBody returns a copy that refuses unknown fields, unless the document invites them. A service
-// ignores a misspelt amount, and refunds everything.
+// closeBody returns a copy of a body's schema that refuses unknown fields, unless the document explicitly allows them.
+// Otherwise a service could ignore a misspelt "amount" in a refund request, and refund the whole charge.
 func closeBody(s *openapi3.Schema) (_ *openapi3.Schema, closed bool) {
 	c := *s
 	c.Properties = maps.Clone(s.Properties)

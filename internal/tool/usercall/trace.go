@@ -19,7 +19,7 @@ type requestLog struct {
 
 type request struct {
 	hasBody, hasKey bool
-	// followed is set if a connection was asked for while the request was open.
+	// followed is set if the HTTP client began another request while this one had no response.
 	followed bool
 }
 
@@ -37,7 +37,8 @@ func (l *requestLog) noteConnect(string) {
 	}
 }
 
-// noteHeader opens a request at its first header. The hooks that follow the write can come after the response.
+// noteHeader adds a request to l.open when its first header is written. The later httptrace hooks, such as WroteRequest,
+// would not do: they can fire after the response has arrived.
 func (l *requestLog) noteHeader(name string, values []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -22,7 +22,7 @@ type guard struct {
 // maskedValue replaces a value that was permanently removed.
 const maskedValue = `{"$masked":"mask"}`
 
-// withheldDetail replaces a detail whose adapter did not say which words are its own.
+// withheldDetail replaces an outcome's Detail, which may quote protected data, if the adapter has set no OwnDetail.
 const withheldDetail = "withheld by the data policy"
 
 // Open implements tools.Guard. It decrypts only the fields that the policy encrypts. Otherwise a
@@ -34,7 +34,7 @@ func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tool
 		return req, nil, err
 	}
 	known := newSecrets()
-	// A field comes before its parts, which an earlier policy may have encrypted.
+	// Sorting decrypts /card before /card/number, which an earlier policy may have encrypted separately inside it.
 	for _, field := range slices.Sorted(maps.Keys(g.policy.Request)) {
 		action := g.policy.Request[field]
 		if action == ActionStore {

@@ -150,8 +150,8 @@ func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKe
 	return s.Encode(), nil
 }
 
-// openValue decrypts a tenant's value with any key of the keyset. It checks the value against its
-// commitment, which the request digest covers.
+// openValue decrypts a tenant's value with any key of the keyset. It checks the plain value against s.MAC, which stands
+// for that value in the request digest.
 func (k *Keys) openValue(tenant string, s protocol.Sealed) (json.RawMessage, error) {
 	if !k.Opens() {
 		return nil, errors.New("this process has no decryption key (data.open_keyset, data.digest_keyset)")

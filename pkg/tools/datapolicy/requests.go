@@ -21,8 +21,9 @@ type Requests struct {
 	capabilities map[string]tools.Capabilities
 }
 
-// intentPurpose is what a value in a once_within intent is encrypted for, so that equal values of a
-// tenant have equal digests. The SQL function value_at_pointer accepts no other.
+// intentPurpose is the purpose label of every encrypted value in a once_within intent. The label is part of a value's
+// MAC, so a fixed label gives a tenant's equal values equal MACs, and the ledger can detect a repeat. The SQL function
+// value_at_pointer accepts no other label.
 const intentPurpose = "once#"
 
 // NewRequests returns a Requests for the given policies, keyed by tool name or pattern.

@@ -34,7 +34,8 @@ type Undo[Result any] interface {
 
 func (d Definition[In, Out]) nameFor(*In) string { return d.Name }
 
-// WithUndo returns d with a compensation, which passes a call's result to undo. For another request, set the field Compensate.
+// WithUndo returns d with a compensation, which passes a call's result to undo. To pass undo a different request, set
+// the field Compensate instead.
 func (d Definition[In, Out]) WithUndo(undo Undo[Out]) Definition[In, Out] {
 	d.Compensate = &workflow.Compensation{Tool: undo.nameFor(nil), Request: engine.CallResult{}}
 	return d

@@ -165,7 +165,8 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	if replayed {
 		attempt = 1 // it is the response to the first attempt that was executed
 	}
-	// A Python app refuses a request that does not fit with 422. That is no key conflict if the key was never used.
+	// byHTTP reads a 422 on a resend as a key conflict. But a Python app also returns 422 for an invalid request, and
+	// there can be no conflict if no earlier attempt was executed.
 	if a.caps.ReadOnly || req.NoneExecuted && x.Status == http.StatusUnprocessableEntity {
 		attempt = 1 // no earlier attempt had an effect
 	}

@@ -151,8 +151,8 @@ func (e endpoint) inherit(call endpoint) *endpoint {
 	return &e
 }
 
-// places rejects identity fields in a body that is absent or is not an object, and marks whose
-// location is already in use.
+// places checks where the request carries its IDs, key, fence and marks. It rejects a body field if the body is absent
+// or is not an object, and a mark whose location is already in use.
 func (c *checker) places(s *spec) {
 	type named struct {
 		key string

@@ -192,7 +192,7 @@ type Promise struct {
 	OnceWithin      time.Duration `yaml:"once_within"`
 
 	SeparateApprover bool `yaml:"separate_approver"`
-	// SetsState lets a later call on the same resource free an intent.
+	// SetsState lets a call repeat within once_within if another call has changed its resource since.
 	SetsState bool `yaml:"sets_state"`
 	// Attempts is how often a read, or a call that is proven absent, is tried.
 	Attempts int `yaml:"attempts"`

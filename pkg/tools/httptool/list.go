@@ -191,7 +191,7 @@ func (a *adapter) judgeEntry(entry json.RawMessage, e *tools.Effect) {
 	o := a.call.judge(x, values{}, func(status int) (tools.Kind, string) { return byHTTP(status, a.caps.Class, 1) })
 	switch {
 	case o.Kind != tools.Succeeded:
-		e.Intent = "" // a repeat must not be told that it is done
+		e.Intent = "" // otherwise once_within would treat a new call as a repeat of a call that did not succeed
 	case a.poll == nil && !a.caps.CallsBack: // otherwise the entry may be a job that has only been accepted
 		e.Result = string(o.Result)
 	}

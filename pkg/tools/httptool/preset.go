@@ -30,9 +30,11 @@ type preset struct {
 	config Config
 	// item makes the query use the call's URL followed by the key, instead of the call's URL alone.
 	item bool
-	// errorCodes apply to calls; progress also to queries and polls. failures are
-	// like progress, but only for tools that write. canceled are like failures, but
-	// not for tools whose purpose is to cancel.
+	// These are the preset's built-in response rules, grouped by where they apply:
+	//   - errorCodes: calls;
+	//   - progress: calls, queries and polls;
+	//   - failures: calls, queries and polls of tools that write;
+	//   - canceled: the same as failures, except for tools whose purpose is to cancel something.
 	errorCodes, progress, failures, canceled []convention
 }
 
@@ -51,7 +53,8 @@ const (
 	atDigest    = "/metadata/annotations/leasehold.dev~1request-digest"
 )
 
-// issueMark is matched as a whole comment, so that operation 1 does not match operation 10.
+// issueMark is the HTML comment that ties an issue to its operation. A query matches all of it, including the closing
+// "-->", so that the ID of operation 1 does not match that of operation 10.
 const issueMark = "<!-- leasehold operation ${operation_id} -->"
 
 func presets() []preset {

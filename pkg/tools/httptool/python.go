@@ -39,12 +39,13 @@ const longestDefaultTimeout = 50 * time.Minute
 
 func fillPython(cfg *Config) {
 	caps := &cfg.Capabilities
-	// The server cancels a function that takes longer.
+	// The Python app cancels a function that runs longer than MaxRequest.
 	caps.MaxRequest = cmp.Or(caps.MaxRequest, max(cfg.Timeout, verdict.DefaultMaxRequest))
 	cfg.Timeout = cmp.Or(cfg.Timeout, min(caps.MaxRequest, longestDefaultTimeout))
 	cfg.Marks = append(slices.Clip(cfg.Marks), Mark{Place{Header: "Leasehold-Limit-Ms"}, strconv.FormatInt(caps.MaxRequest.Milliseconds(), 10)})
 	if caps.Attempts > 0 && !caps.ReadOnly {
-		// A function that cannot be cancelled could still act after its absence was proven. The app refuses to start one.
+		// This tool is resent when a query finds no effect, so an earlier attempt must not act after MaxRequest. The
+		// header makes the app refuse to start a function that it could not cancel.
 		cfg.Marks = append(cfg.Marks, Mark{Place{Header: "Leasehold-Needs-Cancel"}, "1"})
 	}
 	if q := cfg.Query; q != nil {
@@ -55,8 +56,9 @@ func fillPython(cfg *Config) {
 	}
 }
 
-// responseTime returns how long the sender waits beyond the timeout. If the app cancels the function at that
-// moment, it needs time to say so, or that the function never started.
+// responseTime returns how long the sender waits beyond the timeout. If the timeout equals max_request, the Python app
+// cancels the function just as the sender would give up. The extra time lets the app's response arrive, which says
+// whether the function was cancelled or never started.
 func responseTime(cfg *Config) time.Duration {
 	if cfg.Preset == presetPython && cfg.Timeout == cfg.Capabilities.MaxRequest {
 		return 2 * time.Second

@@ -85,7 +85,7 @@ func (r rule) bind(x response, v values) verdict.Rule {
 		}
 		if ok, err := b.Matches(c); !ok || unrendered != nil && c.In == nil {
 			if value, _ := b.Lookup(r.pointer); value != nil {
-				err = unrendered // the value might be the one that could not be rendered
+				err = unrendered // the response may match the entry of r.in that could not be rendered
 			}
 			return "", err
 		}

@@ -40,7 +40,8 @@ func (c *credential) read(tenant string) (string, error) {
 		return c.shared()
 	}
 	value, err := c.perTenant.Read(tenant)
-	// Start-up has not checked this file. The call must wait for its repair, and not be rejected.
+	// Tenants' secret files are not checked at start-up, so check the value here. With this error the call waits until
+	// the file is fixed, instead of being rejected.
 	if err == nil && !httpclient.Sendable(value) {
 		err = fmt.Errorf("the secret of tenant %q %w", tenant, httpclient.ErrUnsendable)
 	}

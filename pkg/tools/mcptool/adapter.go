@@ -168,15 +168,14 @@ func (a *adapter) exchangeChecked(ctx context.Context, tool string, args any, re
 		a.server.keepUntil(sl, time.Now().Add(a.caps.MaxRequest()))
 	}
 	var refusal *jsonrpc.Error
-	// The SDK misses an expired session if the 404 has a JSON-RPC body. Some servers
-	// report one with 400. So does a server that has changed its protocol version, or
-	// the headers that a tool needs.
+	// Treat 404 and 400 as an expired session. The SDK overlooks a 404 that has a JSON-RPC body, and some servers use
+	// 400 instead. A server also returns 400 if its protocol version or a tool's required headers have changed.
 	expired := x.status == http.StatusNotFound || x.status == http.StatusBadRequest
 	// The SDK gives a session up after most HTTP errors that have no JSON-RPC body.
 	failed := x.status >= http.StatusMultipleChoices && !errors.As(x.err, &refusal)
 	if partial || expired || failed || errors.Is(x.err, mcp.ErrConnectionClosed) || errors.Is(x.err, mcp.ErrSessionMissing) ||
-		// A broken pipe stays broken. A failed POST says nothing about the next one, and other
-		// calls may be using its session.
+		// Over stdio, drop the session after any transport error, because a broken pipe stays broken. Over HTTP, keep
+		// it: the next POST may succeed, and other calls may be using the session.
 		a.cfg.Server.URL == "" && x.err != nil && !errors.As(x.err, &refusal) && bounded.Err() == nil {
 		// Only the next call gets a new session. This call is never resent.
 		a.server.drop(it)

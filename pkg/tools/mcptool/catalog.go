@@ -28,7 +28,8 @@ func (s *shared) catalog(ctx context.Context, it *session, wanted string) (map[s
 	c := &catalog{tools: map[string]*mcp.Tool{}, listedAt: time.Now()}
 	found, err := await(ctx, s, "wait for the list", func() ([]*mcp.Tool, error) { return list(ctx, it.ClientSession) })
 	if err != nil {
-		// An HTTP server can report an expired session with any error. Calls in flight may finish.
+		// Drop the session, because an HTTP server can report an expired session with any error. Calls in flight may
+		// still finish.
 		if ctx.Err() == nil && (s.client != nil || protocolError(err) == nil) || errors.Is(err, mcp.ErrConnectionClosed) {
 			s.drop(it)
 		}
@@ -44,7 +45,8 @@ func (s *shared) catalog(ctx context.Context, it *session, wanted string) (map[s
 	return c.tools, nil
 }
 
-// expect notes tools that an override or an exclusion names.
+// expect records the tools that an override or an exclusion names, so that warnUnlisted can check that the server has
+// them.
 func (s *shared) expect(names ...string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -53,8 +55,8 @@ func (s *shared) expect(names ...string) {
 	}
 }
 
-// warnUnlisted logs each expected tool that the server lacks, once. Its name may be mistyped, and
-// the intended tool then has the server's settings.
+// warnUnlisted logs, once, each tool that an override or an exclusion names but the server lacks. If the name is a typo,
+// the intended tool is still offered with the pattern's general settings.
 func (s *shared) warnUnlisted(ctx context.Context, listed map[string]*mcp.Tool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -153,7 +153,7 @@ type evidence struct {
 	Cut     bool            `json:"result_cut,omitempty"`
 	Began   time.Time       `json:"began,omitzero"`
 	Took    float64         `json:"took_ms"`
-	// Shared is read by the doctor check mcp-session-shared.
+	// Shared is set if another tenant has used the session. The check mcp-session-shared of `leasehold doctor` reads it.
 	Shared bool `json:"shared_session,omitempty"`
 }
 

@@ -39,8 +39,8 @@ func (a *adapter) judgeFailure(x exchange, attempt int) tools.Outcome {
 	return verdict.Failure(d.Kind, d.Reason, x.err)
 }
 
-// notExecuted is the decision for a refusal by HTTP status. A filtering proxy can
-// replace the server's response with one.
+// notExecuted is the decision for a refusal by HTTP status. It is unknown if a proxy may have written the response: a
+// filtering proxy can replace the server's response with a refusal after the call was executed.
 func (x exchange) notExecuted(reason string) verdict.Decision {
 	if x.proxied {
 		return verdict.Unknown("possibly the proxy's own response (" + reason + ")")

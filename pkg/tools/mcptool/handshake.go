@@ -50,8 +50,8 @@ func (s *shared) negotiate(ctx context.Context) (*mcp.ClientSession, error) {
 		return nil, fmt.Errorf("protocol %s: %w; protocol %s: %w", sessionVersion, err, statelessVersion, statelessErr)
 	}
 	if s.client != nil {
-		// The SDK learns from the list which arguments it must repeat in HTTP headers.
-		// Without it, only calls that need such a header fail, and they name the cause.
+		// List the tools, because the SDK learns from the list which arguments it must repeat in HTTP headers. Ignore an
+		// error: only calls that need such a header then fail, and their errors name the cause.
 		_, _ = list(ctx, made)
 	}
 	return made, nil

@@ -20,7 +20,7 @@ func (s *shared) getLive(ctx context.Context, sl *slot, limit time.Duration) (*s
 		if err != nil || it.ID() == "" || it.refusesPings.Load() || !s.pingIsRefused(ctx, it, limit) {
 			return it, err
 		}
-		if it.opened.After(began) { // a new session is not forgotten, so the server takes no pings
+		if it.opened.After(began) { // the server cannot have forgotten a new session, so it must refuse all pings
 			it.refusesPings.Store(true)
 			return it, nil
 		}

@@ -23,7 +23,8 @@ const defaultTenant = "default"
 // slot holds the session of one tenant, or of all if the server does not separate them.
 type slot struct {
 	tenant string
-	// secrets has the files in the environment of a stdio server. HTTP headers are read for each request instead.
+	// secrets has the secret files whose values were passed in a stdio server's environment, so that a rotation can be
+	// detected. An HTTP server needs none, because its headers are read for each request.
 	secrets secret.Snapshot
 
 	// Invariant: a slot is evicted only while users is 0, and after busyUntil.

@@ -48,7 +48,8 @@ func (t roundTripper) RoundTrip(hreq *http.Request) (*http.Response, error) {
 			return nil, fmt.Errorf("%w: read its body: %w", ErrNotSent, err)
 		}
 	}
-	// By this hook, a dispatcher notices an SDK that retries.
+	// Call the GetConn hook as http.Transport would. usercall.Traced relies on it to notice that an SDK has retried a
+	// request.
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GetConn != nil {
 		trace.GetConn(address(req.URL))
 	}

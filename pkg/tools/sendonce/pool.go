@@ -24,7 +24,8 @@ type conn struct {
 	opened time.Time
 	reused bool
 	expiry *time.Timer
-	// idleSince is checked too, because expiry fires late in a process that was frozen.
+	// idleSince lets the pool discard a connection that was idle too long even if the expiry timer is late, as after a
+	// process freeze.
 	idleSince time.Time
 }
 

@@ -31,8 +31,8 @@ const commitSettings = `set_config('idle_in_transaction_session_timeout', $2, tr
 
 const storeResultSQL = `UPDATE leasehold_effects SET result = $4::jsonb WHERE operation_id = $1 RETURNING ` + commitSettings
 
-// The row lock is a write, so the following COMMIT waits until earlier commits are durable.
-// Otherwise a visible record could still be lost.
+// findRecordSQL reads an operation's record. FOR UPDATE makes the transaction a write, so its COMMIT waits until earlier
+// commits are durable. Otherwise the adapter could report a record that a failover then loses.
 const findRecordSQL = `SELECT digest, result::text, ` + commitSettings + ` FROM leasehold_effects WHERE operation_id = $1 FOR UPDATE`
 
 const listRecordsSQL = `SELECT operation_id, recorded_at, result FROM leasehold_effects

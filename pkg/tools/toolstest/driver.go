@@ -92,7 +92,7 @@ func (tr *trial) query() tools.Outcome {
 
 func (tr *trial) learn(o tools.Outcome) {
 	tr.last = o
-	if o.Kind == tools.InProgress && o.Accepted { // as the ledger does
+	if o.Kind == tools.InProgress && o.Accepted { // as in the ledger, "not found" proves nothing once the service has accepted a job
 		tr.tool.Capabilities.AbsenceIsProof, tr.tool.Capabilities.Attempts = false, 0
 	}
 	if o.RemoteID != "" {

@@ -115,7 +115,8 @@ func (s Suite) try(t testing.TB, sc scenario) Row {
 			order.For = sc.lasts(tool.Capabilities)
 		}
 		if sc.fault == SlowCommit {
-			// A second call, after the connection has ended, would cancel the next call in flight.
+			// Cancel only once. If the remote called Struck again after the connection had ended, it would cancel the
+			// adapter's next call.
 			order.Struck = sync.OnceFunc(tr.giveUp)
 		}
 		if !remote.Arm(order) {

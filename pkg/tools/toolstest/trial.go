@@ -113,7 +113,7 @@ func (tr *trial) compare(final Final, sc scenario) {
 	if arrivals > tr.attempts {
 		tr.violate("%d requests arrived for %d recorded attempts", arrivals, tr.attempts)
 	}
-	// A function returns a type of its own, which keeps only the fields that it needs.
+	// Skip the size check for a function tool. Its result is its own Go type, which may leave out the large field.
 	_, isFunction := tr.tool.Adapter.(engine.InputType)
 	if sc.fault == LargeResult && !isFunction && len(tr.last.Result) < LargeResultSize {
 		tr.violate("only %d bytes of a large result were kept", len(tr.last.Result))

@@ -28,7 +28,7 @@ func When(name string, c Condition, kind tools.Kind) Rule {
 // Decision is what a response proves, and why.
 type Decision struct {
 	Kind tools.Kind
-	// Reason has only the adapter's own words, because a data policy keeps it.
+	// Reason must not quote the request or the response, because it is stored and logged even under a data policy.
 	Reason string
 	// Cause, if any, follows Reason in the detail. It may quote the service.
 	Cause error

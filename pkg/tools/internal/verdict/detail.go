@@ -13,12 +13,14 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// OwnError is an error whose text quotes no request, response or user code. A data policy keeps it.
+// OwnError is an error whose text quotes no request, response or user code. Its text therefore stays in an outcome's
+// detail even if the tool has a data policy.
 type OwnError string
 
 func (e OwnError) Error() string { return string(e) }
 
-// BeforeRequest marks an error of a step that had no part of the request, such as a login. A data policy keeps its text.
+// BeforeRequest marks an error from work that never saw the request, such as a login. Its text cannot quote protected
+// data, so it stays in an outcome's detail even if the tool has a data policy.
 func BeforeRequest(err error) error { return earlyError{err} }
 
 type earlyError struct{ error }
