@@ -32,7 +32,8 @@ type bulkContinuation struct {
 	RepeatEffects bool `json:"repeat_effects,omitempty" doc:"also continue the runs whose blocked_detail has repeats"`
 }
 
-// continuedRun is the result for one blocked run. It is no [store.BulkItem], because released clients do not expect its outcomes there.
+// continuedRun is the result for one blocked run. It has its own Outcome, because adding "continued" to
+// the outcomes of [store.BulkItem] would surprise clients of earlier releases.
 type continuedRun struct {
 	store.BulkItem
 	Outcome string `json:"outcome" enum:"continued,skipped,matched"`

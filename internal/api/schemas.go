@@ -66,7 +66,7 @@ func describeSchemas(api *huma.OpenAPI) error {
 			}
 		}
 	}
-	withEnum(components["Class"], []string{""}) // a tool that is known only from the ledger
+	withEnum(components["Class"], []string{""}) // a tool that appears in the ledger but is not configured has an empty class
 	return nil
 }
 

@@ -32,7 +32,7 @@ type streamInput struct {
 	LastEventID string `header:"Last-Event-ID" doc:"takes the place of cursor"`
 }
 
-// EndStreams ends all event streams, present and future. A server's shutdown would wait for them.
+// EndStreams ends all event streams, present and future. Call it before an HTTP server shuts down, or the server would wait for them.
 func (a *API) EndStreams() { a.endStreams() }
 
 func (a *API) taskStreamRoute() {

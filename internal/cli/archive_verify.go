@@ -117,7 +117,8 @@ func (v *exportCheck) compare(ctx context.Context, tasks []archivefile.Task) err
 	return nil
 }
 
-// skipTo passes the archive's entries up to exported, or all if it is nil, and counts those before it as missing.
+// skipTo advances through the archive's entries up to and including exported, or to the end if exported
+// is nil. It counts each entry before exported as missing from the export.
 func (v *exportCheck) skipTo(ctx context.Context, exported *store.ArchivedTask) (err error) {
 	for {
 		if len(v.page) == 0 && !v.ended {
@@ -139,7 +140,8 @@ func (v *exportCheck) skipTo(ctx context.Context, exported *store.ArchivedTask) 
 		v.after, v.page = v.page[0], v.page[1:]
 		if order < 0 {
 			v.missing++
-			// The entries of one transaction share their time, and a file can end between them.
+			// Entries that were archived in one transaction have the same time, and the export may have only some
+			// of them. So move v.complete back to before the time of the missing entry.
 			if !v.complete.Before(v.after.ArchivedAt) {
 				v.complete = v.after.ArchivedAt.Add(-time.Microsecond)
 			}

@@ -186,7 +186,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	work.Go(func() error { return c.Run(ctx) })
 	work.Go(func() error { return o.Control.Run(ctx) })
 	work.Go(func() error {
-		if f.reads || f.alone { // such a console may have any file
+		if f.reads || f.alone { // a read-only or local console may have any configuration, so it reports no rules to the fleet
 			return listen(ctx)
 		}
 		cfg.LogUnsetEdition(ctx, log)

@@ -26,7 +26,7 @@ type devOptions struct {
 	pgPort    int
 	app       string
 	reload    bool
-	// stubbedApp is a file with a childApp.
+	// stubbedApp is the path of a JSON file with a childApp. The pytest fixture passes it to describe the app that it serves itself.
 	stubbedApp string
 }
 

@@ -18,7 +18,7 @@ import (
 // consoleRole identifies the console, which is a child process but not a role.
 const consoleRole config.Role = "console"
 
-// roleReadyTimeout ends the wait for roles that need an operator, as behind a gate that was closed by hand.
+// roleReadyTimeout limits the wait for the roles to become ready. They may never be, for example if an operator has closed the gate.
 const roleReadyTimeout = 20 * time.Second
 
 func childRoles() []config.Role {
@@ -52,7 +52,8 @@ func (d *devSession) child(role config.Role) supervisor.Child {
 	return child
 }
 
-// workerReady also waits for the worker's report, without which `task create` advises starting a worker.
+// workerReady checks that the worker is ready, and that it has reported its workflows to the database.
+// Until that report exists, `task create` would advise the user to start a worker.
 func (d *devSession) workerReady(ctx context.Context) error {
 	if err := supervisor.Readyz(d.addresses[config.RoleWorker])(ctx); err != nil {
 		return err
@@ -119,7 +120,7 @@ func (d *devSession) stopChildren(ctx context.Context) error {
 	}, append(d.retired, d.consoleGroup)...)
 }
 
-// retire has the roles and the app drain in the background, and returns their group.
+// retire starts to stop the current roles and app, and returns their process group. They finish their work in the background.
 func (d *devSession) retire() *supervisor.Group {
 	d.stopCheck()
 	old := d.current

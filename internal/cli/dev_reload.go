@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// handover is how long a reload waits for the old processes to exit. Those with a running step or call then
-// finish it beside the new ones.
+// handover is how long a reload waits for the old processes to exit. An old process that still runs a
+// step or a call after that time finishes it while the new processes run.
 const handover = 2 * time.Second
 
 func reloadActor() store.Actor { return store.Actor{Name: "leasehold dev", Reason: "reload"} }
@@ -33,8 +33,8 @@ func (d *devSession) reloadIfChanged(ctx context.Context) {
 	}
 }
 
-// reload replaces the app together with the roles. No role thus meets an app that is down or of another
-// version, which would pause tools and postpone lookups.
+// reload restarts the app together with the worker, dispatcher and reconciler. If those kept running, they would
+// find the app down or at another version, and would pause its tools and postpone lookups.
 func (d *devSession) reload(ctx context.Context) (err error) {
 	starting, cancel := context.WithTimeout(ctx, runcheck.StartTimeout)
 	defer cancel()

@@ -36,8 +36,8 @@ type devSession struct {
 	// newControl returns the control layer on dev's database, with the data rules of a configuration.
 	newControl func(*config.Config) *control.Service
 
-	// fixedPorts are those of the console and the tools. A reload chooses shiftingPorts again,
-	// because a process that still drains keeps its port.
+	// fixedPorts are the ports of the console and the app's tools, which stay the same across reloads. shiftingPorts are the other
+	// children's. A reload chooses those again, because an old process keeps its port while it drains.
 	fixedPorts, shiftingPorts childPorts
 	addresses                 map[config.Role]string
 
@@ -48,7 +48,7 @@ type devSession struct {
 	control   *control.Service
 	stopCheck func()
 
-	// current has the roles and the app, and retired their predecessors that may still drain.
+	// current is the process group of the roles and the app. retired has the groups from before a reload, which may still be draining.
 	current       *supervisor.Group
 	retired       []*supervisor.Group
 	consoleGroup  *supervisor.Group
@@ -146,7 +146,7 @@ func unlessStopped(ctx context.Context, err error) error {
 	return err
 }
 
-// connect opens dev's own database, whichever one the user's settings name.
+// connect opens the database that dev has started. It ignores any database that the user's settings name.
 func (d *devSession) connect(ctx context.Context) (disconnect func(), err error) {
 	st, err := store.Open(ctx, store.Config{DSN: d.cluster.DSN("operator"), MaxConns: checkConnections + 1, AppName: app.SessionName("cli")}) //nolint:forbidigo // only control gets it
 	if err != nil {

@@ -51,7 +51,8 @@ func openDevTerminal(in io.Reader, dir string) (*devTerminal, error) {
 	return t, nil
 }
 
-// share passes the terminal as descriptor 3. As standard input, any program that a tool runs could read it.
+// share passes the terminal to cmd as file descriptor 3. If it were passed as standard input, any
+// program that a tool runs would inherit it and could read the user's typing.
 func (t *devTerminal) share(cmd *exec.Cmd) {
 	const variable = "_LEASEHOLD_TERMINAL_LOCK="
 	if t.tty == nil {

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// preflight checks the server on a connection of its own, because a store does not open on a
-// server that refuses the gate's functions.
+// preflight checks that the PostgreSQL server supports Leasehold. It uses its own connection, because a store
+// cannot be opened on a server that refuses the SQL functions which the gate needs.
 func (e *env) preflight(ctx context.Context) ([]store.Finding, error) {
 	cfg, dsn, err := e.operatorDSN()
 	if err != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// defaultDoctorRuns is the size of one window of the doctor.
+// defaultDoctorRuns is the default size of a window: the range of runs that `leasehold doctor` checks at a time.
 const defaultDoctorRuns = 5000
 
 // doctorWindows are the flags that select the runs to examine.
@@ -30,7 +30,8 @@ func (w doctorWindows) examine(ctx context.Context, st *control.Service, o store
 	covered = store.DoctorWindow{From: w.before, Before: w.before, OpenWork: !w.all && w.before.IsZero()}
 	for {
 		if o.Window, err = st.NextDoctorWindow(ctx, covered.From, w.runs); err != nil {
-			// The checks that do not need the locked or missing table can still run.
+			// The query for the next window has failed, as it does if a table is locked or missing. Still run the
+			// quick checks, which need no window.
 			o.Quick, o.Window = true, store.DoctorWindow{Before: covered.From}
 			more, unfinished := st.Doctor(ctx, o)
 			return mergeFindings(found, more, o.Samples), covered, errors.Join(err, unfinished)

@@ -42,8 +42,8 @@ func (e *env) witness() (contract.Witness, error) {
 	return app.ContractConfig(cfg.Contract).Witness, nil
 }
 
-// sayMissingWitness is a note of doctor. It is no finding, because the CLI may have only a DSN while
-// the reconcilers have a witness.
+// sayMissingWitness makes `leasehold doctor` print a notice if this CLI has no witness configured. The notice does not count
+// as a failed check, because the CLI may have only a DSN while the reconcilers do have a witness.
 func (e *env) sayMissingWitness() {
 	if w, err := e.witness(); err == nil && w == nil {
 		e.say("%s", contract.NoWitness)
@@ -242,8 +242,8 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 	return cmd
 }
 
-// awaitSubmissions waits for slow application transactions. Draining them behind a closed gate
-// would stop the workers for as long as they last.
+// awaitSubmissions waits, before the gate is closed, for application transactions that have submitted a task and not committed.
+// Waiting for them after closing the gate would keep the workers stopped for as long as those transactions last.
 func awaitSubmissions(ctx context.Context, st *control.Service, wait time.Duration) error {
 	for limit := time.After(wait); ; {
 		open, err := st.OpenSubmissions(ctx, time.Second)

@@ -129,8 +129,8 @@ func (e *env) acknowledge(ctx context.Context, st *control.Service, s failoverSt
 	})
 }
 
-// nameHeld prints how many operations of each tool wait because of lost history. It follows an action
-// that has succeeded, so it does not fail.
+// nameHeld prints how many operations of each tool wait because of lost history. It returns no error,
+// because the command that calls it has already succeeded.
 func (e *env) nameHeld(ctx context.Context, st *control.Service) {
 	names, failed := st.OpenTools(ctx)
 	slices.Sort(names)
@@ -146,7 +146,7 @@ func (e *env) nameHeld(ctx context.Context, st *control.Service) {
 	}
 }
 
-// checkLedger runs the doctor's ledger checks on the newest window, and fails if they find an error.
+// checkLedger runs the ledger checks of `leasehold doctor` on the newest runs, and fails if they find an error.
 func (e *env) checkLedger(ctx context.Context, st *control.Service) error {
 	found, covered, err := doctorWindows{runs: defaultDoctorRuns}.examine(ctx, st, store.DoctorOptions{Groups: []store.DoctorGroup{store.DoctorLedger}, Samples: 3})
 	e.sayWindow(covered)

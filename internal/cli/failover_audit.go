@@ -130,7 +130,7 @@ func (e *env) runAudit(ctx context.Context, a *audit.Auditor, wait time.Duration
 	var rows [][]string
 	for _, d := range found {
 		if e.table() && d.IsWait() {
-			continue // Remedies counts them
+			continue // the table omits tasks that only wait for a signal; audit.Remedies counts them
 		}
 		rows = append(rows, []string{cmp.Or(string(d.Operation), "-"), d.Tool, d.Verdict, d.Status, d.RemoteID, d.At, d.Detail, string(d.Task), strings.Join(d.Apply, ", ")})
 	}

@@ -197,7 +197,8 @@ func (e *env) printRecoveryQuestion(ctx context.Context, st *control.Service, q 
 	return err
 }
 
-// explainAnswers prints no complete command, because an answer must not be pasted.
+// explainAnswers prints what each answer means. The command that it shows has only placeholders, so
+// that an operator must choose an answer and cannot paste one without thinking.
 func (e *env) explainAnswers(questions []control.RecoveryQuestion) {
 	if len(questions) == 0 {
 		return

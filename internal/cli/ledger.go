@@ -110,7 +110,7 @@ func (e *env) remote() string {
 	if e.server != "" {
 		return e.server
 	}
-	if e.served != nil { // the variable is for the app's own client
+	if e.served != nil { // under `serve exec`, serverVariable is meant for the app's client and not for this command
 		return ""
 	}
 	return os.Getenv(serverVariable)
@@ -179,7 +179,7 @@ func (e *env) dialServer() (*client.Client, error) {
 
 // rejectServer rejects --server for a command that needs a database connection.
 func (e *env) rejectServer(cmd *cobra.Command) error {
-	if e.server == "" { // the variable may be meant for other commands
+	if e.server == "" { // serverVariable alone is no error, because it may be set for other commands
 		return nil
 	}
 	return usageError{fmt.Errorf("--server: %s needs a direct database connection", cmd.CommandPath())}

@@ -268,7 +268,7 @@ func resultWarning(ctx context.Context, st ledger, d store.Decision) (string, er
 	return "", nil
 }
 
-// operationStatus keeps the stored status wherever a script may read it.
+// operationStatus returns the status to print. A table may show "in progress", but TSV has the stored status, which scripts may match.
 func (e *env) operationStatus(o store.OperationView) string {
 	return e.label(control.OperationStatus(o), string(o.Status))
 }

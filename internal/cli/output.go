@@ -63,7 +63,8 @@ func (e *env) table() bool {
 	return e.output == "table" || e.output == "" && tty
 }
 
-// label chooses the text of a cell. TSV keeps its released values, which scripts may match.
+// label returns table for table output, and tsv otherwise. TSV keeps the values that earlier releases
+// printed, because scripts may match them.
 func (e *env) label(table, tsv string) string {
 	if e.table() {
 		return table

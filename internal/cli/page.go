@@ -25,13 +25,13 @@ func (p *pageFlags) add(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&p.before, "before", "", "only rows created before this time (RFC 3339)")
 }
 
-// readList is readPages for a list that fills its page.
+// readList is readPages for a query that has no scan limit, so that only its last page can be short.
 func readList[T any](e *env, p pageFlags, position func(T) store.Cursor, list func(store.Page) ([]T, error)) ([]T, error) {
 	return readPages(e, p, func(page store.Page) (control.Page[T], error) { return control.ReadPage(page, position, list) })
 }
 
-// searchList reads a list whose filter may have no index. Under edition 2 a page ends at the scan limit,
-// as in the API. Released scripts rely on a full page, which can take a scan of the whole history.
+// searchList reads a list whose filter may have no index. On a direct connection under edition 2, a page ends early once the query has
+// scanned its limit of rows, as in the API. Otherwise it fills the page, as existing scripts expect, which can scan the whole history.
 func searchList[F, T any](ctx context.Context, e *env, l ledger, p pageFlags, filter F, position func(T) store.Cursor,
 	list func(context.Context, F, store.Page) ([]T, error),
 	scan func(*control.Service, context.Context, F, store.Page) (control.Page[T], error),

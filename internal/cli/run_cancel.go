@@ -107,7 +107,7 @@ func cancelRunOrTask(ctx context.Context, l ledger, id string, by store.Actor) (
 	switch {
 	case !errors.Is(err, protocol.ErrNotFound):
 		return run, err
-	case malformed != nil: // released scripts get exit code 2 for this
+	case malformed != nil: // earlier releases exit with code 2 here, and scripts may rely on that
 		return run, usageError{fmt.Errorf("%q is neither a run id nor an existing task", id)}
 	}
 	return run, fmt.Errorf("run or task %q: %w", id, protocol.ErrNotFound)

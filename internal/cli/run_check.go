@@ -77,7 +77,7 @@ and the values of encrypted fields are not compared.`,
 // address of a worker's app, which may be running on this machine.
 const checkAddress = "127.0.0.1:9123"
 
-// checkConnections serve the replays and the list of runs.
+// checkConnections is the pool size of a check: one connection for each concurrent replay, and one to list the runs.
 const checkConnections = runcheck.Concurrency + 1
 
 func (e *env) check(ctx context.Context, reference string, q control.CheckQuery) error {
@@ -132,7 +132,8 @@ func entriesOf(cfg *config.Config) (entries []runcheck.Entry) {
 	return entries
 }
 
-// checkRuns checks the linked workflows, and those of the app unless reference is empty.
+// checkRuns checks the runs of the Go workflows that are compiled into this program. If reference
+// (MODULE:app) is not empty, it also checks those of that Python app.
 func (e *env) checkRuns(
 	ctx context.Context, service *control.Service, q control.CheckQuery, reference string, description appconfig.Description,
 ) (runcheck.Report, error) {

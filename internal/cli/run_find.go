@@ -39,8 +39,8 @@ func findRun(ctx context.Context, l runFinder, id string) (run store.RunView, by
 	return run, true, err
 }
 
-// resolveRun is findRun for the commands whose released versions took only run ids. It keeps their
-// exit codes: an unknown UUID is left to the command, and other unknown text is a usage error.
+// resolveRun is findRun for the commands that took only run ids in earlier releases. It keeps their exit codes. An unknown UUID is
+// returned without an error, so that the command reports it as before. Other unknown text is a usage error.
 func resolveRun(ctx context.Context, l runFinder, id string) (protocol.RunID, error) {
 	run, _, err := findRun(ctx, l, id)
 	if !errors.Is(err, protocol.ErrNotFound) {

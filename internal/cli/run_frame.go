@@ -44,7 +44,8 @@ func (w *runWatch) frame(c tint, now time.Time) []string {
 		}
 		lines = append(lines, "", c.calm("Ctrl-C stops watching; the run continues."))
 	}
-	// The screen would cut off the end, which has the newest text.
+	// If a frame with an agent's text is too tall, drop the oldest lines of its body. Otherwise the screen
+	// would cut off the end, which has the newest text.
 	if excess := len(lines) - (w.height - 1); w.height > 0 && excess > 0 && (w.draft != "" || slices.ContainsFunc(w.steps.Steps, isInTranscript)) {
 		lines = slices.Delete(lines, head, head+min(excess, body))
 	}

@@ -90,7 +90,7 @@ func (e *env) printRuns(list []store.RunView, oneTask bool) error {
 		for i, row := range rows {
 			rows[i] = slices.Concat(row[4:], row[1:4])
 		}
-	case len(tasks) == len(list): // a task's id names its run
+	case len(tasks) == len(list): // each task has one run in the list, so the run column is not needed
 		for i := range rows {
 			rows[i] = rows[i][:len(header)]
 		}

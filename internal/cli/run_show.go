@@ -67,7 +67,8 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 	if d.RunView, _, err = findRun(ctx, l, id); err != nil {
 		return err
 	}
-	// Scripts read the history from pipes, and from TSV by its position.
+	// Include the history by default in JSON, and in unfiltered output that is not a table, because scripts read it there.
+	// Unfiltered TSV omits the steps, because they would shift the rows that scripts read by position.
 	filtered := q != store.StepQuery{}
 	history = history || e.output == "json" || !e.table() && !filtered
 	if e.output != "tsv" || filtered {
@@ -160,7 +161,7 @@ func (d *runDetail) summary(history, explain bool) []pair {
 		traceback = d.BlockedDetail.Traceback
 	}
 	compensation := "compensation"
-	if !explain { // TSV keeps its released key
+	if !explain { // TSV keeps the key that earlier releases printed
 		compensation = "compensated by"
 	}
 	standing := make([]string, len(d.StandingEffects))

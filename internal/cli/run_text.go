@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// followText sends the events of a run's task that follow the run's revision. stop waits for its
-// goroutine. Text is optional, so an error only ends it: an older server has no stream.
+// followText streams the events of a run's task, starting after the run's revision. stop ends the stream and waits for its goroutine.
+// An error ends the stream silently, because live text is optional and an older server does not offer it.
 func followText(ctx context.Context, l ledger, run store.RunView) (_ <-chan store.TaskEvent, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	events, done := make(chan store.TaskEvent), make(chan struct{})
@@ -65,7 +65,8 @@ func (w *runWatch) applyText(event store.TaskEvent) []watchEvent {
 		return nil
 	case event.Type == "discard" && event.StepID == w.draftStep:
 		w.draftStep, w.draft = "", ""
-	case event.Type == "discard" || w.stored[event.StepID]: // a poll has overtaken the stream
+	// Another step's draft was discarded, or a poll has already read this step's result.
+	case event.Type == "discard" || w.stored[event.StepID]:
 		return nil
 	case event.Offset == 0:
 		w.draftStep, w.draft = event.StepID, event.Text

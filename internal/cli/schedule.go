@@ -81,7 +81,8 @@ func addSchedulePolicies(flags *pflag.FlagSet, overlap *store.Overlap, catchUp *
 	addChoice(flags, catchUp, "catch-up", "missed ticks to fire after an outage", store.CatchUpLatest, store.CatchUpAll, store.CatchUpNone)
 }
 
-// scheduleError keeps an invalid name or template from being reported as a flag.
+// scheduleError turns an error about a schedule's name or task template into a usage error that names the
+// field. Otherwise the message would name the field as a flag, which does not exist.
 func scheduleError(err error) error {
 	if field, ok := errors.AsType[*protocol.FieldError](err); ok && (field.Field == "name" || strings.HasPrefix(field.Field, "task.")) {
 		return usageError{errors.New(field.Error())}

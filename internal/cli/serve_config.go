@@ -19,8 +19,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// firstChildAddress begins the search for the children's ports. Their usual ports may belong to a
-// Prometheus exporter, or to a separate process, that starts later on this host.
+// firstChildAddress is where `serve` starts to look for free ports for its children. It avoids their default ports, because a
+// Prometheus exporter or a separate Leasehold process may need those when it starts later on this host.
 const firstChildAddress = "127.0.0.1:19101"
 
 // installation is the configuration that `leasehold serve` and its subcommands derive.
@@ -94,7 +94,7 @@ func (s *installation) derive() (err error) {
 		if variable, _, hasValue := strings.Cut(name, "="); hasValue {
 			return fmt.Errorf("--tools-only-env takes only a name: set %s in the environment", variable)
 		}
-		if _, set := os.LookupEnv(name); !set { // the name may be a secret that the shell has expanded
+		if _, set := os.LookupEnv(name); !set { // the warning omits the name, because a user who wrote $NAME has passed its secret value
 			s.say("warning: variable number %d of --tools-only-env is not set; check its spelling", i+1)
 		}
 	}

@@ -92,7 +92,8 @@ var worksWithoutApp = regexp.MustCompile(`^(doctor|top|version|size|(queue|migra
 // optionalImportTimeout ends an import that hangs, as one that connects to a service that is down.
 const optionalImportTimeout = 20 * time.Second
 
-// importAppFor lets an operator pause a tool or inspect runs after a deploy that has broken the app.
+// importAppFor imports the app for a command. If the command matches worksWithoutApp, a failed import is only a warning.
+// An operator can then still pause a tool or inspect runs after a deploy has broken the app.
 func (s *installation) importAppFor(ctx context.Context, command string) error {
 	if !worksWithoutApp.MatchString(command) {
 		return s.importApp(ctx)

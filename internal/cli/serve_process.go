@@ -154,7 +154,7 @@ func (r *replica) describeRoles(ctx context.Context) error {
 		if role == consoleRole {
 			args = []string{"console"}
 			role = config.RoleOperator
-			for _, other := range r.roles { // it stops last, so that it can show the others draining
+			for _, other := range r.roles { // the console stops last, so that it can show the others draining
 				child.Callers = append(child.Callers, other.Name)
 			}
 		}

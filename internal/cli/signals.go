@@ -30,6 +30,6 @@ func SignalContext(args []string) (context.Context, context.CancelFunc) {
 			release()
 		}
 	}
-	// Any other command ends with its terminal or with the reader of its output, as usual.
+	// Other commands keep the default handling of SIGHUP and SIGPIPE, so they end when their terminal or output pipe closes.
 	return signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 }

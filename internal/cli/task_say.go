@@ -131,7 +131,7 @@ func (e *env) sendMessage(ctx context.Context, l ledger, task protocol.TaskID, m
 		defer stop()
 	}
 	cursor := control.StreamAfter(store.RunView{TaskID: task, RunID: sent.RunID})
-	if sent.Duplicate { // an earlier run may have received it
+	if sent.Duplicate { // read from the start, because an earlier run of the task may have received the message
 		cursor = ""
 	}
 	answer, err := awaitAnswer(ctx, l, signal, cursor)

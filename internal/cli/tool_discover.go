@@ -29,8 +29,8 @@ type offering struct {
 	server  mcptool.Server // the parsed settings
 	section *yaml.Node     // the settings as written
 	names   map[string][]string
-	// patterns maps each entry such as fs.* to the tools that it excludes. overrides lists the tools that
-	// those entries override, by the server's name for each.
+	// patterns maps each pattern entry, such as fs.*, to the tools that it excludes. overrides lists the tools that have their
+	// own settings under a pattern entry. Both use the names that the MCP server gives its tools.
 	patterns  map[string][]string
 	overrides []string
 }

@@ -81,7 +81,8 @@ func (e *env) printEntries(ctx context.Context, app string, server appconfig.Ser
 	return errors.Join(enc.Encode(map[string][]*yaml.Node{"tools": entries}), enc.Close())
 }
 
-// checkCompleted refuses a misspelt key, which would drop a rule from the entries. It opens no secret.
+// checkCompleted validates the configuration after the app's tools were merged into it. Otherwise a misspelt key would go
+// unnoticed, and its rule would be missing from the printed tool entries. It reads no secrets.
 func (e *env) checkCompleted(file *yaml.Node) error {
 	cfg, err := config.Load(config.Options{File: e.appFileName(), Document: file, Factories: e.program.Tools})
 	if err == nil {

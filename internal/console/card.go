@@ -13,7 +13,8 @@ import (
 // toolCard presents the operations of a tool.
 type toolCard control.Tool
 
-// toolOf returns the configured tool, which may be that of a pattern, or one that has only a name.
+// toolOf returns the configuration of the tool name, or else that of its pattern, such as fs.*. If
+// neither is configured, the result has only the name.
 func (c *Console) toolOf(name string) toolCard {
 	for _, entry := range []string{name, protocol.ToolPattern(name)} {
 		for _, t := range c.Control.Tools() {

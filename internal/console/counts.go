@@ -17,7 +17,7 @@ func addCounts(tabs []tab, counts []dbquery.StatusCount) {
 				sum.Count, sum.Partial = sum.Count+c.Count, sum.Partial || c.Partial
 			}
 		}
-		// A lower bound of zero says nothing.
+		// Show no count if counting stopped early and found nothing, because "0+" would tell the operator nothing.
 		if sum.Count > 0 || !sum.Partial {
 			tabs[i].Name += " " + atLeast(sum.Count, sum.Partial)
 		}

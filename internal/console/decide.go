@@ -80,7 +80,7 @@ func (c *Console) resolve(q *request, id protocol.OperationID, status protocol.O
 	if text := strings.TrimSpace(q.PostFormValue("result")); text != "" {
 		d.Result = json.RawMessage(text)
 	}
-	// An operator can correct a form at once, so a warning stops it too.
+	// Treat CheckResolution's warning as an error too, because an operator can correct the form at once.
 	if err := cmp.Or(control.CheckResolution(d, q.PostFormValue("no_remote_id") != "")); err != nil {
 		return err
 	}

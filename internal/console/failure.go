@@ -9,8 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// failureRewrites match the errors of package workflow that start with ids, after the class that Python adds.
-// Those errors cannot be reworded at their source: a workflow may have put their text into a recorded request.
+// failureRewrites shorten errors of package workflow for display. Each pattern matches the ids at the start of a message,
+// and the exception class that a Python app puts before them. The messages cannot be reworded in package workflow: a
+// workflow may have copied one into a recorded request, which would then differ on replay.
 var failureRewrites = []struct {
 	pattern *regexp.Regexp
 	text    string
@@ -23,7 +24,8 @@ var failureRewrites = []struct {
 
 const callPrefix = `(?:\b(?:Call|Repeat)Error: )?step "[^"]*": tool "([^"]*)": operation \S+ `
 
-// wrappedReason matches a response that consists of one message.
+// wrappedReason matches a response in an error that is only {"error": "..."} or {"reason": "..."}, so
+// that a page can show the text alone.
 var wrappedReason = regexp.MustCompile(`(?:rejected|absent): \{"(?:error|reason)": ?("(?:[^"\\]|\\.)+")\}`)
 
 // rejectedCall matches the error of a rejected call, and captures its operation.

@@ -41,7 +41,7 @@ func (c *Console) live(q *request) error {
 		if errors.Is(err, protocol.ErrNotFound) || errors.Is(err, protocol.ErrInvalid) {
 			return err
 		}
-		if err == nil { // during an outage the page still needs its ticks
+		if err == nil { // if the stream cannot be opened, the page still gets its reload notifications
 			follower.Go(func() { c.forward(ctx, stream, events) })
 		}
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// sendMessage sends a message to the task of a run, and leads to the run that has it.
+// sendMessage sends a message to the task of a run, and redirects to the run that got the message.
 func (c *Console) sendMessage(q *request) (string, error) {
 	run, err := q.run()
 	if err != nil {

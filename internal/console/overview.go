@@ -121,7 +121,7 @@ func oldestValue(n int64, d time.Duration) string {
 	return span(d)
 }
 
-// setGate changes the gate's state. It cannot open the gate on a server with another identity.
+// setGate changes the gate's state. It cannot open the gate after a failover or restore that has not been acknowledged.
 func (c *Console) setGate(q *request) (string, error) {
 	if err := c.Control.SetGate(q.Context(), q.PostFormValue("state"), q.by()); err != nil {
 		return "", err

@@ -37,7 +37,8 @@ type recoveryPage struct {
 	Requests map[protocol.OperationID]json.RawMessage
 }
 
-// MayAnswer requires an admin for the confirmation, because that opens the gate.
+// MayAnswer reports whether the user may answer the question. Confirming that the lost inputs were
+// sent again requires an admin, because that answer opens the gate.
 func (p recoveryPage) MayAnswer() bool {
 	return len(p.Question.Answers) > 0 && (p.MayGate() || p.MayAct() && !p.Question.IsConfirmation())
 }

@@ -22,7 +22,7 @@ type retryOffer struct {
 	Chosen []string
 	// Compensated reports that the task cannot resume.
 	Compensated bool
-	// Names are those of the page.
+	// Names has the display names of the tasks on the page.
 	Names names
 	// Risk says why the retry needs the permission to repeat effects, if it does.
 	Risk string

@@ -15,7 +15,7 @@ type runPage struct {
 
 	Run   store.RunView
 	Steps stepTable
-	// Transcript is nil for a run without model calls, except the built-in agent's.
+	// Transcript is set for a run of the built-in agent, and for any run whose page of steps has a model call. Otherwise it is nil.
 	Transcript *transcript
 	// Live is the path of the page's events while the run is live.
 	Live string
@@ -25,7 +25,7 @@ type runPage struct {
 	WaitNotice string
 	// Failure is the error message of a failed run.
 	Failure string
-	// Exception is that of the tool whose call has failed the run, or empty.
+	// Exception is the last exception that the tool raised in the call that failed the run, or empty.
 	Exception string
 	// Trace is the URL of the run's trace, or empty.
 	Trace    string

@@ -8,7 +8,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// sendSignal leads to the run's page, which shows whether the workflow accepts the data.
+// sendSignal sends a signal and redirects to the run's page, which shows whether the workflow accepts the data.
 func (c *Console) sendSignal(q *request) (string, error) {
 	id, err := parseRun(q.PathValue("id"))
 	if err != nil {

@@ -96,7 +96,7 @@ func (t *stepTable) addLinks(path string, q store.StepQuery, page store.StepPage
 	}
 }
 
-// stepTabName names the tab of a status. That of unknown steps includes the calls in progress.
+// stepTabName returns the label of a status tab. The tab of unknown steps also lists the calls that are shown as "in progress".
 func stepTabName(status store.StepStatus, page store.StepPage) string {
 	jobs := 0
 	for _, st := range page.Steps {

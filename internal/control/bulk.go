@@ -52,10 +52,11 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 	if err != nil {
 		return store.BulkBatch{}, err
 	}
-	// Look for continued tasks after reading the page. A task that continues as new in between is then found by one of the two reads.
+	// Read the page first, and only then look for tasks that have continued as new. In this order, a task
+	// that continues between the two reads is found by one of them.
 	continued, err := s.cancelContinued(ctx, r)
 	if slices.ContainsFunc(continued, func(item store.BulkItem) bool { return item.Error == "" }) {
-		return store.BulkBatch{Items: continued, Next: r.Filter.After}, nil // an error that persists ends the next batch
+		return store.BulkBatch{Items: continued, Next: r.Filter.After}, nil // err is dropped; if it persists, the next batch returns it
 	}
 	if err != nil {
 		return store.BulkBatch{}, err

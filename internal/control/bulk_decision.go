@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Decider reads and decides single operations. It is a Service, or a client of one. A decision by
-// filter has no other access, so scopes, two-person rules and the audit log apply to each operation.
+// Decider reads and decides single operations. It is a Service, or an API client of one. A BulkDecision acts only through a Decider,
+// so scopes, two-person rules and the audit log apply to each operation as if it were decided by its id.
 type Decider interface {
 	ListOperations(ctx context.Context, f store.OperationFilter, p store.Page) ([]store.OperationView, error)
 	GetOperation(ctx context.Context, id protocol.OperationID) (store.OperationView, error)
@@ -28,8 +28,8 @@ type Decider interface {
 	DenyOperation(ctx context.Context, a store.Approval) error
 }
 
-// BulkDecision is one decision for the operations that need it and match a filter.
-// Select fixes the operations, and Apply decides those that have not changed since.
+// BulkDecision is one decision for the operations that need it and match a filter. Select lists the
+// operations with their versions, and Apply decides those that have not changed since.
 type BulkDecision struct {
 	Decision     tools.Decision
 	Tool, Tenant string
@@ -42,7 +42,8 @@ type BulkDecision struct {
 	ValidFor        time.Duration // for an approval
 	Actor           store.Actor
 
-	// awaited has the operations whose result an unsent repeat was waiting to reuse when the batch began.
+	// awaited has the operations for whose result a later call with the same intent was waiting when the
+	// batch began. That later call would reuse the result instead of being sent.
 	awaited map[protocol.OperationID]bool
 }
 
@@ -128,7 +129,7 @@ func (b *BulkDecision) matches(o store.OperationView) bool {
 		(b.Before.IsZero() || changedAt(o).Before(b.Before))
 }
 
-// changedAt counts the expiry of an approval as a change, although it writes nothing.
+// changedAt returns when an operation last changed. The expiry of its approval counts as a change, although it updates no row.
 func changedAt(o store.OperationView) time.Time {
 	if o.Status == protocol.OperationPrepared && o.ApprovedUntil != nil && o.ApprovedUntil.After(o.UpdatedAt) {
 		return *o.ApprovedUntil
@@ -136,8 +137,8 @@ func changedAt(o store.OperationView) time.Time {
 	return o.UpdatedAt
 }
 
-// versionOf covers more than the revision, which an approval, a hold, new evidence and the
-// authorization of a resend all leave unchanged.
+// versionOf returns a fingerprint of an operation's state, by which Apply detects a change since Select. The revision alone is not
+// enough: an approval, a hold, new evidence and the authorization of a resend all leave it unchanged.
 func (b *BulkDecision) versionOf(o store.OperationView) string {
 	approved := cmp.Or(o.ApprovedUntil, &o.CreatedAt).UnixMicro()
 	state := fmt.Appendln(nil, o.Revision, o.Digest, approved, o.Holds, o.LastBasis, o.Attention != "")

@@ -68,8 +68,8 @@ func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	return nil
 }
 
-// checkUnread refuses a call whose result a retry of its plan would read, because a decision by filter
-// stores a null result. A decision by id only warns of that.
+// checkUnread refuses a call if a retry of its task would read fields of the call's result. A decision by filter
+// stores a null result, so those fields would be missing. A decision by id only warns of this.
 func checkUnread(ctx context.Context, d Decider, id protocol.OperationID) error {
 	choices, err := d.Choices(ctx, id)
 	if len(choices) > 0 && choices[0].ResultFields != "" {
@@ -78,8 +78,8 @@ func checkUnread(ctx context.Context, d Decider, id protocol.OperationID) error 
 	return err
 }
 
-// findAwaited sets b.awaited if the decision marks operations as succeeded. That stores a null result,
-// which a waiting repeat would reuse.
+// findAwaited sets b.awaited if the decision marks operations as succeeded. Such a decision stores a null result, and a
+// later call with the same intent that waits for the operation would get that null as its own result.
 func (b *BulkDecision) findAwaited(ctx context.Context, d Decider) error {
 	if b.Decision != tools.DecideHappened {
 		return nil

@@ -22,9 +22,9 @@ import (
 )
 
 const (
-	// callPrefix begins the task id of each call. migrations/functions/mcp/call.sql has the rest.
+	// callPrefix begins the task id of each MCP call. migrations/functions/mcp/call.sql describes the rest of the id.
 	callPrefix = "mcp-call/"
-	// callStep is the only step of a call's plan.
+	// callStep is the id of the only step in a call's task, which runs the built-in workflow "plan".
 	callStep = "call"
 	// callLifetime is the deadline of a call's task, which cancels the call if it is still unsent.
 	callLifetime = 24 * time.Hour
@@ -46,7 +46,7 @@ const (
 	CallConflict = "conflict"
 )
 
-// Call is a call of an exposed tool.
+// Call is a call that an outside agent has made, through the MCP endpoint, to a tool that is configured with `expose: true`.
 type Call struct {
 	dbquery.CallView
 
@@ -304,7 +304,7 @@ func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until tim
 	return v, watchState{}, err
 }
 
-// addDocuments reads what must be masked.
+// addDocuments fills in the masked result and amended request of a call that has ended, or the reason why it has no result.
 func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	switch {
 	case c.IsOpen(): // the operation may have ended since, and its result would contradict the status
@@ -325,7 +325,7 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 		if op.EffectVersion > 1 {
 			c.AmendedRequest = op.Request
 		}
-	case c.Status == CallFailed: // a worker has refused to register it
+	case c.Status == CallFailed: // a worker refused to create the call's operation, so the run has the error
 		run, err := s.GetRun(ctx, c.RunID)
 		c.Reason = causes.ErrorText(run.Failure)
 		return err
@@ -333,8 +333,8 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// toolError returns the last error text of an unknown or failed call. That of another task's operation is
-// withheld, because it may quote a value which that task hides.
+// toolError returns the last error text of an unknown or failed call. It returns "" if the call is the operation of an
+// ordinary task with the same intent, because the text may quote a value that that task hides.
 func (s *Service) toolError(ctx context.Context, v dbquery.CallView) (string, error) {
 	if v.Status != CallUnknown && v.Status != CallFailed || v.OperationID == "" || v.RunID.IsZero() || v.Stopped {
 		return "", nil

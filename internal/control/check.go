@@ -20,7 +20,7 @@ import (
 type CheckQuery struct {
 	store.RunFilter
 
-	// Stuck keeps the runs that have a cause, and Cause those with that one.
+	// Stuck selects only the stuck runs. Cause selects only those that are stuck for that kind of cause.
 	Stuck bool
 	Cause store.CauseKind
 	// Progress is called with the number of runs so far. It may be nil.

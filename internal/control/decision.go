@@ -139,13 +139,13 @@ func (s *Service) AllowRepeat(ctx context.Context, id protocol.OperationID, by s
 	return s.store.AllowRepeat(ctx, id, by)
 }
 
-// QueryDoubts schedules an immediate query of unknown operations: ids, or else all of a tool.
-// An empty tool means every tool.
+// QueryDoubts makes the reconcilers look up unknown operations at once. It covers those in ids or, if
+// ids is empty, all of a tool. An empty tool means every tool.
 func (s *Service) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by store.Actor) (store.Queried, error) {
 	if err := CheckReason(by); err != nil {
 		return store.Queried{}, err
 	}
-	if len(ids) > 0 { // all of a tool's operations concern all tenants
+	if len(ids) > 0 { // without ids the query covers all tenants, so a limited caller stays refused
 		var err error
 		open := ctx
 		for _, id := range ids {

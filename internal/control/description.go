@@ -27,7 +27,7 @@ func (s *Service) RequestDescription(ctx context.Context, tool string, id uuid.U
 	request, _ := json.Marshal(protocol.DescribeRequest{Tool: tool}) // a string
 	task := newCallTask(Tool{Name: protocol.DescribeTool}, dbquery.CallQuery{Tenant: descriptionTenant, Request: request}, dbquery.FoundCall{NextTask: protocol.TaskID(call)})
 	created, err := s.store.CreateTasks(unlimited(ctx), store.Actor{Name: "console"}, []store.NewTask{task})
-	if err == nil && !errors.Is(created[0].Err, protocol.ErrTaskConflict) { // a repeated request has a later deadline
+	if err == nil && !errors.Is(created[0].Err, protocol.ErrTaskConflict) { // a repeated request conflicts only by its later deadline
 		err = created[0].Err
 	}
 	if err != nil {

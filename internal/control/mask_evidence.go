@@ -31,13 +31,13 @@ type responseMask struct {
 // cutEvidence redacts the family's hidden values in evidence. It also hides resultFields in the raw
 // response, which can contain them even if the call stored no result.
 func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string) json.RawMessage {
-	evidence = m.cut(evidence) // first, because a copy is not found once a part of it is hidden
+	evidence = m.cut(evidence) // first, because a hidden value is no longer recognized once a part of it is redacted
 	response, err := protocol.Lookup(evidence, "/answer")
 	if err != nil || len(m.copies)+len(resultFields) == 0 {
 		return evidence
 	}
 	mask := responseMask{fields: resultFields, found: &datapolicy.Copies{}}
-	mask.text(string(response)) // a copy may come before its field
+	mask.text(string(response)) // a first pass collects the hidden values, because one may also appear before its field
 	mask.family = familyMask{copies: append(slices.Clip(m.copies), mask.found)}
 	masked, err := protocol.Replace(evidence, "/answer", func(response json.RawMessage) (json.RawMessage, error) {
 		return json.RawMessage(mask.text(string(response))), nil
@@ -48,7 +48,8 @@ func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string
 	return mask.found.Cut(masked)
 }
 
-// text redacts a text for as long as it is JSON, and keeps its layout.
+// text redacts the JSON tokens of a text and keeps its layout. If the JSON breaks off inside an object
+// or array, text hides the rest when that may contain a hidden value.
 func (m responseMask) text(text string) string {
 	var b strings.Builder
 	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))

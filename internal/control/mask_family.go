@@ -13,7 +13,7 @@ import (
 // can pass such a value to any operation of the family, whatever that tool's policy is.
 type familyMask struct {
 	copies []*datapolicy.Copies
-	// whole is set if the values were too large to read.
+	// whole is set if the family's hidden values were too large to read. Documents are then masked entirely.
 	whole bool
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// messageWaitsFor returns what an operator must resolve before an agent reads the signal, if that is an
-// ordinary message. The result is only advice, so a failed read gives "" and does not stop the message.
+// messageWaitsFor returns the cause, such as a pending approval, that an operator must resolve before the agent reads the message g. It
+// returns "" for an interrupt and for other signals. A failed read also gives "", because the result is only advice.
 func (s *Service) messageWaitsFor(ctx context.Context, g store.Signal) store.CauseKind {
 	var m struct{ Interrupt bool }
 	if g.Name != string(agent.NextMessage) || json.Unmarshal(g.Data, &m) != nil || m.Interrupt {

@@ -58,8 +58,8 @@ func (s *Service) ListOperations(ctx context.Context, f store.OperationFilter, p
 	return s.maskOperations(ctx, list)
 }
 
-// Operations returns a page of operations at a bounded cost. A list by status and tool alone has the
-// order of store.OperationPage.
+// Operations returns a page of operations, and limits the rows that it scans. If f filters only by
+// status and tool, the rows are ordered as store.OperationPage describes.
 func (s *Service) Operations(ctx context.Context, f store.OperationFilter, p store.Page) (Page[store.OperationView], error) {
 	if IsLimited(ctx) {
 		return s.scopedOperations(ctx, f, p)
@@ -197,7 +197,7 @@ func withinLimits(d store.Desk, limits dbquery.DecisionLimits, choices []tools.C
 	return choices
 }
 
-// afterLostHistory adapts the choices for an operation that a lost history may have sent.
+// afterLostHistory adapts the choices for an operation that may have been sent before a failover or restore lost the record of it.
 func afterLostHistory(d store.Desk, choices []tools.Choice) []tools.Choice {
 	const lost = "a failover may have lost the record of a send"
 	for i, c := range choices {
@@ -209,8 +209,8 @@ func afterLostHistory(d store.Desk, choices []tools.Choice) []tools.Choice {
 			choices[i].AcceptDuplicate, choices[i].Why = true, lost+", so a resend can cause a second effect"
 		case c.Decision == tools.DecideApprove && slices.Contains(d.Holds, "failover") && slices.Contains(d.Holds, "approval"):
 			choices[i].Why = lost + ", so the call then still waits for the recovery"
-		// An approval gets this warning only if the call has the hold "failover". Until that hold starts, the
-		// call's key lets the service recognize a repeat.
+		// An approval gets this warning only if the call has the hold "failover". Before that hold starts, the service would
+		// still recognize a second send by the call's idempotency key, so the warning is not needed.
 		case d.LostHistory && d.Status == protocol.OperationPrepared && (c.Decision != tools.DecideApprove || slices.Contains(d.Holds, "failover")):
 			choices[i].Why = lost + ": choose this only if the remote service does not have the effect"
 		}

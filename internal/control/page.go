@@ -20,7 +20,7 @@ type Page[T any] struct {
 	Items []T
 	// Next is the position of the next page. It is zero on the last page.
 	Next store.Cursor
-	// Partial reports that the page ended at the scan limit. Later pages may have more matches.
+	// Partial reports that the page ended early, because the query had scanned its limit of rows. Later pages may have more matches.
 	Partial bool
 }
 

@@ -59,7 +59,8 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	return body, checkStillEncrypted(op, body)
 }
 
-// checkStillEncrypted refuses a plain value in an encrypted field, for which this process has no rule.
+// checkStillEncrypted refuses an edited request that has a plain value in a field that is stored
+// encrypted. That happens if this process lacks the rule that encrypts the field.
 func checkStillEncrypted(op store.OperationView, edited json.RawMessage) error {
 	_, err := protocol.ReplaceEach(op.Request, func(pointer string, stored json.RawMessage) (json.RawMessage, error) {
 		if _, sealed := protocol.ParseSealed(stored); !sealed {

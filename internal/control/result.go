@@ -95,7 +95,8 @@ func (s *Service) explainEnd(ctx context.Context, r store.TaskResult) (store.Tas
 		parts, _ := protocol.ParseOperationID(operation) // zero without an operation
 		doc, r.FailureCode, r.FailedStep = r.Failure, store.FailureCode(code), parts.StepID
 	}
-	// This only saves a query. A workflow can return a document that looks like a mask.
+	// Skip the query below if the document is clearly not masked. The prefix alone does not prove that it
+	// is masked, because a workflow can return a document that looks like a mask.
 	if !bytes.HasPrefix(doc, []byte(`{"$masked"`)) {
 		return r, nil
 	}

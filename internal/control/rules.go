@@ -18,7 +18,8 @@ import (
 // FleetRules returns the rules in force, and the processes that differ.
 func (s *Service) FleetRules(ctx context.Context) (rules.Fleet, error) { return s.rules.Fleet(ctx) }
 
-// DismissReports drops the rules that only the selected reports have.
+// DismissReports discards the selected reports, in which processes have declared their tool settings.
+// A rule that no other report has then stops being in force.
 func (s *Service) DismissReports(ctx context.Context, q rules.Dismissal, by store.Actor) (rules.Dismissed, error) {
 	if q.DryRun {
 		by.Reason = "dry run"
@@ -35,8 +36,8 @@ func (s *Service) hiddenTasks(ctx context.Context, tasks []protocol.TaskID) ([]p
 	return s.rules.HiddenTasks(ctx, tasks, s.privateTools)
 }
 
-// lacksRuleError refuses input for which this process lacks a data rule. The API asks for a retry, which may
-// reach another console. For a command with its own configuration, the input remains invalid.
+// lacksRuleError refuses input because this process lacks a data rule that the fleet has. It matches ErrBusy, so the API tells the
+// client to retry, and the retry may reach a console that has the rule. A CLI command still reports the wrapped error.
 type lacksRuleError struct{ error }
 
 func (e lacksRuleError) Unwrap() error { return e.error }

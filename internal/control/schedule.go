@@ -36,7 +36,8 @@ func (s *Service) CreateSchedule(ctx context.Context, n store.NewSchedule, by st
 	if err := checkUnmasked(n.Task); n.Replace && err != nil {
 		return err
 	}
-	// Names are shared by all tenants. Without Replace, the name of another tenant is a conflict.
+	// Schedule names are unique across tenants. Replace is kept only for a schedule that the caller may
+	// access, so that another tenant's schedule gives a conflict and is not overwritten.
 	_, absent := s.admitSchedule(ctx, n.Name)
 	if err := ignoreAbsent(absent); err != nil {
 		return err

@@ -70,9 +70,11 @@ func unlimited(ctx context.Context) context.Context {
 	return dbconn.WithRefusal(context.WithValue(ctx, callerKey{}, caller{hideShared: true}), nil)
 }
 
-// admitFiltered refuses a submitter. It returns an unlimited context, and the tenants to which the
-// method must limit its result. The other admit methods return an unlimited context if the caller
-// may access an object. They report that of another tenant exactly like one that does not exist.
+// admitFiltered is the scope check of a method that filters its own result. It refuses a submitter. Otherwise it returns a
+// context without the caller's limits, and the tenants to which the method must limit its result.
+//
+// The other admit methods check one object, and return such a context if the caller may access it.
+// They report another tenant's object exactly like one that does not exist.
 func admitFiltered(ctx context.Context) (context.Context, access.Names, error) {
 	c := callerOf(ctx)
 	if c.submitter {
@@ -146,7 +148,8 @@ func (s *Service) admitWatched(ctx context.Context, id protocol.TaskID, state wa
 			return err
 		}
 	}
-	_, err := s.findInScope(ctx, id, protocol.RunID{}) // it makes every refusal, so that all look alike
+	// findInScope produces every refusal, so that a foreign task looks like a missing one.
+	_, err := s.findInScope(ctx, id, protocol.RunID{})
 	return err
 }
 
@@ -182,7 +185,7 @@ func (s *Service) admitSchedule(ctx context.Context, name string) (context.Conte
 	return open, nil
 }
 
-// ignoreAbsent is for lists that are empty if their task or run does not exist.
+// ignoreAbsent turns ErrNotFound into nil. It is for lists that are empty if their task or run does not exist.
 func ignoreAbsent(err error) error {
 	if errors.Is(err, protocol.ErrNotFound) {
 		return nil

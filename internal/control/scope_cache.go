@@ -10,7 +10,8 @@ import (
 // maxCheckedInputs bounds checkedInputs to a few megabytes.
 const maxCheckedInputs = 50_000
 
-// checkedInput says that a run's input names no tool outside a list. The input never changes.
+// checkedInput is a cache key. It records that a run's input names only tools in a submitter's list of
+// allowed tools. That stays true, because the input never changes.
 type checkedInput struct {
 	run   protocol.RunID
 	tools access.Names

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/compensation"
 )
 
-// AdmitNewTask refuses a task outside the caller's scope. If the caller has one tenant, that is the
-// default of t.Tenant. CreateTasks calls it too; call it first to encrypt t, which depends on the tenant.
+// AdmitNewTask refuses a task outside the caller's scope. If t.Tenant is empty and the caller has one tenant, it sets t.Tenant to that.
+// CreateTasks calls it too. Call it yourself before you encrypt t, because the encryption depends on the tenant.
 func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 	c := callerOf(ctx)
 	if !c.limited {
@@ -33,7 +33,8 @@ func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 		return forbidden("the workflow %q is not one of %s", t.Workflow, c.Workflows)
 	case t.Workflow == compensation.Name:
 		return forbidden("the workflow %q is reserved", t.Workflow)
-	// Taking such an id would stop another tenant's child, scheduled task or call.
+	// Leasehold derives ids with these prefixes. A caller who took one could keep another tenant's child,
+	// scheduled task or MCP call from being created.
 	case hasReservedPrefix(t.TaskID):
 		return forbidden("task ids that begin with child/, schedule/ or %s are reserved", callPrefix)
 	}
@@ -70,8 +71,8 @@ func (s *Service) mayUnmask(ctx context.Context, id protocol.TaskID) (bool, erro
 	return err == nil && isSubmittedBy(task, c.name), err
 }
 
-// isSubmittedBy is false for a child or a compensation. Those inherit their creator, who must not be able to
-// stop an undo, or to read what a child tells only its parent.
+// isSubmittedBy reports whether the user name has submitted the task directly. It is false for a child or a compensation, although those
+// inherit their creator. Otherwise a submitter could cancel an undo, or read a result that a child returns only to its parent.
 func isSubmittedBy(task dbquery.ScopeView, name string) bool {
 	return task.Creator == name && task.Workflow != compensation.Name && !hasReservedPrefix(task.TaskID)
 }
@@ -185,9 +186,8 @@ func (s *Service) builtInInput(ctx context.Context, v dbquery.ScopeView) (json.R
 	return run.Input, ignoreAbsent(err)
 }
 
-// members returns the members of objects that a worker could read as the field name. encoding/json
-// ignores case and takes the last match, and the database reorders members. So of "tool" and "Tool",
-// either may count.
+// members returns the value of every key in objects that equals name, ignoring case. A scope check must see them all. A worker's
+// encoding/json ignores case and takes the last match, and the database reorders keys, so either "tool" or "Tool" may be used.
 func members(name string, objects ...json.RawMessage) (found []json.RawMessage) {
 	for _, object := range objects {
 		for key, value := range decodeObject(object) {
@@ -199,7 +199,8 @@ func members(name string, objects ...json.RawMessage) (found []json.RawMessage) 
 	return found
 }
 
-// decodeObject, elements and texts skip values of another type. The workflow fails on them.
+// decodeObject, elements and texts ignore a value of the wrong JSON type. That is safe for a scope
+// check, because the workflow fails on such a value.
 func decodeObject(value json.RawMessage) (object map[string]json.RawMessage) {
 	_ = json.Unmarshal(value, &object)
 	return object

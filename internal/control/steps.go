@@ -91,8 +91,8 @@ func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQ
 	return page, s.describeResponses(ctx, unknownCalls(page.Steps))
 }
 
-// addOutput completes and masks a step. A response follows its operation's data policy. What
-// workflow code produced follows the rule for the run's documents.
+// addOutput sets a step's output and error, and masks them. A tool's response is masked by its operation's data policy. The
+// output of workflow code is withheld whole if private is set, like the run's input and result.
 func addOutput(st *store.StepView, out dbquery.StepOutput, private bool, family familyMask) {
 	st.Error, st.OutputOmitted = maskText(st.Error, private), out.Omitted
 	if st.OperationID == "" {

@@ -20,7 +20,7 @@ const planWorkflow = "plan"
 type step struct {
 	store.StepView
 
-	// run last worked on the step.
+	// run is the last run that worked on the step.
 	run    protocol.RunID
 	source dbquery.StepSource
 	// noted is set for a wait for a signal that has its own journal entry for its start. Unlike other
@@ -95,8 +95,8 @@ type stepBuilder struct {
 	attempt *step
 	// failed has the local steps that failed since the last sleep.
 	failed []failedStep
-	// retries maps the step id under which a retry will be journaled to its step and attempt. The backoff
-	// before the retry adds the entry.
+	// retries maps the step id under which a retry will be journaled to the original step and the
+	// attempt's number. addBackoff fills it when it sees the sleep before that retry.
 	retries map[protocol.StepID]stepAttempt
 	// ended is when the run finished, or zero.
 	ended time.Time
@@ -297,8 +297,8 @@ func (b *stepBuilder) addEnd(e store.JournalEntry, status store.StepStatus) {
 	}
 }
 
-// finish settles what depends on the time and on the end of the run. availableAt is when a worker
-// may take the run, or zero.
+// finish completes the steps after the last record: it ends the sleeps that are over, cancels the steps that ended with
+// the run, and sets the durations. availableAt is when a worker may take the run, or zero.
 func (b *stepBuilder) finish(now, availableAt time.Time) {
 	if b.attempt != nil {
 		b.attempt.retryAt(availableAt)

@@ -72,7 +72,7 @@ func (b *stepBuilder) addNotedWait(e store.JournalEntry, name string) {
 	st := b.signalStep(e, name, e.StepID)
 	st.noted, b.noted[name] = true, append(b.noted[name], st)
 	if first != nil && first.noted {
-		b.waiting[name] = first // it gets the next signal
+		b.waiting[name] = first // the earlier wait gets the next signal
 	}
 }
 
@@ -80,7 +80,7 @@ func (b *stepBuilder) addNotedWait(e store.JournalEntry, name string) {
 // the signal, or else the latest wait if another branch of a select has won. It returns "" if the journal does not tell.
 func (b *stepBuilder) notedWait(name string) protocol.StepID {
 	waits := b.noted[name]
-	// Ended waits are dropped, so that a loop over one name stays linear.
+	// Drop the ended waits. Otherwise a workflow that waits for one signal in a loop would make this scan quadratic.
 	for len(waits) > 1 && waits[0].Status != store.StepWaiting {
 		waits = waits[1:]
 	}

@@ -35,7 +35,8 @@ func (st *step) setReply(reply stepReply) {
 	}
 }
 
-// numberTurns counts through all conversations of a run.
+// numberTurns gives each model call its turn number. The numbers run on across all conversations of a
+// run, and a failed call does not use up a number.
 func (b *stepBuilder) numberTurns() {
 	next := 1
 	for _, st := range b.steps {

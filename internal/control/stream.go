@@ -17,7 +17,7 @@ import (
 const (
 	// failedPoll is a stream's pause after an error.
 	failedPoll = 2 * time.Second
-	// streamReadTimeout limits a read together with the wait for its slot.
+	// streamReadTimeout limits a read, including its wait in readInSlot for other readers to finish.
 	streamReadTimeout = 30 * time.Second
 )
 
@@ -33,13 +33,14 @@ type Stream struct {
 	// events are those of the last poll. more reports that further ones can be read at once.
 	events []store.TaskEvent
 	more   bool
-	// seen is a state of the task from before the last read, or zero. While it lasts, there are no new events.
+	// seen is the task's state as polled before the last read of events, or zero. As long as polls return
+	// the same state, there are no new events to read.
 	seen watchState
 	// private stays set once the task is known to be masked. inspected is the last run whose
 	// input has been checked for that.
 	private   bool
 	inspected protocol.RunID
-	// stepsSeen is the state in which the steps were last read. stepsPause ends the pause after that read.
+	// stepsSeen is the task's state at the last read of its steps. stepsPause is the earliest time of the next read.
 	stepsSeen  watchState
 	stepsPause time.Time
 }
@@ -61,7 +62,7 @@ func (s *Service) openStream(ctx context.Context, id protocol.TaskID, cursor str
 		return nil, err
 	}
 	st := &Stream{service: s, task: id, kind: kind, at: at}
-	// Opening takes a slot too, because all clients open their streams at once after a restart.
+	// Opening also counts against the limit on concurrent reads, because all clients open their streams at once after a restart.
 	if err := s.readInSlot(ctx, st.open); err != nil {
 		return nil, err
 	}
@@ -320,7 +321,8 @@ func (st *Stream) addEntry(r store.JournalEntry) {
 	st.emit(e)
 }
 
-// addText adds the new text of the current attempt, after it has discarded that of any other.
+// addText emits the text that a step's current attempt has streamed since the last poll. If the reader
+// holds text of another step or attempt, addText first emits a discard event.
 func (st *Stream) addText(chunks []store.JournalEntry) error {
 	if st.private || len(chunks) == 0 {
 		st.discard()
@@ -340,7 +342,7 @@ func (st *Stream) addText(chunks []store.JournalEntry) error {
 		if err := json.Unmarshal(r.Payload, &chunk); err != nil {
 			return err
 		}
-		if chunk.Start == 0 && d.Bytes > 0 { // newer progress has replaced the text
+		if chunk.Start == 0 && d.Bytes > 0 { // the step has replaced its earlier text with newer progress
 			st.discard()
 			d.Bytes = 0
 		}

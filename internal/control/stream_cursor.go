@@ -12,7 +12,8 @@ import (
 // streamCursor is a position in a task's stream. It holds all state of a reader, so any replica can
 // resume it.
 type streamCursor struct {
-	// Task is a checksum of the task's id. Without it, another task's run would look like a purged one.
+	// Task is a checksum of the task's id. Without it, a cursor from another task's stream would be
+	// accepted, and its run would be reported as purged.
 	Task uint32 `json:"t"`
 	// Run is zero at the start of the task.
 	Run      protocol.RunID    `json:"r,omitzero"`

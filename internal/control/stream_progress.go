@@ -71,7 +71,7 @@ func (st *Stream) addSteps(ctx context.Context, run runRecord) error {
 	}
 	steps := buildSteps(store.RunView{RunID: st.at.Run, Workflow: st.seen.Workflow}, records)
 	st.stepsSeen, st.stepsPause = st.seen, time.Now().Add(stepsPauseFactor*time.Since(began))
-	// A copy, because a failed poll returns to the old position.
+	// Change a copy of the marks, because a failed poll restores the old cursor, which shares the slice.
 	marks := make(stepMarks, min(len(steps), maxStreamedSteps))
 	copy(marks, st.at.Steps)
 	st.at.Steps = marks

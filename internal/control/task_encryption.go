@@ -16,7 +16,8 @@ import (
 
 func isPlan(t store.NewTask) bool { return t.Workflow == plan.Name }
 
-// createUnderRules creates tasks whose submitter may have other encrypt rules than the fleet, or than it had before.
+// createUnderRules creates tasks, and allows for differences in `encrypt` rules. It first applies the fleet's rules that this process
+// lacks. It also accepts a resubmitted task that differs from the stored one only in which fields are encrypted.
 func (s *Service) createUnderRules(ctx context.Context, by store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error) {
 	if slices.ContainsFunc(tasks, isPlan) {
 		s.adoptEncryption(ctx, tasks)
@@ -37,7 +38,7 @@ func (s *Service) lacksEncryption(ctx context.Context, t store.NewTask) bool {
 	if !isPlan(t) {
 		return false
 	}
-	lacks, _ := s.rules.LacksEncryption(ctx, t.Input) // after an error, the refusal stands as it is
+	lacks, _ := s.rules.LacksEncryption(ctx, t.Input) // if this check fails, the caller returns the database's error unchanged
 	return lacks
 }
 
@@ -60,7 +61,8 @@ func (s *Service) adoptEncryption(ctx context.Context, tasks []store.NewTask) {
 	}
 }
 
-// adoptingSealer returns nil if there is no rule to adopt, or no key.
+// adoptingSealer returns an encrypter for the fields that the fleet's rules encrypt and this process's
+// rules do not. It returns nil if there is no such field, or no key.
 func (s *Service) adoptingSealer(ctx context.Context, inForce rules.InForce) *datapolicy.Requests {
 	cfg, err := s.options.Config()
 	if err != nil {
@@ -69,7 +71,7 @@ func (s *Service) adoptingSealer(ctx context.Context, inForce rules.InForce) *da
 	adopted := map[string][]rules.Field{}
 	encrypts := false
 	for name, stored := range inForce.Tools {
-		adopted[name] = nil // it overrides its pattern
+		adopted[name] = nil // even an empty entry keeps the rules of a pattern, such as fs.*, from applying to this tool
 		if len(stored.Protected) > 0 {
 			adopted[name] = rules.Adoptable(stored, dataRules(cfg, name), true)
 			encrypts = encrypts || slices.ContainsFunc(adopted[name], rules.Field.EncryptsRequest)

@@ -51,7 +51,8 @@ func (s *Service) addTurns(ctx context.Context, run store.RunView, page []store.
 	return s.addAmendments(ctx, views, all, private)
 }
 
-// builtInTurn returns the turn of a reply of the built-in agent, or 0. Its step ids count across runs.
+// builtInTurn returns the turn number in the step id of a reply of the built-in agent, or 0 for any other
+// step. That number keeps counting when the conversation continues in a new run.
 func builtInTurn(workflow string, id protocol.StepID) int {
 	if workflow != agent.Name {
 		return 0

@@ -15,16 +15,16 @@ import (
 // A Python app's agent framework does not tell a tool function which of the model's tool calls it is serving. So each tool call
 // is matched with an operation by its tool and arguments. A call is "open" for a match until its conversation has another reply.
 
-// requestedCall is a call in a reply to a framework.
+// requestedCall is a tool call that a model has requested in a reply to a Python app's agent framework.
 type requestedCall struct {
 	agent.Call
 
 	turn *step
-	// steps has the steps that may be the call's.
+	// steps has the ids of the steps that may have executed this call.
 	steps []protocol.StepID
 }
 
-// stepID returns the call's step, or "" unless exactly one may be it.
+// stepID returns the step that executed the call, or "" if there is no candidate or more than one.
 func (c *requestedCall) stepID() protocol.StepID {
 	if len(c.steps) != 1 {
 		return ""
@@ -101,7 +101,8 @@ func matchCalls(steps []*step, documents []json.RawMessage) map[protocol.StepID]
 	return byReply
 }
 
-// matchOperation gives a step to the open call that it fits, unless it may belong to another.
+// matchOperation assigns the step st to the first unmatched call in open whose tool and arguments fit the step's
+// request. It assigns nothing if a different call in open could also have caused the step.
 func matchOperation(open []*requestedCall, st *step, request json.RawMessage) {
 	fits := func(c *requestedCall) bool { return c.Target == st.Target && includes(request, c.Arguments) }
 	i := slices.IndexFunc(open, func(c *requestedCall) bool { return c.steps == nil && fits(c) })
@@ -120,7 +121,7 @@ func matchOperation(open []*requestedCall, st *step, request json.RawMessage) {
 		switch {
 		case c.steps != nil || c.Target != st.Target:
 		case c.turn == first.turn && bytes.Equal(c.Arguments, first.Arguments): // equal calls take their steps in order
-		case fits(c), includes(c.Arguments, first.Arguments): // the framework may have converted the further arguments
+		case fits(c), includes(c.Arguments, first.Arguments): // ambiguous: c's extra arguments may differ only by conversion
 			return
 		}
 	}

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// TaskValue returns a task's latest published value of a name. It waits until there is one whose version
-// is not after, until the task has finished, or for wait or MaxResultWait.
+// TaskValue returns the latest value that a task has published under name. It waits until that value's version differs from
+// the argument after, or the task has finished. It waits no longer than wait or MaxResultWait.
 func (s *Service) TaskValue(ctx context.Context, id protocol.TaskID, name, after string, wait time.Duration) (store.TaskValue, error) {
 	var (
 		seen  watchState

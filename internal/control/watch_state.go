@@ -38,13 +38,14 @@ func (s subject) isOpen(state watchState) bool {
 	return state.Status != "" && !protocol.RunStatus(state.Status).Terminal()
 }
 
-// notifiedAs returns the names of the subject in notifications.
+// notifiedAs returns the names by which a PostgreSQL notification may refer to the subject: those of
+// its run and, for a call, its operation.
 func (s subject) notifiedAs(state watchState) []string {
 	names := []string{store.HintName(protocol.OperationID(state.Run.String()))}
 	if s.kind != watchCall {
 		return names
 	}
-	// A call ends with its operation, which a worker may not have registered yet.
+	// A call ends when its operation does. Derive the operation's id, because a worker may not have created the operation yet.
 	operation, err := protocol.NewOperationID(state.Tenant, state.Run, callStep, 1)
 	if err != nil { // the call is the operation of another task
 		operation = protocol.OperationID(s.id)

@@ -218,8 +218,8 @@ func (c *watch) deliver(u update) {
 	c.updates <- u
 }
 
-// interval is random, so that clients that came together do not form one long poll, for which a
-// notification would have to wait.
+// interval returns the time until the watch's next poll. It has jitter, so that clients that connected together are
+// not all read in one slow query, which would delay the poll that a notification triggers.
 func (c *watch) interval() time.Duration {
 	switch {
 	case c.kind != watchStream && c.kind != watchProgress:
@@ -244,7 +244,8 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) listen(ctx context.Context, channel string) {
 	loops.Listen(ctx, slog.New(slog.DiscardHandler), store.ErrNoHints, func() error {
-		// A notification without names is left to the polls, because it would make every client due.
+		// Ignore a notification that names no run or operation, because it would make every client due at
+		// once. Regular polls find that change.
 		return s.store.Listen(ctx, channel, func(h store.Hint) { s.watcher.notify(h.Names()) })
 	})
 }

@@ -62,7 +62,7 @@ func (s *Service) WorkerWarnings(ctx context.Context, tasks ...store.NewTask) []
 		s.workers.readAt = time.Now() // concurrent callers use the old list, instead of all reading a new one
 	}
 	s.workers.mu.Unlock()
-	// The cache is trusted only if it warns of nothing, since a worker may just have started.
+	// Use the cached list only if it gives no warning. Otherwise read the list again, because the missing worker may just have started.
 	if warnings := warningsOf(workers, tasks, hideShared); fresh && cmp.Or(warnings...) == "" {
 		return warnings
 	}

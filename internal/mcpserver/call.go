@@ -77,7 +77,7 @@ func (s *Server) callTool(t *tool) action {
 			return reply{}, err
 		}
 		r.Tenant, r.TraceParent = v.tenant, v.traceParent
-		// A disconnect ends only the wait.
+		// Create the call even if the client disconnects meanwhile. A disconnect ends only the wait for the result.
 		deadline, _ := ctx.Deadline()
 		creating, stop := context.WithDeadline(context.WithoutCancel(ctx), deadline)
 		defer stop()

@@ -23,8 +23,9 @@ import (
 const (
 	// describeInterval is the least time between two tasks that describe a tool.
 	describeInterval = 10 * time.Minute
-	// describePatience is how long requests wait for a tool's first description, so that a server that is
-	// down does not slow every list. Until a description arrives, it also replaces describeInterval.
+	// describePatience is how long, after a tool's server was asked for its first description, requests wait for the
+	// response. Later requests do not wait, so that a server that is down does not slow every tool list. Until a
+	// description arrives, it is also the interval at which the server is asked again.
 	describePatience = time.Minute
 )
 
@@ -37,7 +38,8 @@ type description struct {
 	// call is the open call that asks the server, or "".
 	call    string
 	askedAt time.Time
-	// unconfirmed is the id of a request that failed, and may still have created its call.
+	// unconfirmed is the id of a RequestDescription that returned an error, and may still have created its
+	// call. The next request reuses the id, so that it creates no second call.
 	unconfirmed uuid.UUID
 }
 

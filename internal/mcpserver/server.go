@@ -149,7 +149,7 @@ func (s *Server) refuseUndeclared(next mcp.MethodHandler) mcp.MethodHandler {
 	}
 }
 
-// acceptDottedNames lets a client call a tool by its configured name too.
+// acceptDottedNames lets a client call a tool by its configured name, such as fs.read, although the tool list shows a name without dots.
 func acceptDottedNames(next mcp.MethodHandler) mcp.MethodHandler {
 	return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
 		if call, ok := req.(*mcp.CallToolRequest); ok && call.Params != nil && strings.Contains(call.Params.Name, ".") {

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// repeatSchema allows null, because a model in strict mode must send every property.
-// It uses anyOf, because AutoGen loads no tool if a property has a list of types.
+// repeatSchema is the schema of config.RepeatArgument, with which a model repeats a call on purpose. It allows null, because a model in
+// strict mode must send every property. It uses anyOf, because AutoGen loads no tool if a property has a list of types.
 const repeatSchema = `{"anyOf":[{"type":"string"},{"type":"null"}],"description":"Omit this normally. ` +
 	`To do the same action once more on purpose, give the receipt of the call that succeeded."}`
 
@@ -56,11 +56,12 @@ func newTool(t control.Tool) (_ *tool, err error) {
 	return exposed, err
 }
 
-// listing keeps the order of the schema's properties, in which a model writes its values.
+// listing returns a tool's entry in the MCP tool list. It keeps the order of the schema's properties,
+// because a model writes its arguments in that order.
 func listing(t control.Tool) *mcp.Tool {
 	schema := object{}
 	_ = json.Unmarshal([]byte(cmp.Or(string(schemas.WithoutSignature(t.InputSchema)), `{"additionalProperties":true}`)), &schema) // the callers check it
-	// Clients refuse a whole list if one schema lacks these two.
+	// Always set "type" and "properties". Clients refuse the whole tool list if one schema lacks either.
 	schema["type"] = json.RawMessage(`"object"`)
 	if !bytes.HasPrefix(schema["properties"], []byte("{")) {
 		schema["properties"] = json.RawMessage("{}")

@@ -13,7 +13,7 @@ import (
 
 // The methods in this file say how a replay differs from a worker.
 
-// BlocksOnBug is false, because the caller judges the code's error.
+// BlocksOnBug is false, so that a programming error is returned to the replay's caller, which decides what it means.
 func (ReadOnly) BlocksOnBug() bool { return false }
 
 // BlocksOnRenamedCall is false, because a replay ends at any new call, and reports the skipped ones.
@@ -22,7 +22,7 @@ func (ReadOnly) BlocksOnRenamedCall() bool { return false }
 // IsLastAttempt is false, because a replay uses no attempt.
 func (ReadOnly) IsLastAttempt() bool { return false }
 
-// InputType is nil, because no request is registered.
+// InputType is nil, because a replay makes no new call whose request would need checking.
 func (ReadOnly) InputType(string) engine.InputType { return nil }
 
 // WarnOfLostFields does nothing, because nothing is stored.
@@ -34,7 +34,7 @@ func (ReadOnly) HasTool(string) bool { return true }
 // StopsRepeats is false, because a replay has no configuration.
 func (ReadOnly) StopsRepeats(string) bool { return false }
 
-// CheckRequest accepts every request, because none is registered.
+// CheckRequest accepts every request, because a replay makes no new call.
 func (ReadOnly) CheckRequest(_, signature string, _ json.RawMessage, _ bool) (engine.Fit, error) {
 	return engine.Fit{Signature: signature}, nil
 }
@@ -45,10 +45,10 @@ func (ReadOnly) Worker() engine.Worker[workflow.Record, workflow.Operation] { re
 // offline is the backend of [Verify]. It knows only one run's state, whereas `run check` can read the database.
 type offline struct{ ReadOnly }
 
-// WriterShape is nil, because another run has the writer's type.
+// WriterShape is nil, because the type that wrote an input or a child's result is recorded in another run, which Verify cannot read.
 func (offline) WriterShape(protocol.TaskID) ([]string, error) { return nil, nil }
 
-// RecordedRequest is nil, because the state has only digests.
+// RecordedRequest is nil, because a run's state has only the digests of its requests.
 func (offline) RecordedRequest(protocol.OperationID) (json.RawMessage, error) { return nil, nil }
 
 // ProtectedFields is nil, because no request is compared.

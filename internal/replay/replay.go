@@ -57,7 +57,8 @@ var (
 
 // ReadOnly is a workflow.EventBackend that stops the execution at its first new step or wait. A sleep ends at once.
 type ReadOnly struct {
-	// Adopts lets a retried run go on past the children of the run that it resumes.
+	// Adopts lets the replay of a retry continue when it takes over a child of the run that it resumes. That
+	// writes a journal entry, which would otherwise stop the replay like any new step.
 	Adopts bool
 }
 

@@ -11,7 +11,7 @@ func InProgress(status protocol.OperationStatus, basis, attention string) bool {
 	return status == protocol.OperationUnknown && basis == "in_progress" && attention == ""
 }
 
-// Activity completes why, which is a run's store.RunView.Why, with the call that the run waits for.
+// Activity describes what a run is doing. It starts from why, the run's store.RunView.Why, and names the call that the run waits for.
 func (d Diagnosis) Activity(f dbquery.RunFacts, why string) string {
 	job, found := d.awaitedJob(f)
 	switch call := f.UndoWaitsFor; {
@@ -41,7 +41,8 @@ func (d Diagnosis) awaitedJob(f dbquery.RunFacts) (dbquery.OperationFacts, bool)
 	return dbquery.OperationFacts{}, false
 }
 
-// undoPrefix starts a text about another run's call that a compensation waits for. It is "" for a run's own call.
+// undoPrefix returns the words that introduce the call id in a summary, if a compensation run waits
+// for that call of another run. It returns "" for a run's own call.
 func undoPrefix(f dbquery.RunFacts, id protocol.OperationID) string {
 	call, err := protocol.ParseOperationID(id)
 	if f.UndoWaitsFor == nil || err != nil || call.RunID == f.RunID {

@@ -17,7 +17,7 @@ const (
 // isRefusedAlone reports whether an unknown operation is resent because of a response to its own request, not because of an outage.
 func isRefusedAlone(o dbquery.OperationFacts) bool {
 	switch {
-	case o.Basis == "in_progress": // resends after a 202 poll a job
+	case o.Basis == "in_progress": // the service accepted a job with HTTP 202, and each resend polls that job
 		return !o.BasisFromQuery && o.Attempts > 1 && (o.ResponseStatus >= firstErrorStatus || o.ResponseHidden)
 	case o.Basis != "not_executed":
 		return false
@@ -38,7 +38,7 @@ func isOfOtherRelease(o dbquery.OperationFacts) bool {
 }
 
 func resendSummary(o dbquery.OperationFacts) string {
-	if isOfOtherRelease(o) && o.ResponseHidden { // only the status tells the two apart
+	if isOfOtherRelease(o) && o.ResponseHidden { // only the hidden HTTP status could tell a wrong signature from a busy resource
 		return "call to " + o.Tool + " was written for another signature than the app's tool has, or its resource is busy"
 	}
 	if isOfOtherRelease(o) {

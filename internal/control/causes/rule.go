@@ -7,7 +7,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// holdingRule returns the reported rule that may explain the cause of an operation.
+// holdingRule returns the tool setting, as a process has reported it, that may explain why an operation is stuck.
 func holdingRule(o dbquery.OperationFacts, kind store.CauseKind) (dbquery.RuleSource, bool) {
 	switch {
 	case o.Misfit:
@@ -28,7 +28,8 @@ func holdingRule(o dbquery.OperationFacts, kind store.CauseKind) (dbquery.RuleSo
 	return dbquery.RuleSource{}, false
 }
 
-// findRule returns the source of one of the settings. It prefers a rule that some running process lacks, and then the earlier setting.
+// findRule returns the source whose Setting is one of settings. If several match, it prefers a rule that
+// some running process lacks, and then the one that comes first in settings.
 func findRule(sources []dbquery.RuleSource, settings ...string) (found dbquery.RuleSource, ok bool) {
 	for _, setting := range settings {
 		for _, s := range sources {
@@ -41,7 +42,7 @@ func findRule(sources []dbquery.RuleSource, settings ...string) (found dbquery.R
 	return found, ok
 }
 
-// nameRule adds a rule's source, and the way to end it, to a cause.
+// nameRule adds to a cause which process has reported the rule that holds the call, and how an operator can lift that rule.
 func (d Diagnosis) nameRule(c *store.Cause, s dbquery.RuleSource) {
 	if d.hideShared {
 		s.Process = "process"

@@ -17,7 +17,8 @@ const (
 	// patience is how long work may wait for a worker or a dispatcher without a known reason before it
 	// counts as stuck.
 	patience = time.Minute
-	// probeTime is how long a tool counts as down after its pause, while one call tests it, as in operation_facts.
+	// probeTime is how long a tool still counts as down after its pause has ended, while a probe tests it.
+	// It must match the interval in migrations/functions/views/facts_parts.sql.
 	probeTime = 5 * time.Second
 	// A local step that lasts longStep, and a remote job that lasts longJob, count as making no progress.
 	longStep = 5 * time.Minute
@@ -140,7 +141,7 @@ func progressCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CauseNoProgress, step.Since, fmt.Sprintf("step %s has been running for %s", step.StepID, age(f.Now, step.Since)), hung)
 	case f.Executing && f.Now.Sub(f.UpdatedAt) >= longStep:
 		return newCause(store.CauseNoProgress, f.UpdatedAt, "has finished no step for "+age(f.Now, f.UpdatedAt), hung)
-	// A signal with an unrelated name has merely come early.
+	// Report an unreceived signal only if its name resembles the awaited one. Any other signal may just have arrived before its wait.
 	case signal != nil && f.Now.Sub(signal.Since) >= patience && textfmt.Nearest(signal.Name, []string{signal.Awaited}) != "":
 		return newCause(store.CauseNoProgress, signal.Since, fmt.Sprintf("waits for signal %s, but was sent %s", signal.Awaited, signal.Name),
 			"If the name is misspelt, send the signal again.")
@@ -197,7 +198,8 @@ func (d Diagnosis) retryCause(f dbquery.RunFacts) *store.Cause {
 	since := cmp.Or(f.FailingSince, f.Since)
 	switch {
 	case f.AttemptError != nil && !f.Executing:
-		// After a grace period, a worker that lacks the model fails the attempt.
+		// If no live worker has the run's model, report that instead of the error. A worker that lacks the
+		// model fails the attempt after a grace period, so the error is only a symptom.
 		if short := shortageOf(d.workers.Reports, Demand{f.Workflow, f.Queue, f.Model}); short.missing == "model "+f.Model && !d.workers.Incomplete {
 			return newCause(store.CauseNoWorker, f.Since, short.summary(), short.advice(d.hideShared))
 		}

@@ -26,7 +26,7 @@ func ErrorText(doc json.RawMessage) string {
 	return cmp.Or(e.Error, e.Message, string(doc))
 }
 
-// Traceback returns that of a stored error, if it has one.
+// Traceback returns the traceback in a stored error, or "" if it has none.
 func Traceback(doc json.RawMessage) string {
 	var e struct{ Traceback string }
 	_ = json.Unmarshal(doc, &e) // a document of another shape has none

@@ -28,7 +28,8 @@ type shortage struct {
 	served []string
 }
 
-// shortageOf narrows the workers by workflow, queue and model, and stops at the first that leaves none.
+// shortageOf filters the workers by the demand's workflow, then its queue, then its model. It reports
+// the first of these that leaves no worker.
 func shortageOf(workers []store.WorkerReport, d Demand) shortage {
 	for _, need := range []struct {
 		name, phrase string

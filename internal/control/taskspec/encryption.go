@@ -89,7 +89,7 @@ func SurvivesEncryption(plain, sealed json.RawMessage, decrypts func(tool, field
 	return true
 }
 
-// inputReferences maps the place of each reference to the input to its target.
+// inputReferences finds each {"$ref": "input#..."} in doc. It maps the JSON Pointer of the reference to the pointer that it refers to.
 func inputReferences(doc json.RawMessage) map[string]string {
 	uses := map[string]string{}
 	_, _ = protocol.ReplaceEach(doc, func(pointer string, value json.RawMessage) (json.RawMessage, error) {

@@ -21,7 +21,8 @@ type Preparer struct {
 	// CheckAgents is set if the configuration has models. Otherwise a workflow named agent may be the user's own.
 	CheckAgents bool
 	Sealer      *datapolicy.Requests
-	// CheckRequest, if set, checks each request of a plan. Masks stand for the results that it refers to.
+	// CheckRequest, if set, checks each request of a plan. In draft, a reference to a step's result, which
+	// is not yet known, is replaced by the placeholder {"$masked":"result"}.
 	CheckRequest func(tool string, draft []byte) error
 	// Labels are added by Read to each task, and replace its labels of the same keys.
 	Labels protocol.Labels
@@ -55,8 +56,8 @@ func (p Preparer) Prepare(t *store.NewTask) error {
 	return errors.Join(errs...)
 }
 
-// checkRequests finds a mistake before the plan's first effect, and before its value is encrypted.
-// The worker checks each call again.
+// checkRequests passes each request of a plan to CheckRequest. At submission, a mistake is found before any step has had
+// an effect, and while the values are still unencrypted. The worker checks each call again.
 func (p Preparer) checkRequests(input json.RawMessage) error {
 	type call struct {
 		Tool       string

@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Contract has the metrics of the database contract, as this process sees it.
+// Contract has the metrics of this process's failover checks: whether the database is still safe to use, its gate and its incarnation.
 type Contract struct {
 	broken      *prometheus.GaugeVec
 	gate        *prometheus.GaugeVec
@@ -55,8 +55,8 @@ func (c *Contract) gateIs(state string) {
 	}
 }
 
-// Looked records the result of one contract poll. If the poll failed, gate is "" and incarnation is
-// 0, and every gate state is set to 0.
+// Looked records the result of one poll of the failover checks. If the poll failed, gate is "" and
+// incarnation is 0, and every gate state is set to 0.
 func (c *Contract) Looked(broken map[string]string, gate string, incarnation int64, at time.Time) {
 	c.gateIs(gate)
 	for _, reason := range c.reasons {

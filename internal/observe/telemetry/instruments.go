@@ -6,7 +6,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// prefix starts the name of every metric except the protocol's own. See [Metrics].
+// prefix starts the name of every metric except those of [Metrics].
 const prefix = "leasehold_"
 
 func counters(r prometheus.Registerer, name, help string, labels ...string) *prometheus.CounterVec {

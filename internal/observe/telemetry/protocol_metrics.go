@@ -6,8 +6,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// Metrics holds the protocol's metrics, which every process exports. Their names are fixed and have
-// no prefix.
+// Metrics holds the core metrics of leases, rejected writes and unknown operations, which every
+// process exports. Their names are fixed, and lack the prefix leasehold_.
 type Metrics struct {
 	acquired  *prometheus.CounterVec
 	renewed   *prometheus.CounterVec
@@ -62,7 +62,7 @@ func (m *Metrics) LeaseAcquired(outcome string) { m.acquired.WithLabelValues(out
 // LeaseRenewed counts a renewal.
 func (m *Metrics) LeaseRenewed(outcome string) { m.renewed.WithLabelValues(outcome).Inc() }
 
-// WriteRejected counts a rejected protected write.
+// WriteRejected counts a write to a run that the database has rejected, for example because the worker had lost the lease.
 func (m *Metrics) WriteRejected(reason string) { m.rejected.WithLabelValues(reason).Inc() }
 
 // LockWait observes a wait for a lease's row lock.

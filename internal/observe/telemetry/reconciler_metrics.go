@@ -189,7 +189,7 @@ func (c *Reconciler) ClockStepped(by time.Duration) {
 // ScheduleFailed counts a failed attempt to fire a schedule.
 func (c *Reconciler) ScheduleFailed() { c.unfired.Inc() }
 
-// Clamped counts leases that were shortened.
+// Clamped counts leases that were shortened because the database clock moved backward.
 func (c *Reconciler) Clamped(n int) { c.clamped.Add(float64(n)) }
 
 // Archived counts tasks and rows that were moved into the archive.

@@ -37,8 +37,8 @@ func NewWorker(r prometheus.Registerer, slots int) *Worker {
 	return w
 }
 
-// NewCommitBatches registers the batch size of protected writes and returns a function that
-// observes it. It is separate from NewWorker, because the store is opened before the worker exists.
+// NewCommitBatches registers the histogram of run writes per database call, and returns a function that observes
+// it. It is separate from NewWorker, because the store is opened before the worker exists.
 func NewCommitBatches(r prometheus.Registerer) func(writes int) {
 	h := histogram(r, prefix+"commit_batch_size",
 		"Run writes per database call. Batches grow with load and with commit latency.", sizeBuckets())
@@ -76,7 +76,7 @@ func (w *Worker) RepeatsStopped(tool string, n int) { w.repeats.WithLabelValues(
 // InUse sets how many slots are in use.
 func (w *Worker) InUse(n int) { w.inUse.Set(float64(n)) }
 
-// Committed observes one protected write.
+// Committed observes one write to a run under its lease.
 func (w *Worker) Committed(kind string, took time.Duration) {
 	w.commit.WithLabelValues(kind).Observe(took.Seconds())
 }

@@ -1,4 +1,5 @@
-// Package dryrun is what the engine tells a check about a replay, beyond its outcome. None of it is public API.
+// Package dryrun has the types in which package workflow tells `run check` how far a replay got, and
+// which recorded steps it did not reach. None of it is public API.
 package dryrun
 
 import (
@@ -17,7 +18,8 @@ type Progress struct {
 	Stop string
 	// Behind has the recorded steps that the code should have reached by then, oldest first.
 	Behind []Step
-	// Retyped has a mismatch for each step whose result the code has yet to read, into a type that may have renamed a field.
+	// Retyped has a mismatch for each step whose stored result the code has not read yet, if the type that
+	// will decode that result may have had a field renamed.
 	Retyped []protocol.Mismatch
 }
 

@@ -43,12 +43,12 @@ type appProcess struct {
 
 func (p *appProcess) has(name string) bool { return slices.Contains(p.Workflows, name) }
 
-// replay calls attempt with a workflow of the running app. A run that ends the app or blocks its event loop takes
-// the concurrent replays with it. So a breakdown counts only if it happens again, alone in a new process.
+// replay calls attempt with a workflow of the running app. If one run crashes the app or blocks its event loop, all concurrent replays
+// fail too. So after a crash or hang, replay tries the run again alone in a new process, and reports only that result.
 func (p *appProcess) replay(ctx context.Context, name string, attempt func(workflow.Workflow) (finding, error)) (finding, error) {
 	var found finding
 	var err error
-	// try reports whether the app has lasted.
+	// try replays once, and reports whether the app neither crashed nor hung.
 	try := func() bool {
 		token := p.token
 		found, err = attempt(apphost.App{Address: p.Address, Token: func() (string, error) { return token, nil }}.Workflow(name))

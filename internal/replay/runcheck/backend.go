@@ -37,7 +37,7 @@ func (b *backend) checkRead(err error) error {
 	return err
 }
 
-// Ready ends code that loops over steps after its time is up.
+// Ready returns an error once the replay has been interrupted or has timed out, which stops code that keeps looping over steps.
 func (b *backend) Ready(context.Context) error { return context.Cause(b.ctx) }
 
 // ObserveDryRun implements engine.Backend.
@@ -61,7 +61,7 @@ func (b *backend) WriterShape(child protocol.TaskID) (fields []string, err error
 // Host lets the engine run the workflow of an app.
 func (b *backend) Host() hosting.Worker { return b }
 
-// SetAppRoom implements hosting.Worker. A check keeps no execution.
+// SetAppRoom implements hosting.Worker. It does nothing, because a check keeps no parked run in the app's memory.
 func (*backend) SetAppRoom(int64) {}
 
 // Interrupt implements hosting.Worker.
@@ -73,10 +73,11 @@ func (*backend) AwaitApp(context.Context) bool { return false }
 // TraceParent implements hosting.Worker. A check is not traced.
 func (*backend) TraceParent() string { return "" }
 
-// EncryptedFields implements hosting.Worker. A check asks no model that could expose a field.
+// EncryptedFields implements hosting.Worker. It returns nil, because a check calls no model to which an encrypted field could leak.
 func (*backend) EncryptedFields(string) []string { return nil }
 
-// ProtectedResult implements hosting.Worker. A check registers no undo that could expose a result.
+// ProtectedResult implements hosting.Worker. It returns nil, because a check stores no undo request
+// into which a protected result could leak.
 func (*backend) ProtectedResult(string) []string { return nil }
 
 // ProtectedFields implements hosting.Worker.

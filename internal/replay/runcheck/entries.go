@@ -21,8 +21,8 @@ type EntryProblem struct {
 	Problem string `json:"problem"`
 }
 
-// CompareEntries lists the differences between an app's tools and the configured ones. Without any, as
-// when only the database is configured, there is nothing to compare.
+// CompareEntries lists the differences between an app's tools and the configured ones. It reports none
+// if no tool is configured, as when the CLI has only a DSN.
 func CompareEntries(app appconfig.Description, entries []Entry) []EntryProblem {
 	problems := []EntryProblem{}
 	if len(entries) == 0 {

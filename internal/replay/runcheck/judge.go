@@ -59,7 +59,8 @@ func judge(out workflow.Outcome, p dryrun.Progress, interrupted error) (finding,
 	return f, nil
 }
 
-// judgeError reports an error that no order of the steps avoids.
+// judgeError returns the finding for a replay error that would occur whatever the order of the steps: a
+// journal mismatch, an input that does not fit its type, or a broken replay rule.
 func judgeError(out workflow.Outcome) (f finding, found bool) {
 	if mismatch, ok := errors.AsType[*workflow.MismatchError](out.Err); ok {
 		f = finding{verdict: Misfit, Mismatch: mismatch.Mismatch, fields: out.Detail.Fields}
@@ -90,8 +91,8 @@ func judgeBehind(out workflow.Outcome, p dryrun.Progress) finding {
 	case out.Kind == workflow.Succeeded && effect < 0:
 		return finding{}
 	case out.Kind == workflow.Succeeded:
-		// The code ends without making a recorded call. Strict replay would have blocked the run, so this run
-		// does not use it, and will not block.
+		// The code ends without making a call that the journal records. Strict replay would already have reported a
+		// mismatch, so this run does not use strict replay. It will finish instead of blocking.
 		f.verdict = CannotTell
 		f.Mismatch = protocol.Mismatch{Reason: "the run would end without a recorded call", Requested: endOfWorkflow}
 	case out.Kind != workflow.Over:

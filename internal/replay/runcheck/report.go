@@ -40,7 +40,7 @@ type Report struct {
 	Fit     int `json:"fit"`
 	// BuiltIn counts the runs of built-in workflows, which are not checked.
 	BuiltIn int `json:"built_in"`
-	// Groups has those that would block first, and among them the largest.
+	// Groups is sorted: the groups whose runs would block come first, and larger groups come before smaller ones.
 	Groups  []Group        `json:"groups"`
 	Entries []EntryProblem `json:"entries"`
 }

@@ -197,7 +197,7 @@ func (c *Checker) replayOnce(parent context.Context, wf workflow.Workflow, run R
 	state.Allowed = run.Allowed
 	state.Age = run.Age
 	state.Seal = b.seal
-	// A deadline on ctx would be taken for one of the workflow's own.
+	// Use a timer instead of a deadline on ctx, which the engine would mistake for a timeout that the workflow has set.
 	limit := time.NewTimer(baseTimeout + time.Duration(len(run.Journal))*entryTimeout)
 	defer limit.Stop()
 	done := make(chan workflow.Outcome, 1)

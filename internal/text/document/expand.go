@@ -34,7 +34,7 @@ func (x *expander) node(n *yaml.Node) (*yaml.Node, *Error) {
 	switch {
 	case x.nodes > maxNodes || x.size > MaxBytes:
 		return nil, errorAt(n.Line, "with aliases expanded, the value exceeds the limit of %d nodes or %d MiB", maxNodes, MaxBytes>>20)
-	case len(x.parents) > protocol.MaxDepth+1: // a task is one level around its input
+	case len(x.parents) > protocol.MaxDepth+1: // +1, because a task file nests the input one level deep, inside the task
 		return nil, errorAt(n.Line, "nested deeper than %d", protocol.MaxDepth)
 	case !isStandardTag(n.ShortTag()):
 		return nil, errorAt(n.Line, "unknown tag %q: remove it, or put the value in quotes", n.Tag)

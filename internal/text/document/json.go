@@ -68,7 +68,8 @@ func readJSON(r io.Reader, yield func(Value) bool) *Error {
 	}
 }
 
-// checkValue counts before it looks for duplicate names, which takes memory for each name.
+// checkValue refuses JSON with too many values or with duplicate names. It counts the values first,
+// because the search for duplicates takes memory for each name.
 func checkValue(text []byte, line int) *Error {
 	if err := protocol.CheckValueCount(text); err != nil {
 		return errorAt(line, "%v", err)

@@ -62,7 +62,7 @@ func readValues(name string, r io.Reader, yield func(Value) bool) *Error {
 	case !meantAsJSON(name, head):
 		return readYAML(r, false, yield)
 	case strings.Contains(invalid.Cause, "in string") && !strings.Contains(invalid.Cause, `'\t'`):
-		return invalid // YAML would fold a line break, or read "C:\apps" with a bell in it
+		return invalid // no YAML fallback: it would turn a line break into a space, or the \a of "C:\apps" into a bell
 	case readYAML(r, true, yield) != nil:
 		return invalid
 	}

@@ -66,7 +66,8 @@ func parse(name string, text []byte) (*yaml.Node, *Error) {
 	return root, nil
 }
 
-// spellNulls keeps the tree printable: inside { }, the library prints an omitted value as empty text.
+// spellNulls writes "null" into each omitted value. Otherwise the YAML library would print an omitted
+// value inside { } as an empty string.
 func spellNulls(n *yaml.Node) {
 	if isEmpty(n) {
 		n.Value = "null"

@@ -6,7 +6,7 @@ import (
 )
 
 const (
-	// Up to fewParts, a search for each part is faster than one pass for all.
+	// With up to fewParts search strings, a separate search for each is faster than one pass for all.
 	fewParts = 4
 	// keyBytes is the length of the prefix by which a part is indexed.
 	keyBytes = 4
@@ -14,7 +14,7 @@ const (
 	bucketsPerPart = 64
 )
 
-// finder reports the occurrences of many parts in one pass. It is cheap enough to build for each text.
+// finder searches a text for many strings, called parts, in one pass. It is cheap enough to build for each text.
 type finder struct {
 	// separate has the parts that each take a pass of their own.
 	separate []string

@@ -9,7 +9,7 @@ import (
 	"strings"
 )
 
-// maxLayers is enough for a URL in a JSON document, which another one holds as a string.
+// maxLayers is how many nested encodings are decoded. Three cover a URL inside a JSON document that is a string in another document.
 const maxLayers = 3
 
 // Span is the part text[From:To] of a text.

@@ -18,7 +18,8 @@ type LatestEvidence struct {
 	// Call is from the last send that has an outcome, and Query from the last query after it. Either may be nil.
 	Call  json.RawMessage `json:"call"`
 	Query json.RawMessage `json:"query"`
-	// Resent reports a send after that of Call. It may have taken effect, whatever Call says.
+	// Resent reports that the operation was sent again after the send that Call describes. That later send
+	// may have taken effect, whatever Call says.
 	Resent bool `json:"resent"`
 }
 
@@ -85,7 +86,7 @@ func Traceback(doc json.RawMessage) string {
 // DescribeEvidence returns the status and the start of the body in a journal entry's evidence, or "" if it has neither.
 // The result is one line of bounded length without invisible characters.
 //
-// Mask the evidence first: a hidden value that has been cut is no longer found.
+// Mask the evidence first. This function truncates the body, and a truncated hidden value would no longer be recognized.
 func DescribeEvidence(doc json.RawMessage) string {
 	var e entry
 	_ = json.Unmarshal(doc, &e) // members that are masked, encrypted or of another type stay empty
