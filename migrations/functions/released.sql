@@ -146,8 +146,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.finished_operations_v2 TO leasehold_worker;
 
--- claim_operations is the signature of protocol 1. It ignores p_since, because one bound for a
--- whole tool would hide older operations in other lanes.
+-- claim_operations is the signature of protocol 1. It ignores p_since, the time from which to scan each tool's queue. A tool now
+-- has several lanes, and one start time for all of them would skip older operations in some.
 CREATE OR REPLACE FUNCTION leasehold.claim_operations(
   p_owner text, p_tools text[], p_slots integer[], p_since timestamptz[], p_ttl_ms bigint, p_repeat boolean
 ) RETURNS TABLE (
@@ -230,7 +230,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
 
--- release_failover_holds_v2 leaves out no task, because its callers cannot display the tasks that were left out.
+-- release_failover_holds_v2 lifts the failover holds without excluding any task. Its callers could not tell the operator which
+-- tasks had been excluded.
 CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v2(p_tool text, p_despite_audit boolean, p_actor text, p_reason text) RETURNS bigint
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '5s' AS $$
   SELECT release_except(p_tool, p_despite_audit, '{}', '{}', p_actor, p_reason)

@@ -89,7 +89,7 @@ BEGIN
   IF EXISTS (SELECT FROM worker_leases l WHERE l.run_id = ANY (v_found.runs)) OR NOT try_lock_history(v_found.tasks, v_found.runs) THEN
     RETURN;
   END IF;
-  -- A retry may have added a run before the lock.
+  -- Check the members again under the lock, because a retry may have added a run in the meantime.
   IF archive_members(p_task, p_segment) = v_found AND runs_refusal(v_found.runs, clock_timestamp() - p_age, clock_timestamp()) IS NULL THEN
     tasks := v_found.tasks;
     runs := v_found.runs;
@@ -183,8 +183,8 @@ BEGIN
   FROM (TABLE a UNION ALL TABLE b UNION ALL TABLE c UNION ALL TABLE d UNION ALL TABLE e UNION ALL TABLE f UNION ALL TABLE g) copied;
 
   DELETE FROM operation_desk d WHERE d.operation_id = ANY (v_ops);
-  -- Evidence that arrived after the copy stays, because recording evidence does not wait for the
-  -- operation's lock.
+  -- Delete only the entries that were copied. A late response can add an entry meanwhile, because that needs no lock on the
+  -- operation.
   DELETE FROM operation_journal e USING archived_operation_journal a
   WHERE a.operation_id = ANY (v_ops)
     AND e.operation_id = a.operation_id AND e.revision = a.revision AND e.entry = a.entry;

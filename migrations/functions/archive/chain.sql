@@ -2,8 +2,8 @@
 -- archived and purged in segments. A segment is a run that continued as new, with the runs since the
 -- previous continue-as-new that failed before it. No replay or retry reads a segment again.
 
--- ends_segment reports whether a run can be moved apart from its task. One that was archived with
--- its task cannot, because the task's digest covers it.
+-- ends_segment reports whether p_run is the last run of a segment that can be archived or purged without its task. It is false
+-- for a run that was archived together with its task, because the task's digest covers that run.
 CREATE OR REPLACE FUNCTION leasehold.ends_segment(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -30,8 +30,8 @@ BEGIN
     EXIT WHEN has_continued(v_earlier);
     v_runs := v_runs || v_earlier;
   END LOOP;
-  -- Creation times are out of order if the clock was set back. So add the runs that each of these resumed, and remove those
-  -- that the active run resumes.
+  -- The loop relied on created_at, which is out of order if the clock was set back. To correct for that, add all runs that the
+  -- selected runs resumed, and remove those that the task's active run resumes.
   RETURN ARRAY(SELECT a.run_id FROM unnest(v_runs) AS r(id), run_ancestry(r.id) a
                EXCEPT SELECT a.run_id FROM run_ancestry(v_last.active) a ORDER BY 1);
 END $$;

@@ -90,7 +90,8 @@ BEGIN
     ELSIF NOT v_last THEN
       v_range.through := v_run.run_id;
       v_kept := v_kept + 1;
-      -- A due run that is not a candidate is archived or purged with another run, so it does not count for the range.
+      -- Track the range's earliest finish time for each rule. Ignore a run that is already due but is no candidate, such as a
+      -- compensation: it is archived or purged together with another run.
       IF NOT v_due AND v_run.finished_at < v_range.oldest[v_rule] THEN
         v_range.oldest[v_rule] := v_run.finished_at;
       END IF;
@@ -161,12 +162,13 @@ BEGIN
       THEN 'one of its runs is still leased, waiting or queued'
     WHEN EXISTS (SELECT FROM tool_operations o
                  WHERE o.run_id = ANY (p_runs) AND o.status NOT IN ('succeeded','failed_final','cancelled')
-                   -- A settled operation keeps its task only while it may be in flight, or a reconciler has reserved it.
+                   -- An unknown operation that an operator has settled counts as open only while it may be in flight or a
+                   -- reconciler has reserved it.
                    AND (o.settled_at IS NULL OR in_flight_until(o) > now() OR o.reconcile_until > p_at))
       THEN 'one of its operations is open or unknown'
     WHEN EXISTS (SELECT FROM tool_operations o WHERE o.run_id = ANY (p_runs) AND evidence_ends_at(o) > p_at)
       THEN 'a tool may still respond, or still retains an idempotency key'
-    -- The id is taken from the contradiction, so that the audit log is not read for every operation.
+    -- Call unseen_contradictions only for operations that have a contradiction, because it reads the audit log.
     WHEN EXISTS (SELECT FROM stored_operations(p_runs) o
                  CROSS JOIN LATERAL (SELECT c.operation_id FROM operation_journal c
                                      WHERE c.operation_id = o.operation_id AND c.kind IS NOT DISTINCT FROM 'contradiction' LIMIT 1) c

@@ -168,8 +168,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.purge_runs TO leasehold_reconciler, leasehold_operator;
 
--- needs_record reports whether a purged task keeps its row in agent_tasks, which stops a second submission. A task that a schedule
--- fired needs none, because handled_until keeps its tick from firing again. The schedule's last task keeps one, to show its outcome.
+-- needs_record reports whether a purged task keeps its row in agent_tasks, which stops a second submission. A scheduled task
+-- needs no row, because schedules.handled_until already keeps the schedule from creating it again. But the schedule's last task
+-- keeps its row, to show its outcome.
 CREATE OR REPLACE FUNCTION leasehold.needs_record(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -261,7 +262,8 @@ DECLARE
   v_runs    uuid[] := '{}';
 BEGIN
   IF NOT p_dry_run THEN
-    -- A reconciler may have read a task's error, and be about to announce it. A new round makes its announce_events do nothing.
+    -- A reconciler may have read a task's error, and be about to announce it. Raising round makes its announce_events call do
+    -- nothing.
     UPDATE notification_routes r SET round = r.round + 1;
     -- A notification can summarize several events. If its delivery has failed, the events of other tasks must be announced
     -- again, so record that before it is deleted.

@@ -22,9 +22,10 @@ BEGIN
   DELETE FROM operation_intents i WHERE i.operation_id = ANY (p_ops) AND i.expires_at IS NULL;
 END $$;
 
--- mark_survivors updates the tasks that depend on the runs p_runs but are not purged with them: chains that lose segments,
--- and repeats that copied a holder's result. It saves a chain's signal keys, and sets effects_purged and hidden_purged.
--- Masking cannot find the copies of a hidden value that is deleted, so a task with hidden_purged is masked whole.
+-- mark_survivors updates the tasks that depend on the runs p_runs but are not purged with them. These are continue-as-new chains
+-- that lose earlier runs, and tasks whose stopped repeats copied a result of p_runs. For a chain, it saves the deduplication keys
+-- of its signals, and sets effects_purged if the runs had effects. It sets hidden_purged if a task may have copied a hidden
+-- value. That task's data is then masked entirely, because the copies can no longer be traced.
 CREATE OR REPLACE FUNCTION leasehold.mark_survivors(p_tasks text[], p_runs uuid[], p_ops text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -79,7 +80,7 @@ BEGIN
   UPDATE audit_log a SET detail = a.detail - '{content,remote_id}'::text[] WHERE a.operation_id = ANY (v_ops) AND a.action IN ('propose','resolve');
 
   DELETE FROM operation_desk x WHERE x.operation_id = ANY (v_ops);
-  -- Evidence waits for no lock. A contradiction that has arrived since the check stays for review.
+  -- A late response takes no lock, so a contradiction may have arrived since open_work checked. Keep that entry for review.
   DELETE FROM operation_journal x
   WHERE x.operation_id = ANY (v_ops) AND CASE WHEN x.kind = 'contradiction' THEN unseen_contradictions(x.operation_id) = 0 ELSE true END;
   DELETE FROM tool_operations x WHERE x.run_id = ANY (p_runs);
@@ -118,7 +119,8 @@ BEGIN
   -- An effect whose family is unknown may belong to a purged task, so its result is erased.
   UPDATE lost_effects x SET result = NULL WHERE x.lineage = ANY (ARRAY(SELECT lineage_of(unnest(p_runs)))) AND x.root_task IS NULL;
   DELETE FROM child_tasks x WHERE x.task_id = ANY (p_tasks);
-  -- A concurrent creation waits for this transaction, and then finds the record.
+  -- Replace the rows of p_records with reduced ones. A concurrent submission of the same id waits for the commit, and finds the
+  -- new row.
   DELETE FROM agent_tasks x WHERE x.task_id = ANY (p_tasks);
   INSERT INTO agent_tasks (task_id, tenant_id, workflow, definition_digest, active_run_id, created_at, updated_at, purged_at, purged_status)
   SELECT t.task_id, t.tenant_id, t.workflow, t.definition_digest, t.active_run_id, t.created_at, t.updated_at, v_at, v_status[i.n]
@@ -136,9 +138,9 @@ BEGIN
     AND j.operation_id > t.tenant_id || '/' || t.active_run_id || '/' AND j.operation_id < t.tenant_id || '/' || t.active_run_id || '0';
 END $$;
 
--- purge_audit reads the 1,000 audit entries after p_after, and deletes two kinds that programs wrote. One is entries about a run
--- that has been purged. The other is entries of archiving and of a reconciler's purge that are older than p_longest_ms.
--- What operators decided stays. next is the p_after of the next call, or null once entries are newer than p_shortest_ms.
+-- purge_audit reads the next 1,000 audit entries after p_after. It deletes two kinds: routine entries about a run that has been
+-- purged, and entries about archiving or automatic purging that are older than p_longest_ms. It keeps operators' decisions. next
+-- is the p_after for the next call, or null once the entries are newer than p_shortest_ms.
 --
 -- If at least 1,000 entries are older than p_shortest_ms, it saves its position, and later passes with the same two ages continue
 -- there. After p_shortest_ms, or at most a day, they start from the beginning, to find entries whose runs have been purged since.
@@ -180,8 +182,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.purge_audit TO leasehold_reconciler, leasehold_operator;
 
--- expire_records deletes up to 1,000 each of the purged intents whose window is over and, unless p_forget_ms
--- is 0, of the task records and signal keys that are that old. more asks for another call.
+-- expire_records deletes what a purge has kept, once it has expired: intents whose once_within window is over, and task records
+-- and signal keys that are older than p_forget_ms. A p_forget_ms of 0 keeps the last two forever. It deletes up to 1,000 rows of
+-- each kind, and more is true if the caller should call again.
 CREATE OR REPLACE FUNCTION leasehold.expire_records(p_forget_ms bigint, p_actor text, OUT more boolean, OUT forgotten integer)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET lock_timeout = '1s' AS $$
@@ -200,7 +203,7 @@ BEGIN
     RETURN;
   END IF;
   PERFORM lock_retention();
-  -- Another call may have forgotten a task since, and its id may be in use again.
+  -- Check again under the lock. Another call may have deleted a task's record meanwhile, and a new task may now use its id.
   v_tasks := ARRAY(SELECT t.task_id FROM agent_tasks t WHERE t.task_id = ANY (v_tasks) AND (t.purged_at <= v_before) IS TRUE);
   PERFORM delete_late_evidence(v_tasks);
   DELETE FROM operation_intents i WHERE i.operation_id = ANY (v_intents);

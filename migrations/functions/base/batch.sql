@@ -1,5 +1,5 @@
--- After a timeout, a background loop asks for a smaller batch through two settings of its transaction
--- (internal/db/dbcall/batch.go). They affect how much is done, never a decision. These functions are inlined.
+-- After a timeout, a background loop asks for a smaller batch by setting leasehold.batch_halvings or leasehold.batch_split in its
+-- transaction (internal/db/dbcall/batch.go). These change only how many rows a call handles. PostgreSQL inlines these functions.
 
 -- batch_size returns how many rows to take instead of p_full.
 CREATE OR REPLACE FUNCTION leasehold.batch_size(p_full integer) RETURNS integer

@@ -10,7 +10,7 @@ BEGIN
   RETURN p_ms * interval '1 millisecond';
 END $$;
 
--- milliseconds is inlined. As a call, it would be planned again in each statement.
+-- milliseconds has no SET clause, so that PostgreSQL inlines it. Otherwise its body would be planned again in each statement.
 CREATE OR REPLACE FUNCTION leasehold.milliseconds(p interval) RETURNS bigint
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS
 $$ SELECT (extract(epoch FROM p) * 1000)::bigint $$;

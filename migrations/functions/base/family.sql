@@ -55,11 +55,11 @@ BEGIN
 END $$;
 
 -- family_runs lists the runs of a task and of its descendants. p_lines, if given, selects lines of
--- p_task. p_through selects the descendants that are entered:
---   all        every one
---   none
+-- p_task. p_through selects the descendants to include. The search does not continue below one that is left out.
+--   all        every descendant
+--   none       no descendant
 --   succeeded  those that have succeeded
---   detached   also those that still run, except children of p_task, which its end cancels
+--   detached   those that have succeeded or are live, except live children of p_task, which the end of its run cancels
 CREATE OR REPLACE FUNCTION leasehold.family_runs(p_task text, p_lines uuid[] DEFAULT NULL, p_through text DEFAULT 'all')
 RETURNS TABLE (task_id text, task_status text, run_id uuid, status text, line uuid, depth integer)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

@@ -31,7 +31,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 BEGIN
   PERFORM commit_durably();
   IF 'wal' = ANY (disabled_features()) THEN
-    -- A row lock is logged, and this mode does not conflict with a heartbeat.
+    -- Locking a row also writes to the WAL. FOR KEY SHARE does not block the heartbeat's update of this row.
     PERFORM FROM contract_beat FOR KEY SHARE;
   ELSE
     PERFORM pg_logical_emit_message(true, 'leasehold', '');

@@ -37,8 +37,8 @@ BEGIN
     SELECT g.state, g.reason INTO v_state, v_reason FROM leasehold.database_gate g;
   END IF;
   IF v_state = 'open' OR (v_state = 'no_dispatch' AND NOT p_dispatch) THEN
-    -- If synchronous_standby_names is empty, commits silently stop waiting for a standby. Otherwise
-    -- each commit waits by itself, and only a dispatch needs the full check.
+    -- Refuse if commits are not being replicated as the durability setting requires. A send always needs this check. Another
+    -- write needs it only if synchronous_standby_names is empty, because PostgreSQL then silently stops waiting for a standby.
     IF v_durability <> 'asynchronous'
        AND (p_dispatch OR (v_durability = 'synchronous' AND current_setting('synchronous_standby_names') = ''))
        AND leasehold.standby_problem() IS NOT NULL THEN
@@ -81,10 +81,9 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- standby_problem returns why a commit could be lost with this server, or null. A streaming standby
--- is not enough, because a cancelled wait for it looks like a success: a heartbeat must also have
--- been confirmed within 2 s. A heartbeat from the future means that the clock was set back, and
--- does not count.
+-- standby_problem returns why a commit could be lost if this server failed, or null. A streaming standby is not enough, because a
+-- commit also returns success if its wait for the standby is cancelled. So a reconciler's heartbeat must also have been confirmed
+-- within 2 s. A heartbeat dated in the future means that the clock was set back, and does not count.
 --
 -- Under platform durability the provider replicates commits, so only the heartbeat is checked. Without
 -- recent heartbeats, the witness could not tell an old backup from the provider's new primary.

@@ -44,7 +44,7 @@ BEGIN
     WHEN p_kind NOT IN ('step','event') THEN ''
     WHEN p_payload ? 'role' THEN p_payload ->> 'role'
     WHEN p_payload -> 'sleep' ? 'backoff' THEN CASE WHEN p_payload #> '{sleep,backoff}' = 'true' THEN 'backoff' END
-    -- The rest interprets the entries of released workers.
+    -- Workers of earlier releases write no 'role', so infer it from the payload and the step id.
     WHEN p_payload ? 'model' THEN 'reply'
     WHEN p_payload ? 'sleep' AND p_step ~ '/[0-9]+/backoff$' THEN 'backoff'
     WHEN p_workflow = 'agent' THEN substring(p_step FROM '^turn-[0-9.]+[.](message|request|reply|backoff)$') END, '');
@@ -54,8 +54,9 @@ GRANT EXECUTE ON FUNCTION leasehold.entry_role TO leasehold_operator, leasehold_
 -- replayed_entries returns the entries of a run that a retry replays. If an operator has chosen which steps to repeat
 -- (retry_choices), that choice is appended as a note.
 --
--- A final note is one that records the error that ended the run (pkg/workflow/note.go). The choice can replace the run's last
--- note, which is then returned as final. A run that used up its attempts could not know that the note was its last.
+-- A note is marked 'final' if it records the error that ended the run (pkg/workflow/note.go). The operator's choice may name a
+-- note that it replaces, and that note is then returned marked 'final'. Its worker could not mark it if the run later ended by
+-- using up its attempts.
 CREATE OR REPLACE FUNCTION leasehold.replayed_entries(p_run uuid) RETURNS SETOF leasehold.run_journal
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -18,7 +18,7 @@ BEGIN
             HAVING bool_and(coalesce(v.value, '') <> ''));
   END IF;
   FOR i IN 1 .. cardinality(v_path) LOOP
-    v_path[i] := replace(replace(v_path[i], '~1', '/'), '~0', '~');  -- "~01" is "~1", never "/"
+    v_path[i] := replace(replace(v_path[i], '~1', '/'), '~0', '~');  -- this order decodes "~01" to "~1" (RFC 6901)
   END LOOP;
   v_found := p_body #>> v_path;
   IF strpos(v_found, '{"$sealed": ') > 0 THEN

@@ -1,6 +1,7 @@
 -- The value of tool_operations.lane. order/lane.sql says how claims use it.
 
--- lane_of sorts by priority, in 8 hexadecimal digits, and then by tenant.
+-- lane_of returns a lane's name: the priority in 8 hexadecimal digits, followed by the tenant. Lanes therefore sort by priority
+-- first.
 CREATE OR REPLACE FUNCTION leasehold.lane_of(p_priority integer, p_tenant text) RETURNS text
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS
 $$ SELECT pg_catalog.lpad(pg_catalog.to_hex(p_priority + 2147483648), 8, '0') || p_tenant $$;

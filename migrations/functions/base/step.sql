@@ -40,8 +40,8 @@ BEGIN
       AND (j.kind = 'plan' OR (j.kind = 'event' AND j.payload ? 'discharge'));
 END $$;
 
--- planned_call returns the details that the run's journal has for an operation's step, such as its compensation, or null.
--- So an operation that replaces an amended one gets the details of the original.
+-- planned_call returns the details that the run's journal has for an operation's step, such as its compensation, or null. It
+-- matches by step id, so an operation that an amendment created gets the details of the original.
 CREATE OR REPLACE FUNCTION leasehold.planned_call(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

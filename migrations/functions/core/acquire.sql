@@ -96,7 +96,7 @@ BEGIN
     WHERE l.run_id = f.id AND r.journal_format <= p_format OFFSET 0 FOR NO KEY UPDATE OF l, r SKIP LOCKED) h;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
-  -- An owner acquires only once, so it cannot take over its own expired lease.
+  -- Leave out a lease whose old owner is in p_owner. An owner id is valid for one acquisition only.
   v_free := ARRAY(SELECT l FROM unnest(v_locked) AS l WHERE lease_is_free(l, v_at) AND (l.owner = ANY (p_owner)) IS NOT TRUE);
 
   IF cardinality(v_free) < cardinality(v_runs) THEN
@@ -110,7 +110,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v4 TO leasehold_worker;
 
--- run_terms returns three columns of acquire_runs_v4. It sees the run as it was before the calling statement. It is inlined.
+-- run_terms returns the columns keyed, edition and priority of acquire_runs_v4. It does not see the calling statement's update of
+-- the run, so it computes the edition with acquired_format. PostgreSQL inlines it.
 CREATE OR REPLACE FUNCTION leasehold.run_terms(p_run uuid, p_edition integer) RETURNS TABLE (keyed boolean, edition integer, priority integer)
 LANGUAGE sql STABLE ROWS 1 AS $$
   SELECT EXISTS (SELECT FROM leasehold.run_slots s WHERE s.run_id = p_run OFFSET 0),
@@ -200,7 +201,7 @@ BEGIN
   v_refusal := CASE
     WHEN v_run.status IS NULL THEN 'missing'
     WHEN v_lease.run_id IS NULL THEN 'terminal'
-    -- An owner acquires only once. Another worker may have held the run since its lease ended.
+    -- An owner id is valid for one acquisition only. Once that lease has ended, another worker may have changed the run.
     WHEN EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.owner = p_owner) THEN 'lease_lost'
     WHEN NOT lease_is_free(v_lease, v_at) THEN 'held'
     WHEN v_run.journal_format > p_format OR (SELECT s.state FROM run_slots s WHERE s.run_id = p_run) <> 'admitted' THEN 'held'
@@ -210,7 +211,7 @@ BEGIN
     FROM not_acquired(p_run, v_lease.epoch, CASE v_refusal WHEN 'terminal' THEN v_run.status END) a;
     RETURN;
   END IF;
-  PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- before its wait row, as in wake_runs
+  PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- lock before run_waits, as wake_runs does
   RETURN QUERY
     SELECT CASE WHEN a.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, a.*
     FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, 1, v_at) a;
@@ -239,7 +240,7 @@ BEGIN
                          WHERE r.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o))
                            AND (r.attempts >= r.max_attempts OR r.deadline <= p_at));
   END IF;
-  -- Only a run that released its lease can have a wait.
+  -- Delete the runs' rows in run_waits. Only a run that has been parked has one, so skip this for new runs and takeovers.
   IF EXISTS (SELECT FROM unnest(p_lease) AS o WHERE o.owner IS NULL AND o.epoch > 0) THEN
     DELETE FROM run_waits w WHERE w.run_id = ANY (ARRAY(SELECT o.run_id FROM unnest(p_lease) AS o));
   END IF;
@@ -257,7 +258,7 @@ BEGIN
     INSERT INTO lease_journal (run_id, epoch, owner, worker, previous_owner, previous_expires_at, created_at)
     SELECT t.run_id, t.epoch, t.owner, p_worker, t.old_owner, t.old_expires_at, p_at FROM taken t
   ), first_entries AS (
-    -- The acquisition starts a pending run. This part sees the runs as they were before the statement.
+    -- Journal the start of each pending run. This CTE still sees the status 'pending', although 'started' below updates it.
     INSERT INTO run_journal (run_id, revision, kind, owner, epoch, call_id, created_at)
     SELECT t.run_id, r.revision + 1, 'start', t.owner, t.epoch, gen_random_uuid(), p_at
     FROM taken t
@@ -292,8 +293,8 @@ BEGIN
   END IF;
 END $$;
 
--- start_new_run is the fast path of start_leases for one pending run without a deadline, a slot or an
--- earlier run. It returns no row for any other. The caller has locked the run's queue row.
+-- start_new_run is the fast path of start_leases for one pending run that has no deadline or concurrency key, and resumes no
+-- other run. It returns no row for any other run. The caller has locked the run's queue row.
 CREATE OR REPLACE FUNCTION leasehold.start_new_run(p_run uuid, p_owner text, p_ttl interval, p_worker text, p_format integer, p_edition integer)
 RETURNS SETOF leasehold.acquired_run
 LANGUAGE plpgsql VOLATILE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$

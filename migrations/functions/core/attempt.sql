@@ -9,8 +9,8 @@
 --   trusted         whether the entry counts as evidence; false for a late response or callback that does not match the operation
 --   message         identifies the callback that brought the entry; null for any other entry
 
--- last_attempt_results returns what the holder of the newest claim or grant recorded while it held it. It returns
--- nothing if that grant was for a cancellation.
+-- last_attempt_results returns the journal entries in which the sender of the operation's latest attempt recorded its outcome.
+-- Late responses are not included. It returns nothing if the latest request was one to cancel the operation.
 CREATE OR REPLACE FUNCTION leasehold.last_attempt_results(p_operation text) RETURNS SETOF leasehold.operation_journal
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -74,8 +74,8 @@ CREATE OR REPLACE FUNCTION leasehold.in_flight_until(p leasehold.tool_operations
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT least(send_window_end(p), unexecuted_at(p.operation_id)) $$;
 
--- effect_may_change reports whether a request in flight can still overturn what an operator sees at the remote. A
--- cancellation can remove the effect. A resend with a deterministic id can create it again after it has been undone.
+-- effect_may_change reports whether a request that is still in flight can change what an operator now sees at the service. A
+-- request to cancel can remove the effect. A resend with a deterministic id can create it again after it has been undone.
 CREATE OR REPLACE FUNCTION leasehold.effect_may_change(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT in_flight_until(p) > p_at
@@ -113,9 +113,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   ORDER BY j.revision DESC, j.entry DESC LIMIT 1
 $$;
 
--- none_executed reports whether every attempt is proven to have had no effect. The proof must carry
--- the attempt's own owner and revision: a refused second attempt says nothing about the first, and
--- a throttled query nothing about any. After a loss of history, the journal may lack an attempt.
+-- none_executed reports whether every attempt is proven to have had no effect. Each attempt needs its own proof, recorded under
+-- its owner and revision: if the service refuses the second attempt, it may still have executed the first. The result is false
+-- while the operation has the hold 'failover', because the record of an attempt may have been lost.
 CREATE OR REPLACE FUNCTION leasehold.none_executed(p_operation text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT delivered_attempts(p_operation) = 0 AND NOT has_hold(p_operation, 'failover')
@@ -135,8 +135,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
                  WHERE e.operation_id = p_id AND e.entry > 0 AND e.trusted AND e.to_status = 'succeeded')
 $$;
 
--- seen_accepted reports whether a call or a query has said that the service has started a job (tools.Outcome.Accepted).
--- A reconciler's round has the evidence of its query under "answer".
+-- seen_accepted reports whether a call or a query has said that the service has started a job (tools.Outcome.Accepted). For a
+-- query, the reconciler nests the service's response under the key "answer".
 CREATE OR REPLACE FUNCTION leasehold.seen_accepted(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

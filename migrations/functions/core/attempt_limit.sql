@@ -1,6 +1,6 @@
 -- The capability "attempts" limits how often a call is sent. Within that limit, a write is sent again after a query has proven
--- its absence. A read is rejected once its errors reach the limit. An attempt with a proven absence still counts against the
--- limit, unlike one that was "not executed", because it did reach the tool.
+-- that it had no effect. Such an attempt counts against the limit, because it reached the tool. An attempt that was recorded as
+-- not executed does not count. A read-only call fails once its errors reach the limit.
 
 -- delivered_after counts the attempts after a revision that their senders did not record as unsent or unexecuted.
 CREATE OR REPLACE FUNCTION leasehold.delivered_after(p_id text, p_revision bigint) RETURNS integer
@@ -35,9 +35,10 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_attempts TO leasehold_dispatcher, leasehold_reconciler;
 
--- record_absence journals a proof of absence for the reconciler that has reserved the operation, and returns whether
--- there is one. The query began after p_asked. One that began while an attempt could still act proves nothing, however
--- late it ended. The entry has no basis, so that last_basis still says how the last attempt ended.
+-- record_absence journals that a query has proven the operation to have no effect, and returns whether it accepts that proof. The
+-- caller is the reconciler that has reserved the operation, and its query began after p_asked. A query that began while an
+-- attempt could still take effect proves nothing. The entry has no basis, so that last_basis still says how the last attempt
+-- ended.
 CREATE OR REPLACE FUNCTION leasehold.record_absence(p_id text, p_owner text, p_revision bigint, p_asked timestamptz, p_evidence jsonb)
 RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '2s' AS $$
@@ -57,8 +58,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.record_absence TO leasehold_reconciler;
 
--- has_absence_proof reports whether p's reconciler has recorded a proof under its present reservation. A grant raises
--- the revision, and so uses the proof up.
+-- has_absence_proof reports whether the reconciler that has reserved p has called record_absence at p's current revision. A
+-- resend raises the revision, so each proof allows only one resend.
 CREATE OR REPLACE FUNCTION leasehold.has_absence_proof(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT EXISTS (SELECT FROM operation_journal j

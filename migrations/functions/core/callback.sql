@@ -57,8 +57,8 @@ BEGIN
                       AND d.trusted = (v_wrong IS NULL));
   v_new := FOUND;
 
-  -- An operation that a reconciler holds is not made due: the reconciler may be resending it, and
-  -- checks for new evidence when it reschedules it.
+  -- Have a reconciler resolve the unknown operation at once. Skip this if a reconciler has reserved it, and may be resending it.
+  -- That reconciler checks for new evidence when it finishes.
   IF v_new AND v_wrong IS NULL AND p_status <> 'unknown' THEN
     UPDATE tool_operations o SET next_attempt_at = v_at
     WHERE o.operation_id = p_id AND o.status = 'unknown'

@@ -63,8 +63,8 @@ BEGIN
   WHERE r.run_id = p_run;
   PERFORM compensate_runs(ARRAY[p_run], v_at);
   DELETE FROM worker_leases l WHERE l.run_id = p_run;
-  -- Queue before wait, as in wake_waiters. The second delete removes the queue row of a wake-up
-  -- that held the wait first.
+  -- Lock run_queue before run_waits, as wake_runs does, to avoid a deadlock. A concurrent wake-up may have locked the run_waits
+  -- row first and queued the run, so delete from run_queue a second time.
   DELETE FROM run_queue q WHERE q.run_id = p_run;
   DELETE FROM run_waits w WHERE w.run_id = p_run;
   DELETE FROM run_queue q WHERE q.run_id = p_run;

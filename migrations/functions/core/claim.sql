@@ -92,12 +92,13 @@ BEGIN
       FROM unnest(p_batch.ids, p_batch.lanes, p_batch.heads) AS f(id, lane, head)
       CROSS JOIN LATERAL (
         SELECT x.updated_at,
-               -- A compressed value may be 100 times larger.
+               -- size is null for a compressed request, which may be 100 times larger than its stored size.
                CASE WHEN pg_column_compression(x.request_body) IS NULL THEN pg_column_size(x.request_body) + pg_column_size(x.capabilities) END AS size
         FROM tool_operations x
         WHERE x.operation_id = f.id AND send_fence(
           x, (SELECT run_may_send(r, p_at) AND run_wants(r, x) FROM agent_runs r WHERE r.run_id = x.run_id),
-          -- hold_start starts a deferred hold at once if the lost history may have sent the call with other settings.
+          -- Find when the operation's first hold starts. A hold 'failover' can have a future start time, but hold_start ignores
+          -- that time if the lost history may have sent the call with other settings.
           (SELECT min(hold_start(h, x, p_senders)) FROM operation_holds h WHERE h.operation_id = x.operation_id),
           p_required -> x.tool_name, p_at, v_until) IS NULL
         OFFSET 0) o
@@ -122,7 +123,8 @@ BEGIN
     SELECT * FROM claimed;
   GET DIAGNOSTICS v_count = ROW_COUNT;
   IF v_count < cardinality(p_batch.ids) THEN
-    -- A deferred hold that has stopped a claim starts now, so that later claims no longer pick its operation.
+    -- Some operations were refused. If the cause is a hold that starts before the claim would end, start that hold now. Otherwise
+    -- every later claim would pick the same operation again.
     PERFORM add_hold(h.operation_id, h.reason) FROM operation_holds h JOIN tool_operations o USING (operation_id)
     WHERE h.operation_id = ANY (p_batch.ids) AND hold_start(h, o, p_senders) <= v_until;
     PERFORM add_hold(f.id, 'unwanted') FROM unnest(p_batch.ids) AS f(id), find_operation(f.id) o WHERE o.status = 'prepared' AND is_interrupted(o);

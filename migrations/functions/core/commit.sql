@@ -1,4 +1,4 @@
--- The protected write: the only way in which a worker changes a run.
+-- commit_runs is the general function with which a worker changes a run. Each write must pass the lease check in run_fence.sql.
 
 -- journaled_payload removes a child's input, which is stored with the child. Replay needs only its digest.
 CREATE OR REPLACE FUNCTION leasehold.journaled_payload(p_kind text, p_payload jsonb) RETURNS jsonb
@@ -28,14 +28,15 @@ DECLARE
   v_at         timestamptz;
   v_writes     run_write[];
   v_operations new_operation[] := '{}';
-  v_locked     text[] := '{}';  -- operations
+  v_locked     text[] := '{}';  -- ids of the locked operations
   v_waits      open_wait[];
   v_refused    refusal[];
   v_deferred   record;
 BEGIN
   PERFORM check_batch(p_run, p_ttl_ms);
 
-  -- During a recovery, a success can become a park (recovery/confirm.sql). Either ends the worker's lease.
+  -- During a recovery, a run may have to wait before it succeeds (recovery/confirm.sql). Park it instead of completing it. The
+  -- worker need not know, because both writes end its lease.
   IF 'complete' = ANY (p_kind) THEN
     FOR v_deferred IN
       SELECT i, d.ms FROM generate_subscripts(p_run, 1) i, success_delay_ms(p_run[i]) AS d(ms)
@@ -61,7 +62,7 @@ BEGIN
   END IF;
   v_at := clock_timestamp();
 
-  -- Check. The first refusal of a write is its outcome.
+  -- Run all checks. If several refuse a write, the first one gives its outcome.
   v_refused := check_writes(v_writes, p_payload, v_wait_ms > 0, v_at);
   IF cardinality(p_op_id) > 0 THEN
     v_refused := v_refused || check_plans(v_writes, p_payload, v_operations, v_locked);
@@ -145,7 +146,7 @@ BEGIN
     SELECT e.operation_id FROM replaced_versions(p_operations) e);
 END $$;
 
--- check_writes applies the fence, and the checks that need only the run.
+-- check_writes checks each write's lease and revision (fence), its kind, and its run's deadline. It returns the refusals.
 CREATE OR REPLACE FUNCTION leasehold.check_writes(p_writes leasehold.run_write[], p_payloads jsonb[], p_alone boolean, p_at timestamptz) RETURNS leasehold.refusal[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -155,7 +156,8 @@ BEGIN
         nullif(fence(w.run, w.owner, w.epoch, w.expected, w.kind, p_at), 'ok'),
         CASE WHEN w.kind NOT IN ('start','step','plan','checkpoint','note','event','park','retry','complete','fail') THEN 'invalid'
              WHEN w.kind IN ('plan','event') AND (w.run).deadline <= p_at THEN 'deadline'
-             -- These wait for further locks, which a batch must not do.
+             -- Continue-as-new, adopting a child and cancelling steps take further locks. A batch must not wait for locks, so the
+             -- caller has to send such a write alone.
              WHEN NOT p_alone AND (w.action = 'continue'
                   OR (w.kind = 'event' AND event_action(p_payloads[w.item]) IN ('adopt','cancel'))) THEN 'busy' END) AS outcome
       FROM unnest(p_writes) w OFFSET 0) c
@@ -207,7 +209,8 @@ BEGIN
         result      = CASE w.kind WHEN 'complete' THEN coalesce(p_payloads[w.item], 'null') END,
         failure     = CASE w.kind WHEN 'fail' THEN coalesce(p_payloads[w.item], 'null') END,
         finished_at = CASE WHEN w.kind IN ('complete','fail') THEN p_at END,
-        -- Progress resets the attempts. A park is no failure, so it takes back the attempt that the acquisition counted.
+        -- Progress resets the count of attempts. Acquiring the lease added one, so subtract it for a park, which is not a
+        -- failure.
         attempts    = CASE WHEN is_progress(w.action, p_payloads[w.item]) THEN 0
                            WHEN w.kind = 'park' THEN greatest(r.attempts - 1, 0) ELSE r.attempts END,
         journal_format = CASE WHEN w.kind IN ('note','event') OR (w.kind = 'park' AND p_payloads[w.item] ? 'events')
@@ -241,7 +244,7 @@ BEGIN
   ELSIF v_status IS NULL THEN
     RETURN QUERY SELECT 'missing', 0::bigint;
   ELSE
-    -- A finished run has no lease, so it could not be locked.
+    -- A finished run has no lease row to lock, so its write was refused as 'busy'. Report 'terminal' instead.
     RETURN QUERY SELECT CASE WHEN p_outcome = 'busy' AND v_status NOT IN ('pending','running') THEN 'terminal' ELSE p_outcome END, revision;
   END IF;
 END $$;

@@ -1,4 +1,4 @@
--- The protected write of a fan-out: several journal entries of one run, in one transaction.
+-- Writing several journal entries of one run in one transaction, for a workflow that starts many calls or children at once.
 
 -- commit_entries leaves the same rows as one call of commit_runs for each entry. It writes all
 -- entries or none. An entry registers calls, starts a child or receives an event.
@@ -50,8 +50,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.commit_entries TO leasehold_worker;
 
--- check_entries returns 'invalid' unless the entries can share a write. Only commit_runs tells why
--- a plan is refused.
+-- check_entries returns 'invalid' if the entries cannot be written together, and otherwise null. It gives no finer reason. To
+-- learn why an entry's calls are refused, the worker must send that entry to commit_runs.
 CREATE OR REPLACE FUNCTION leasehold.check_entries(
   p_write leasehold.run_write, p_kinds text[], p_steps text[], p_payloads jsonb[], p_operations leasehold.new_operation[]
 ) RETURNS text

@@ -43,9 +43,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.commit_step TO leasehold_worker;
 
--- commit_steps makes steps, checkpoints, plans and completions of different runs. It declines whatever
--- needs more checks: a resumed run, a step that already has an operation, and tools with resource_key,
--- approval, or intent_key without once_within.
+-- commit_steps writes one entry for each of several runs: a step, a checkpoint, a registration of calls ('plan') or a completion.
+-- It returns false for anything that needs more checks: a resumed run, a step that already has an operation, and tools with
+-- resource_key, approval, or intent_key without once_within.
 CREATE OR REPLACE FUNCTION leasehold.commit_steps(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_expected bigint[], p_call uuid[],
   p_kind text[], p_step text[], p_payload jsonb[], p_ttl_ms bigint[],

@@ -16,7 +16,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.write_completions(p_writes leasehold.run_write[], p_payloads jsonb[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  IF p_writes[1].action = 'continue' THEN  -- always alone in its call
+  IF p_writes[1].action = 'continue' THEN  -- check_writes allows no other write in the same batch
     PERFORM continue_as_new(p_writes[1].run_id, p_payloads[1] -> 'continued_with', p_at);
   END IF;
   PERFORM retire_runs(ARRAY(SELECT w.run_id FROM unnest(p_writes) w WHERE w.kind = 'complete'));

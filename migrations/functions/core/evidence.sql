@@ -38,7 +38,8 @@ BEGIN
                 WHERE d.operation_id = q.operation_id AND d.entry > 0 AND d.trusted AND d.to_status = q.status OFFSET 0);
 END $$;
 
--- keep_late_results stores those results of a call whose claim or operation is gone.
+-- keep_late_results stores as evidence those of p_results that were refused because their claim has ended or their operation is
+-- missing.
 CREATE OR REPLACE FUNCTION leasehold.keep_late_results(p_results leasehold.operation_result[], p_outcomes text[], p_locked text[], p_at timestamptz)
 RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$

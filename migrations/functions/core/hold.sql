@@ -32,7 +32,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.holds_of TO leasehold_operator, leasehold_auditor;
 
--- has_hold also counts a hold that has not started.
+-- has_hold reports whether an operation has the given hold. Unlike holds_of, it also counts a hold whose start is in the future.
 CREATE OR REPLACE FUNCTION leasehold.has_hold(p_id text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

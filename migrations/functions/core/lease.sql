@@ -222,7 +222,7 @@ BEGIN
   IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() - interval '5 seconds' THEN
     PERFORM admit_runs();
   END IF;
-  -- Skip this check when continuing a previous page.
+  -- Return early if no lease has expired. That is checked only on the first page, where p_after is the zero id.
   IF p_after = '00000000-0000-0000-0000-000000000000' AND (first_expiry() <= now()) IS NOT TRUE THEN
     RETURN;
   END IF;

@@ -63,8 +63,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.finished_operations_v3 TO leasehold_worker;
 
--- rejection_reason says why an operation ended without effect. It goes into errors and logs, so it
--- leaves out what a data policy protects. Workflow code sees the text: it must never change.
+-- rejection_reason says why an operation ended without effect. The text goes into errors and logs, so it leaves out what a data
+-- policy protects. Do not change the wording: workflow code can read it, and a replay must get the same text.
 CREATE OR REPLACE FUNCTION leasehold.rejection_reason(p_id text) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT coalesce(CASE
@@ -96,8 +96,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE o.operation_id = p_id
 $$;
 
--- decision_detail adds the tool's last error text before an operator decided the operation at
--- p_revision. Senders store no such text for a tool with a data policy.
+-- decision_detail returns, under the key 'tool_error', the tool's last error text before an operator decided the operation's
+-- outcome at p_revision. Senders store no such text for a tool with a data policy.
 CREATE OR REPLACE FUNCTION leasehold.decision_detail(p_id text, p_revision bigint) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT jsonb_build_object('tool_error', j.evidence -> 'error_text') FROM operation_journal j

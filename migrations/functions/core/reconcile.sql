@@ -200,7 +200,8 @@ BEGIN
       attention = CASE r.status WHEN 'unknown' THEN coalesce((SELECT missed_guard(o, t.required) FROM rules_of(o.tool_name) t), r.attention) END,
       next_attempt_at = CASE
         WHEN r.status <> 'unknown' THEN NULL
-        -- Evidence that arrived since the previous round may not have been read yet, so it skips the backoff.
+        -- Skip the backoff if a late response or callback with a final outcome has arrived since the previous round. The
+        -- reconciler may not have read it yet.
         WHEN EXISTS (
           SELECT FROM operation_journal e
           WHERE e.operation_id = o.operation_id AND e.entry > 0 AND e.kind = 'evidence' AND e.trusted

@@ -41,13 +41,14 @@ BEGIN
         THEN 'intent_mismatch'
       -- A step cannot go back to a version that it has skipped.
       WHEN max(t.effect_version) > p.effect_version AND NOT bool_or(t.operation_id = p.operation_id) THEN 'intent_mismatch'
-      -- A resumed run owns the effects of the earlier runs. A new id would repeat one.
+      -- Refuse if this step has already succeeded in a run that this one resumes. A new operation id would repeat that effect.
       WHEN p_resumed_from IS NOT NULL AND EXISTS (
         SELECT FROM run_ancestry(p_resumed_from) a
         JOIN tool_operations e ON e.run_id = a.run_id AND e.step_id = p.step_id AND e.effect_version >= p.effect_version
         WHERE e.status = 'succeeded') THEN 'intent_mismatch'
       WHEN bool_or(t.effect_version < p.effect_version AND t.status IN ('dispatching','unknown')) THEN 'open_operations'
-      -- With "once", the worker wants this version only if no earlier one was sent. One has been sent since the worker checked.
+      -- A call marked "once" may replace an earlier version only if that was never sent. The worker has checked this, but a
+      -- dispatcher has claimed the earlier version since.
       WHEN p.effect_version > 1 AND bool_or(t.status IN ('dispatching','unknown','succeeded'))
         AND p_plan -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', p.operation_id, 'once', true))
         THEN 'open_operations'

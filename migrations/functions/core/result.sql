@@ -10,7 +10,8 @@ CREATE OR REPLACE FUNCTION leasehold.complete_successes(
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
-  -- As a literal, this would make the planner choose the partial index of claims.
+  -- This is a variable, because a literal would make the planner scan the index of all claimed operations instead of the primary
+  -- key.
   v_claimed CONSTANT text := 'dispatching';
   v_waiting CONSTANT text := current_setting('lock_timeout');
   v_at      timestamptz;
@@ -138,7 +139,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.write_results(p_results leasehold.operation_result[], p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  v_unknown text[] := '{}';  -- as reported
+  v_unknown text[] := '{}';  -- operations that the dispatcher itself reported as unknown
 BEGIN
   FOR i IN 1 .. cardinality(p_results) LOOP
     IF p_results[i].status = 'unknown' THEN

@@ -29,7 +29,7 @@ LANGUAGE sql STABLE AS $$
     WHEN leasehold.missed_guard(p, p_required) IS NOT NULL THEN 'it would skip a rule that is newer than the call'
     WHEN leasehold.none_executed(p.operation_id) THEN NULL
     WHEN leasehold.last_basis(p.operation_id) = 'key_conflict' THEN 'the key is in use for another intent'
-    -- An operator has accepted a duplicate.
+    -- An operator has authorized this resend, and accepted that it may duplicate the effect.
     WHEN leasehold.resend_authorized(p.operation_id, p.revision) THEN NULL
     WHEN leasehold.sender_differs(p.operation_id) THEN 'it was sent with other settings'
     WHEN leasehold.may_resend_absent(p, p_at) THEN NULL
@@ -44,7 +44,7 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.missed_guard(p leasehold.tool_operations, p_required jsonb) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  -- Another task can take the intent at any time, so an authorization covers only the next resend.
+  -- An operator's authorization skips once_within for one resend only, because another task can make the same call at any time.
   IF skips_once_within(p, p_required) AND resend_authorized(p.operation_id, p.revision) IS NOT TRUE THEN
     RETURN 'it has had no effect, and its tool has since got once_within, which a resend would skip. Another task may have made '
            'the same call, or may make it later: mark this one failed, or resend it and accept a duplicate';
@@ -57,7 +57,8 @@ BEGIN
   RETURN NULL;
 END $$;
 
--- skips_once_within reports whether a resend would be p's first effect, although p has never taken its intent.
+-- skips_once_within reports whether resending p would bypass once_within: the tool got that rule after p was first sent, and no
+-- attempt of p has had an effect yet.
 CREATE OR REPLACE FUNCTION leasehold.skips_once_within(p leasehold.tool_operations, p_required jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -73,7 +74,8 @@ CREATE OR REPLACE FUNCTION leasehold.outlives_run(p leasehold.tool_operations) R
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.capabilities @> '{"on_cancel":"complete"}' OR resend_authorized(p.operation_id, p.revision) IS NOT NULL $$;
 
--- run_wants reports whether a run is live and has not been told to withdraw its operation p. It is inlined.
+-- run_wants reports whether p_run is live and still needs its operation p. An agent no longer needs a call that an interrupt has
+-- stopped (events/interrupt.sql). PostgreSQL inlines it.
 CREATE OR REPLACE FUNCTION leasehold.run_wants(p_run leasehold.agent_runs, p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE AS
 $$ SELECT p_run.status IN ('pending','running') AND CASE p_run.workflow WHEN 'agent' THEN NOT leasehold.is_interrupted(p) ELSE true END $$;

@@ -29,7 +29,7 @@ BEGIN
     WHEN q.basis <> 'succeeded' THEN false
     WHEN NOT cancel_requested(o.operation_id) THEN true
     -- The service was asked to cancel the request, so an effect that was seen earlier or meanwhile may disappear.
-    WHEN q.resolved_by = 'cancel' THEN true  -- it responded that it was too late
+    WHEN q.resolved_by = 'cancel' THEN true  -- the service said that it was too late to cancel
     ELSE q.resolved_by = 'query' AND in_flight_until(o) <= p_at END;
 END $$;
 
@@ -47,7 +47,7 @@ BEGIN
     -- The reconciler has checked that its query began after the effect would have become visible (absent in
     -- pkg/tools/converge.go). This is the database's second check. It tests the time of this write, not that of the query.
     WHEN q.basis = 'absent' THEN absence_is_proven(o, p_at)
-    -- While its run wants it, such a call is sent again instead.
+    -- An unexecuted call fails only if its run no longer needs it. Otherwise it is sent again.
     WHEN q.basis IN ('not_sent','not_executed') THEN none_executed(o.operation_id) AND v_unwanted
     -- Any other basis, such as 'unknown' after a timeout, proves nothing.
     ELSE false END;
@@ -70,7 +70,8 @@ BEGIN
   IF v_capabilities @> '{"read_only":true}' THEN
     RETURN true;
   END IF;
-  -- Older reconcilers report an empty query after a rejected resend as a rejection.
+  -- If a resend was rejected and a query then found nothing, older reconcilers report 'rejected' and not 'absent'. Accept that if
+  -- the query proves that there is no effect.
   IF v_queried = 'absent' AND v_capabilities @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at THEN
     RETURN true;
   END IF;
@@ -96,7 +97,9 @@ BEGIN
       FROM responses r WHERE r.kind <> 'ask_cancel'
       GROUP BY r.revision HAVING NOT bool_or(r.basis IN ('not_sent','not_executed'))
     ), only_job AS (
-      -- The last of those attempts, if the service cannot have a second job: it is the only attempt, or it passed the key lookup.
+      -- A job is work that the service continues after its response. Select the last delivered attempt if the service can have
+      -- only one job: either there was no other attempt, or the service checked this one's idempotency key while it still knew
+      -- the key.
       SELECT l.revision FROM (SELECT d.*, count(*) OVER () AS attempts FROM delivered d ORDER BY d.revision DESC LIMIT 1) l
       WHERE l.attempts = 1 OR (l.key_retained AND (l.accepted OR v_key_first))
     ), job_failures AS (
@@ -112,10 +115,11 @@ BEGIN
         THEN 'the service has cancelled the request'
       WHEN EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.key_retained AND (r.replayed OR v_key_first))
         THEN 'a later attempt was rejected after the service had looked up the key'
-      -- After the key's retention, a third attempt could replay the second and miss the first.
+      -- The service returned a stored ("replayed") rejection. With two attempts, that must be the first one's. With three, the
+      -- key may have expired in between, so the stored rejection could be the second one's, and the first may have succeeded.
       WHEN p.attempts = 2 AND EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.replayed)
         THEN 'the only other attempt got a replay of its rejection'
-      -- A poll of an accepted job is about one attempt only.
+      -- A query that polls an accepted job reports on that job alone, so it cannot rule out an effect of the other attempts.
       WHEN v_queried = 'rejected' AND p.capabilities @> '{"query":true}'
        AND NOT (p.capabilities @> '{"polls":true}' AND EXISTS (SELECT FROM delivered x WHERE x.accepted))
         THEN 'a query for the whole operation shows a rejection'
@@ -147,8 +151,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
      AND NOT seen_succeeded(p.operation_id)
 $$;
 
--- absence_proven_at returns from when a query that finds nothing is conclusive. It counts from send_window_end, even where
--- in_flight_until is earlier, because the reconciler watches the database's clock for jumps over that whole period.
+-- absence_proven_at returns the time from which a query that finds nothing proves that p has no effect: send_window_end plus the
+-- tool's settle time. It does not use in_flight_until, which can be earlier, because the reconciler checks this whole period for
+-- jumps of the database's clock.
 CREATE OR REPLACE FUNCTION leasehold.absence_proven_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT send_window_end(p) + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(last_promises(p), 'settle_ms')) $$;

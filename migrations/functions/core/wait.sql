@@ -1,12 +1,11 @@
 -- Parked runs and their wake-ups.
 --
--- No wake-up is lost, because a park checks the awaited operations while it holds their locks. A
--- transaction that finishes one has either committed before that check, or finds the wait row in a
--- later statement. Signals and the ends of children use the same row, under the run's lock;
--- run_waits.operations holds their names beside the operation ids.
+-- No wake-up is lost, because the transaction that parks a run locks the awaited operations before it checks them. A transaction
+-- that finishes one of them has either committed before that check, or finds the run's row in run_waits afterwards. Waits for
+-- signals and children use the same row, under the run's lock. run_waits.operations holds their names beside the operation ids.
 
--- wake_waiters counts finished operations down in their runs' waits, and returns whether it queued
--- a run. The caller holds the operations' locks. It never locks a lease or a run.
+-- wake_waiters calls wake_runs for the runs that wait for the finished operations p_operations, and returns whether it queued a
+-- run. The caller holds the operations' locks. It never locks a lease or a run.
 CREATE OR REPLACE FUNCTION leasehold.wake_waiters(p_operations text[]) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -22,7 +21,8 @@ BEGIN
   RETURN cardinality(v_runs) > 0 AND wake_runs(v_runs, p_operations);
 END $$;
 
--- wake_runs counts p_keys down in the waits of p_runs, and queues the runs that reach zero.
+-- wake_runs records that the operations or events p_keys have finished or arrived. For each of p_runs, it subtracts those that
+-- the run waits for from run_waits.remaining. It queues the runs that reach zero, and returns whether there were any.
 CREATE OR REPLACE FUNCTION leasehold.wake_runs(p_runs uuid[], p_keys text[]) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -49,8 +49,8 @@ BEGIN
   RETURN v_runs IS NOT NULL;
 END $$;
 
--- open_keys returns the operations and events that a park must still wait for. It is empty if the
--- wait is over. A park with "any" is over when the first has arrived, and an "interruptible" one at an interrupt.
+-- open_keys returns the operations and events that a run must still wait for if it is parked now. It is empty if the wait is
+-- over. If p_park has the key "any", one arrival ends the wait. If it has "interruptible", an unread interrupt does.
 CREATE OR REPLACE FUNCTION leasehold.open_keys(p_run uuid, p_operations text[], p_park jsonb) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

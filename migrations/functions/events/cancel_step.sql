@@ -1,4 +1,4 @@
--- What Future.Cancel, a timeout or a lost race cancels while its run goes on.
+-- Cancelling single steps of a run that continues: after Future.Cancel or a timeout, or when another step has won a race.
 
 -- cancel_steps applies a workflow's cancellation. It cancels the unsent operations of the steps in p_cancel -> 'steps', and the
 -- child task in p_cancel -> 'child'. If p_cancel has the key 'undo', it compensates that child instead.

@@ -39,7 +39,8 @@ BEGIN
   SELECT 'run ' || c.parent, session_user, 'create', c.task_id, c.run_id FROM unnest(p_parents, v_new.tasks, v_new.runs) AS c(parent, task_id, run_id);
 END $$;
 
--- child_update_targets returns the live run that each update changes, or null if it is obsolete.
+-- child_update_targets returns, for each row p_ids of child_updates, the live run that the update applies to (target). That is
+-- the parent for 'ended' and 'compensated', and the child for 'cancel'. target is null if the update is obsolete.
 -- kind: ended | compensated | cancel.
 CREATE OR REPLACE FUNCTION leasehold.child_update_targets(p_ids bigint[])
 RETURNS TABLE (update_id bigint, kind text, task_id text, child_run_id uuid, created_at timestamptz, target uuid)

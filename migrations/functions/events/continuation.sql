@@ -23,9 +23,10 @@ BEGIN
     INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
                             resumed_from, journal_format, created_at, updated_at)
     SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
-           -- The new run inherits journal format 3 at most. Higher formats also encode the edition, which is left to the first
-           -- worker that takes the run. There are two exceptions. A run that resumes another keeps that run's format. An agent
-           -- that uses features which older workers would misread (d.extended) gets format 5, so that those workers skip it.
+           -- Choose the journal format. The new run inherits format 3 at most, because higher formats also encode the edition,
+           -- and the first worker that takes the run chooses that. There are two exceptions. A run that resumes another keeps
+           -- that run's format. An agent gets format 5 if it uses features that older workers would misread (d.extended), so that
+           -- those workers skip it.
            d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes),
                                CASE WHEN d.extended THEN 5 ELSE 2 END), d.at, d.at
     FROM derived d
@@ -56,11 +57,12 @@ DECLARE
   v_task text := (SELECT r.task_id FROM agent_runs r WHERE r.run_id = p_run);
   v_new  uuid := derived_run_id(p_run, v_task);
 BEGIN
-  -- Other callers lock the task before its lease, so waiting here could deadlock.
+  -- This transaction already holds the run's lease lock. Other functions lock the task first, so waiting for it could deadlock.
   PERFORM FROM agent_tasks t WHERE t.task_id = v_task FOR NO KEY UPDATE NOWAIT;
   PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_run], ARRAY[v_task], ARRAY[p_input], NULL, NULL, ARRAY[p_at]);
   UPDATE run_events e SET run_id = v_new WHERE e.run_id = p_run AND NOT e.received AND e.to_task;
-  -- A child that the workflow has cancelled stays behind, so that no retry of the new run resumes it.
+  -- Move the live children to the new run. Leave out those that the workflow has cancelled, or a retry of the new run would
+  -- resume them.
   UPDATE child_tasks c SET parent_run_id = v_new
   WHERE c.parent_run_id = p_run AND task_is_live(c.task_id)
     AND c.task_id NOT IN (SELECT u.task_id FROM child_updates u WHERE u.kind = 'cancel' AND u.ended_run_id IS NULL);

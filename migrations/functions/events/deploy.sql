@@ -14,9 +14,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_recorded_request TO leasehold_worker;
 
--- read_live_writer_shape returns the fields of the input type of the worker that started this run by continue-as-new. It
--- returns no row if that worker has stopped, or is the caller, p_reader. The caller then cannot count on another worker that
--- knows those fields to take the run.
+-- read_live_writer_shape returns the JSON fields of the run's input type, as journaled by the worker that created the run by
+-- continue-as-new. The calling worker, p_reader, may have older code that lacks some of them, and can then leave the run to that
+-- worker. No row is returned if that worker has stopped, or is p_reader itself.
 CREATE OR REPLACE FUNCTION leasehold.read_live_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_reader text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE
@@ -29,7 +29,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_live_writer_shape TO leasehold_worker;
 
--- failure_may_undo is has_undos_at_stake for a worker.
+-- failure_may_undo tells the worker that holds p_run whether failing the run could start an undo.
 CREATE OR REPLACE FUNCTION leasehold.failure_may_undo(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

@@ -20,8 +20,9 @@ BEGIN
   RETURN EXISTS (SELECT FROM run_events e WHERE e.run_id = p_run AND e.name = 'message' AND NOT e.received AND is_interrupt(p_run, e.name, e.data));
 END $$;
 
--- is_interrupted reports whether an interrupt withdraws an open operation. It does not withdraw one that may have
--- had an effect, nor the listing of tools, which the agent needs before it can read the message.
+-- is_interrupted reports whether an unread interrupt stops the open operation p. The interrupt may be for p's run or an ancestor.
+-- It does not stop a call that may already have had an effect. Nor does it stop 'leasehold.describe', which fetches the tool list
+-- that the agent needs before it can read the message.
 CREATE OR REPLACE FUNCTION leasehold.is_interrupted(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

@@ -1,5 +1,6 @@
--- Journal entries of kind 'event'. commit_runs or commit_entries has locked the run and checked its
--- lease, and applies what the entry says in the transaction that journals it.
+-- Journal entries of the kind 'event' receive a signal or a child's outcome, start or adopt a child, or cancel steps. The
+-- functions here carry out that action in the transaction that writes the entry. Their caller, commit_runs or commit_entries, has
+-- locked the run and checked its lease.
 
 -- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. Callers pass an entry that adopts a child
 -- or cancels steps on its own, never in a batch.
@@ -26,7 +27,7 @@ DECLARE
   v_count integer;
 BEGIN
   UPDATE run_events e SET received = true FROM unnest(p_runs, p_ids) AS r(run_id, event_id)
-  -- IS DISTINCT FROM keeps the plan on the primary key.
+  -- With plain equality, the planner could choose an index on run_id. IS NOT DISTINCT FROM leaves it only the primary key.
   WHERE e.event_id = ANY (ARRAY[r.event_id]) AND (e.run_id, e.received) IS NOT DISTINCT FROM (r.run_id, false);
   GET DIAGNOSTICS v_count = ROW_COUNT;
   IF v_count < cardinality(p_ids) THEN

@@ -1,8 +1,10 @@
--- What the end of a run starts elsewhere.
+-- The follow-up work that is queued when a run ends: for its parent, its children, its compensation and its concurrency key.
 
--- Every end of a run deletes its lease, so this trigger sees them all. It refuses to delete the lease of a live run.
--- It fills the outboxes child_updates (child.sql) and slot_updates (order/concurrency.sql). An 'ended' update that has
--- an ended_run_id does not report the child's own end: it says that this compensation run in the child's family has succeeded.
+-- on_lease_end runs whenever a run ends, because every end deletes the run's lease. It refuses to delete the lease of a live run.
+-- It queues work in child_updates (child.sql) and slot_updates (order/concurrency.sql).
+--
+-- An 'ended' update normally tells a parent that its child has ended. If ended_run_id is set, it means instead that the
+-- compensation run with that id has succeeded, somewhere in the child's family.
 CREATE OR REPLACE FUNCTION leasehold.on_lease_end() RETURNS trigger
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

@@ -1,5 +1,5 @@
--- Signals. Sending a signal and parking a run both lock the run's row. If the signal commits first, the park sees it.
--- If the park commits first, the sender finds the wait and ends it. So no wake-up is lost.
+-- Signals. Sending a signal and parking a run both lock the run's row, so no wake-up is lost. If the signal commits first, the
+-- worker sees it when it tries to park the run. If the run is parked first, the sender wakes it.
 
 CREATE OR REPLACE FUNCTION leasehold.signal_digest(p_data jsonb) RETURNS bytea
 LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_data::pg_catalog.text, 'UTF8')) $$;
@@ -72,7 +72,7 @@ BEGIN
   END LOOP;
   PERFORM enter_gate(false);
   SELECT r.task_id, r.finished_at INTO v_run FROM agent_runs r WHERE r.run_id = v_id;
-  -- Signals that applications have committed come first.
+  -- First deliver the signals that applications have already committed to pending_signals, so that this one cannot overtake them.
   PERFORM drain_pending_signals(v_id, v_run.task_id);
   v_same := repeats_signal(CASE WHEN p_run IS NULL THEN p_task ELSE v_run.task_id END, v_id, p_name, p_key, p_data);
 
@@ -81,7 +81,7 @@ BEGIN
     WHEN v_same THEN 'duplicate'
     WHEN NOT v_same THEN 'key_conflict'
     WHEN v_run.finished_at IS NOT NULL OR EXISTS (SELECT FROM archived_runs a WHERE a.run_id = v_id) THEN 'terminal'
-    WHEN v_run.task_id IS NULL THEN CASE WHEN p_run IS NULL AND v_id IS NOT NULL THEN 'terminal' ELSE 'missing' END  -- purged
+    WHEN v_run.task_id IS NULL THEN CASE WHEN p_run IS NULL AND v_id IS NOT NULL THEN 'terminal' ELSE 'missing' END  -- purged: 'terminal'
     WHEN p_question IS NOT NULL AND NOT EXISTS (
       SELECT FROM run_waits w
       WHERE w.run_id = v_id AND w.questions @> jsonb_build_array(jsonb_build_object('step_id', p_question, 'signal', p_name)))

@@ -5,12 +5,12 @@
 -- send_signal_v2 does. Every poll of the queue and every sweep delivers what has been committed.
 -- A function that depends on the order or the time of a run's signals first delivers that run's pending signals.
 
--- stamp_pending_signal gives a signal the time and the position of its commit. A signal then beats
--- a timeout if it was committed before the deadline, whenever it was sent or delivered.
+-- stamp_pending_signal runs when the sender commits, and gives the signal a new id and the current time. Signals are thus ordered
+-- by commit. A wait gets a signal that was committed before its timeout, even if the delivery comes later.
 CREATE OR REPLACE FUNCTION leasehold.stamp_pending_signal() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
-  -- By ctid: at SERIALIZABLE, reading an index would conflict with every other sender.
+  -- Find the row by ctid. In a SERIALIZABLE transaction, an index read would cause serialization failures with other senders.
   UPDATE pending_signals p SET signal_id = DEFAULT, created_at = clock_timestamp() WHERE p.ctid = NEW.ctid;
   RETURN NULL;
 END $$;
@@ -150,7 +150,7 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.deliver_signals TO leasehold_worker, leasehold_reconciler;
 
 -- deliver_signals_to delivers all pending signals of a run, and waits for its lock if there are any.
--- A worker calls it before read_events, whose reply may be too large to send with a lock held.
+-- A worker calls it before read_events. The two are separate so that no lock is held while a large result is sent to the worker.
 CREATE OR REPLACE FUNCTION leasehold.deliver_signals_to(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$

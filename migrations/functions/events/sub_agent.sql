@@ -1,7 +1,8 @@
 -- What an agent learns about a sub-agent that has no result.
 
--- with_agent_report adds the member "agent" to the failure of an agent's child. It is a stepctx.AgentReportError:
--- the tokens of each reply in the child's family, summed, and the start of each request in p_effects.
+-- with_agent_report adds the key "agent", a stepctx.AgentReportError, to p_failure if the parent is an agent. "usage" sums the
+-- tokens of all model replies in the child's family. "requests" has the first 400 characters of the request of each operation in
+-- p_effects.
 CREATE OR REPLACE FUNCTION leasehold.with_agent_report(p_parent uuid, p_child text, p_failure jsonb, p_effects jsonb) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

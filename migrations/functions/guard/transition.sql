@@ -59,7 +59,8 @@ CREATE OR REPLACE TRIGGER agent_runs_transition BEFORE UPDATE ON leasehold.agent
   FOR EACH ROW EXECUTE FUNCTION leasehold.agent_runs_transition();
 CREATE OR REPLACE FUNCTION leasehold.agent_runs_end() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN
-  -- Look up by run: the partial index of prepared operations also matches, and may be large.
+  -- OFFSET 0 makes the planner use the index on run_id. It could otherwise choose the index of all prepared operations, which may
+  -- be large.
   IF EXISTS (SELECT FROM changed c
              WHERE c.status IN ('succeeded','failed','cancelled') AND EXISTS (
                SELECT FROM (SELECT x.status FROM leasehold.tool_operations x WHERE x.run_id = c.run_id OFFSET 0) o
@@ -129,7 +130,8 @@ BEGIN
   END IF;
   RETURN NEW;
 END $$;
--- A renewal writes none of these columns, so it does not fire this trigger. A BEFORE trigger would still make it lock the row twice.
+-- A lease renewal writes none of these columns, so it does not fire this trigger. This is an AFTER trigger, because with any
+-- BEFORE trigger on the table, PostgreSQL would lock the row twice for each renewal.
 CREATE OR REPLACE TRIGGER worker_leases_term AFTER UPDATE OF run_id, owner, epoch ON leasehold.worker_leases
   FOR EACH ROW EXECUTE FUNCTION leasehold.worker_leases_term();
 -- A lease row is created once, with its run. A second row would reuse old epochs.

@@ -111,7 +111,7 @@ BEGIN
     SELECT x.run_id, x.tenant_id, x.status, x.input, x.failure FROM all_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
   WHERE t.task_id = p_call AND starts_with(p_call, 'mcp-call/') AND t.workflow = 'plan';
   IF FOUND THEN
-    -- A retried task has several operations. One without an effect must not hide one that has or may have it.
+    -- A retried task can have several operations. Prefer one that has or may have an effect, and then the newest.
     v_id := (SELECT o.operation_id FROM task_runs(p_call) r, LATERAL (
                SELECT x.operation_id, x.status, x.created_at FROM all_operations x WHERE x.run_id = r.run_id OFFSET 0) o
              ORDER BY o.status IN ('failed_final','cancelled'), o.created_at DESC LIMIT 1);
@@ -157,7 +157,7 @@ BEGIN
       WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
         THEN nullif(coalesce(operator_reason(v_id), rejection_reason(v_id)), '') END,
     'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
-    -- The rest is for find_call_v2.
+    -- Only find_call_v2 reads the remaining keys.
     'intent', v_turn.intent, 'is_repeat', v_run.follows IS NOT NULL, 'updated_at', v_op.updated_at,
     'refused_at', CASE WHEN v_status = 'denied' THEN v_op.updated_at ELSE v_op.settled_at END));
 END $$;
@@ -222,7 +222,7 @@ BEGIN
                  WHERE x.task_id BETWEEN p_first AND p_last ORDER BY x.task_id DESC LIMIT 1000) t
     WHERE t.purged_status = 'succeeded' AND (
       SELECT bool_and(i.succeeded_at IS NULL OR i.intent <> p_key.intent) FILTER (WHERE i.expires_at > now()) FROM operation_intents i
-      -- These are the operations of that run, because '0' follows '/'.
+      -- This range matches the operation ids that begin with tenant/run/, because '0' is the character after '/'.
       WHERE i.operation_id > p_key.tenant_id || '/' || t.active_run_id || '/'
         AND i.operation_id < p_key.tenant_id || '/' || t.active_run_id || '0'));
 END $$;
@@ -275,7 +275,7 @@ BEGIN
   SELECT t.task_id INTO v_task FROM agent_tasks t
   WHERE t.task_id BETWEEN v_prefix || '000000001' AND v_prefix || '999999999' AND t.task_id ~ '/[0-9]{9}$' ORDER BY t.task_id DESC LIMIT 1;
   v_own := read_call(v_task);
-  -- An amendment can give a call another intent. It then answers only a retry of its own request.
+  -- If an operator has amended the newest call so that it has another intent, use it only for a retry of that very request.
   IF v_own ->> 'intent' <> v_key.intent AND NOT v_own -> 'digests' ? p_digest THEN
     v_own := NULL;
   END IF;

@@ -164,7 +164,8 @@ BEGIN
   SELECT 1, operation_id_of(r.tenant_id, p.run_id, p.step_id, v.next), p.step_id, v.next, p.tool_name, p_digest, p_body, p.capabilities,
          CASE WHEN has_hold(p.operation_id, 'unwanted') THEN 'unwanted'
               WHEN has_hold(p.operation_id, 'approval') OR p.approved_until IS NOT NULL THEN 'approval' END, p.run_id,
-         -- The epoch must not be lower than that of any operation that the run has sent since.
+         -- Use the run's current epoch. The new operation must not have a lower one than calls that the run has sent since it
+         -- registered p.
          greatest(l.epoch, p.registered_epoch), lane_of(r.priority, r.tenant_id)
   INTO v_new
   FROM agent_runs r JOIN worker_leases l USING (run_id),

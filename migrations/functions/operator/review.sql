@@ -70,8 +70,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.authorize_resend TO leasehold_operator;
 
--- query_doubts makes unknown operations due for a query now: the named ones, or those of p_tool (of
--- all tools if it is empty). It skips operations that a reconciler holds. left counts those beyond p_limit.
+-- query_doubts makes unknown operations due for a query now: those in p_ids, or else those of p_tool (of all tools if it is
+-- empty). It counts the operations made due (brought), reserved by a reconciler (in_hand), not unknown (not_in_doubt), whose tool
+-- has no query (cannot_be_asked), and beyond p_limit (left).
 CREATE OR REPLACE FUNCTION leasehold.query_doubts(
   p_ids text[], p_tool text, p_limit integer, p_actor text, p_reason text
 ) RETURNS TABLE (brought bigint, in_hand bigint, not_in_doubt bigint, cannot_be_asked bigint, "left" bigint)
@@ -98,7 +99,7 @@ BEGIN
       AND (v_named OR o.next_attempt_at IS NULL OR o.next_attempt_at > now())
       AND (o.reconcile_until IS NULL OR o.reconcile_until <= now())
     ORDER BY o.operation_id LIMIT p_limit FOR NO KEY UPDATE SKIP LOCKED);
-  PERFORM pg_current_xact_id();  -- there may be no row to lock
+  PERFORM pg_current_xact_id();  -- enter_gate needs a transaction id, even if no row was locked
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
   UPDATE tool_operations o SET next_attempt_at = v_at

@@ -1,5 +1,6 @@
--- Blocked resources. An unknown operation can keep its resource for days, and the operations that wait
--- for it gather at the head of their lane. A claim records that range, and later claims start after it.
+-- Skipping calls whose resource is blocked. An unknown operation can keep its resource for days, and the calls that wait for that
+-- resource gather at the head of their lane. A claim records the range of their updated_at times in blocked_ranges, and later
+-- claims start reading after it.
 --
 -- A range affects delay and cost, never order: lock_resource finds a resource's oldest operation wherever
 -- it is. An operation that took over a second to commit may be inside a range, so ranges expire after a minute.
@@ -47,7 +48,8 @@ BEGIN
   RETURN coalesce(p.ends_at, v_from);
 END $$;
 
--- skip_blocked returns the updated_at from which a claim reads a lane. One claim of a tool at a time updates the ranges.
+-- skip_blocked returns the updated_at from which a claim should read a lane, which is after its range of blocked calls. It also
+-- updates the tool's ranges, unless another claim is doing so.
 CREATE OR REPLACE FUNCTION leasehold.skip_blocked(p_tool text, p_lane leasehold.open_lane) RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -81,7 +81,7 @@ BEGIN
   )
   SELECT array_agg(a.run_id) FILTER (WHERE NOT a.ended), array_agg(a.run_id) FILTER (WHERE a.ended) INTO v_due, v_ended FROM applied a;
   IF v_ended IS NOT NULL THEN
-    DELETE FROM slot_updates u WHERE u.run_id = ANY (v_ended);  -- of runs that ended before they were due
+    DELETE FROM slot_updates u WHERE u.run_id = ANY (v_ended);  -- remove any delayed slot requests of these runs
     DELETE FROM run_slots s WHERE s.run_id = ANY (v_ended) AND (s.state <> 'admitted' OR NOT keeps_slot(s.run_id));
     -- A run that keeps its slot for an undo is checked again after a tenth of the time since it ended.
     INSERT INTO slot_updates (run_id, ended, concurrency_key, due_at)

@@ -102,7 +102,8 @@ BEGIN
       ORDER BY o.updated_at
     LOOP
       IF v_resource = ANY (p_seen) THEN
-        -- This resource has a backlog. A new scan skips it several times faster than this loop.
+        -- This claim has already tried the resource. Restart the query with a filter, which skips its other calls faster than
+        -- this loop.
         v_from := v_updated;
         v_skip := p_seen;
         CONTINUE scan;
@@ -121,7 +122,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- lock_lane_or_probe is lock_lane, unless the lane's tenant has been paused.
+-- lock_lane_or_probe is lock_lane, unless the tool has been paused for the lane's tenant. lock_paused_queue then chooses the
+-- calls, which may be a single probe.
 CREATE OR REPLACE FUNCTION leasehold.lock_lane_or_probe(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -154,8 +156,8 @@ BEGIN
              p_batch.heads || array_fill(p_lane.head, ARRAY[cardinality(v_ids)]), p_batch.resources)::claim_batch;
 END $$;
 
--- share_rest fills a batch up to p_limit from lanes that may have more, in equal shares. Rounding down
--- leaves the remainder to a last round of one operation for each lane, after which the next claim continues.
+-- share_rest fills a batch up to p_limit, taking equal shares from the lanes p_open. Shares are rounded down, and the remainder
+-- is taken one operation for each lane. The next claim starts after the lane that was served last.
 CREATE OR REPLACE FUNCTION leasehold.share_rest(p_batch leasehold.claim_batch, p_tool text, p_open leasehold.open_lane[], p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -189,7 +191,7 @@ RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_batch    claim_batch := ROW('{}', '{}', '{}', '{}');
-  v_first    open_lane := next_open_lane(p_tool, '', p_lanes, p_since);  -- of this priority
+  v_first    open_lane := next_open_lane(p_tool, '', p_lanes, p_since);  -- first lane of the current priority
   v_next     open_lane;  -- the first lane of the next priority
   v_lane     open_lane;
   v_open     open_lane[];  -- lanes that may have more, in the order in which they are served next

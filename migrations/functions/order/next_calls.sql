@@ -34,7 +34,7 @@ BEGIN
     p_since := array_fill('-infinity'::timestamptz, ARRAY[coalesce(cardinality(p_lanes), 0)]);
   END IF;
 
-  -- Limits and probes take a lock, which a poll that finds no work must not do.
+  -- Check for work first, so that an idle poll does not take the locks that fleet limits and probes need.
   v_idle := (v_limited OR v_probing) AND (next_open_lane(p_tool, '', p_lanes, p_since)).name IS NULL;
   IF v_limited AND NOT v_idle THEN
     SELECT least(f.room, p_want), f.limited_by, f.retry_ms INTO v_room, limited_by, retry_ms

@@ -15,8 +15,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.suspect_queue TO leasehold_dispatcher, leasehold_reconciler;
 
--- lock_newest adds up to p_limit of a queue's newest operations to a batch, whatever their priority, if they were prepared
--- after p_after. In place of one that has a resource, it takes that resource's oldest.
+-- lock_newest adds up to p_limit of a queue's newest operations to a batch, whatever their priority, if they were prepared after
+-- p_after. Calls on one resource must stay in order, so for a call with a resource_key it takes that resource's oldest call.
 --
 -- For the queue of a whole tool, it leaves out paused tenants. Once the tool responds, it also leaves out the tenants whose own
 -- probes have had no response, because a response to one tenant says nothing about another.

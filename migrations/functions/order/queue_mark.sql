@@ -12,8 +12,8 @@
 -- whatever its priority and however late it commits. A mark expires ten seconds after "swept", because a failover can reuse
 -- transaction ids.
 --
--- Without dead entries, reading the queue from its head is cheaper than using a mark. So a worker gets a mark only from a poll
--- that has read over 100 buffers more than its runs explain, and loses it when 100 rows are waiting.
+-- Without dead entries, reading the queue from its head is cheaper than using a mark. So a worker gets a mark only after a poll
+-- has read far more buffers than its runs needed (acquire_runs_v4). It loses the mark when 100 rows are waiting.
 
 -- queue_buffers counts this session's recent reads of the tables that a poll searches. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.queue_buffers() RETURNS bigint
@@ -32,7 +32,8 @@ END $$;
 CREATE OR REPLACE TRIGGER run_queue_writer BEFORE UPDATE ON leasehold.run_queue FOR EACH ROW EXECUTE FUNCTION leasehold.stamp_writer();
 CREATE OR REPLACE TRIGGER slot_updates_writer BEFORE UPDATE ON leasehold.slot_updates FOR EACH ROW EXECUTE FUNCTION leasehold.stamp_writer();
 
--- queue_mark builds a mark from the writers of the waiting rows. Its caller must be STABLE, so that both have one snapshot.
+-- queue_mark builds a mark, or returns null if 100 rows are waiting. p_writers are the ids of the transactions that wrote those
+-- rows. The caller must be STABLE, so that it has read them in the same snapshot that the mark records.
 CREATE OR REPLACE FUNCTION leasehold.queue_mark(p_writers xid8[], p_queues text[], p_swept timestamptz) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

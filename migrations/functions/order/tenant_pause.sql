@@ -15,8 +15,8 @@ GRANT EXECUTE ON FUNCTION leasehold.pause_tenant TO leasehold_dispatcher, leaseh
 
 -- lock_ended_pause locks a tenant's row in tenant_pauses, if its pause is over. The tenant '' stands for the whole tool.
 --
--- For three seconds after a pause of the whole tool, a tenant that has failed still waits. A healthy tenant then probes the
--- tool, even if its calls are less urgent.
+-- For three seconds after a pause of the whole tool ends, it locks no row of a single tenant. Tenants whose calls were failing
+-- thus keep waiting, and the probe comes from a healthy tenant, even if its calls are less urgent.
 CREATE OR REPLACE FUNCTION leasehold.lock_ended_pause(p_tool text, p_tenant text) RETURNS leasehold.tenant_pauses
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

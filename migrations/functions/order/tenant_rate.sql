@@ -25,7 +25,8 @@ DECLARE
 BEGIN
   SELECT * INTO v FROM tenant_usage u WHERE u.tool_name = p_tool AND u.tenant_id = p_tenant;
   RETURN ROW(p_tool, p_tenant, refilled_tokens(v.tokens, v_at - v.counted_at, p_rate, p_burst), v_at,
-             -- A bucket that was counted in the future shows that the clock was set back.
+             -- Keep a token's reservation for a resend until it expires. Drop it if counted_at is in the future: the clock was
+             -- set back.
              CASE WHEN v_at BETWEEN v.counted_at AND v.reserved_until THEN v.reserved_until END,
              coalesce(v.due_at, v_at + interval '1 minute'))::tenant_usage;
 END $$;
@@ -76,7 +77,7 @@ BEGIN
         SELECT x.operation_id FROM tool_operations x
         WHERE x.status = 'prepared' AND x.hold IS NULL AND x.tool_name = p_tool AND x.lane = v.lane
           AND (x.approved_until IS NULL OR x.approved_until > now()) AND x.operation_id <> ALL (v_kept)
-          AND split_part(x.operation_id, '/', 1) = v.tenant  -- calls from before there were lanes share one
+          AND split_part(x.operation_id, '/', 1) = v.tenant  -- calls from before lanes existed all share one lane
         ORDER BY x.updated_at LIMIT v_budget FOR NO KEY UPDATE SKIP LOCKED));
       GET DIAGNOSTICS v_moved = ROW_COUNT;
       v_budget := v_budget - v_moved;
@@ -110,7 +111,7 @@ DECLARE
       AND (next_on_resource(p_tool, o.resource_key)).id = o.operation_id) OR o.approved_until <= now()
     ORDER BY o.lane, o.updated_at LIMIT p_limit);
 BEGIN
-  -- While the oldest calls may be bad requests, the newest one probes the tool (outage.sql).
+  -- If the queue's oldest calls may be bad requests, the newest call probes the tool (outage.sql). So also move back the newest.
   IF p_limit > 0 AND EXISTS (SELECT FROM tenant_pauses s WHERE s.tenant_id IN ('', p_tenant) AND s.tool_name = p_tool AND s.newest_turns IS NOT NULL) THEN
     v_ids := v_ids || ARRAY(SELECT o.operation_id FROM throttled_calls(p_tool, p_tenant) o ORDER BY o.lane DESC, o.updated_at DESC LIMIT p_limit);
   END IF;
@@ -125,7 +126,8 @@ CREATE OR REPLACE FUNCTION leasehold.unthrottle_due_tenants(p_tool text, p_rate 
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
 DECLARE
   v_at     timestamptz := clock_timestamp();
-  -- A later due_at was computed from a lower rate, or before the clock was set back.
+  -- No valid due_at is later than this. A later one dates from a lower rate, or from before the clock was set back, and counts as
+  -- due.
   v_latest timestamptz := v_at + CASE WHEN p_rate > 0 THEN interval '61 seconds' + interval '1 second' / p_rate ELSE '0' END;
   v_budget integer := 200;
   v_tenant text;

@@ -108,8 +108,8 @@ DECLARE
   v_fleet  record;
   v_bucket tenant_usage;
 BEGIN
-  -- The operation is locked first, so that nothing waits while it holds the tool's lock.
-  -- A repeated call or a lost claim finds no row, and grant_resend grants nothing new for it.
+  -- Lock the operation before the tool, so that this transaction never waits for a row while it holds the tool's lock. No row is
+  -- found if this request is a retry of a granted one, or the reservation has ended. grant_resend then grants nothing new.
   SELECT o.tool_name INTO v_tool FROM tool_operations o
   WHERE o.operation_id = p_id AND o.revision = p_revision AND o.reconcile_owner = p_owner FOR NO KEY UPDATE;
   IF v_tool IS NOT NULL THEN

@@ -62,7 +62,7 @@ BEGIN
   BEGIN
     v_changed := hasten_refused(p_tool) OR v_changed;
   EXCEPTION WHEN SQLSTATE 'LH001' THEN
-    NULL;  -- A tool can be resumed behind a closed gate, where no operation may change.
+    NULL;  -- The gate is closed, so no operation may change. Resume the tool anyway.
   END;
   IF NOT v_changed THEN
     RETURN false;
@@ -114,8 +114,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tool TO leasehold_dispatcher, leasehold_reconciler;
 
--- end_probing notes that a tool has accepted the resend that was granted at p_revision. Like a successful probe, that
--- shows that the tool is back. A pause that lasted beyond the grant is newer than the resend, and stays.
+-- end_probing removes a tool's expired pauses after the tool has accepted the resend that was granted at p_revision. Like a
+-- successful probe, that shows that the tool is back. It does nothing if a pause lasted beyond the grant, because the tool may
+-- have failed again since the resend.
 CREATE OR REPLACE FUNCTION leasehold.end_probing(p_id text, p_revision bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '500ms'
 SET enable_seqscan = off AS $$
@@ -128,7 +129,8 @@ BEGIN
   IF (paused_until(v_tool, v_tenant) <= v_granted) IS NOT TRUE THEN
     RETURN;
   END IF;
-  -- The oldest calls of a queue with suspects may still be bad requests, so it goes on with its newest (outage.sql).
+  -- If the queue's oldest calls may be bad requests (outage.sql), keep its row and only note the response. Claims then take its
+  -- newest calls first.
   UPDATE tenant_pauses s SET responds = true, probe_id = NULL
   WHERE s.tenant_id IN ('', v_tenant) AND s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted
     AND s.newest_turns IS NOT NULL AND NOT s.responds;

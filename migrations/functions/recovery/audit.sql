@@ -97,7 +97,7 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.possible_events TO leasehold_operator, leasehold_auditor;
 
--- record_audit notes that an audit was applied, and has shown the held calls p_ids to the operator.
+-- record_audit notes that "failover audit" has stored its findings, and has shown the held calls p_ids to the operator.
 CREATE OR REPLACE FUNCTION leasehold.record_audit(p_ids text[]) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$

@@ -31,11 +31,11 @@ CREATE OR REPLACE FUNCTION leasehold.root_of_listed_run(p_run uuid, p_relatives 
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN coalesce(
-    -- The run has survived.
+    -- p_run itself is still in the database.
     root_task(p_run),
-    -- It was the retry or compensation of a survivor.
+    -- p_run is lost, but its id is that of the retry or compensation of a stored run.
     (SELECT root_task(r.id) FROM unnest(p_relatives) AS r(id) WHERE p_run IN (retry_run_id(r.id), compensation_run_id(r.id))),
-    -- All of p_relatives belong to one family.
+    -- Otherwise use the root of p_relatives, if they all belong to one family.
     (SELECT CASE WHEN count(DISTINCT t.id) = 1 THEN min(t.id) END FROM unnest(p_relatives) AS r(id), root_task(r.id) AS t(id)));
 END $$;
 
@@ -58,7 +58,7 @@ BEGIN
     WHEN p_op.status = 'succeeded' THEN false
     -- The operation is missing, or the ledger says that it had no effect.
     WHEN p_at < v_since THEN false
-    -- A purge also removes operations.
+    -- The operation may be missing because its task was purged. Then nothing was lost.
     ELSE NOT EXISTS (SELECT FROM agent_tasks t WHERE t.purged_at > v_since AND t.active_run_id = p_effect.run_id) END;
 END $$;
 
@@ -72,9 +72,9 @@ DECLARE
 BEGIN
   RETURN (
     p_effect.intent IS NOT NULL AND v_in_window
-    -- The call itself has survived, and holds the intent.
+    -- No guard is missing if the call's own operation is still in the ledger, and holds the intent.
     AND NOT (p_same_call AND p_op.status IN ('prepared','dispatching','unknown') AND had_turn(p_op.operation_id))
-    -- A purge or an earlier audit has stored the intent.
+    -- Nor is one missing if a purge or an earlier audit has left a row for the intent.
     AND NOT EXISTS (SELECT FROM operation_intents i
                     WHERE i.operation_id IN (p_effect.operation_id, lost_turn_id(p_effect.operation_id, p_effect.intent))
                       AND (i.expires_at > '-infinity') IS TRUE)) IS TRUE;
@@ -172,11 +172,12 @@ DECLARE
   v record;
 BEGIN
   PERFORM require_reason(p_reason);
-  PERFORM FROM lost_history FOR UPDATE;  -- excludes a release and another audit
+  PERFORM FROM lost_history FOR UPDATE;  -- keeps "failover release" and other audits from running meanwhile
   IF NOT FOUND THEN
     RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
   END IF;
-  -- An intent that is restored under another key would stop no repeat.
+  -- Refuse if the caller's intent_key is not the one in force. The restored intent would match no new call, and so stop no
+  -- repeat.
   PERFORM require_field('tools.' || r.tool_name,
     p_entry -> 'capabilities' ? 'once_within_ms' AND p_entry #> '{capabilities,intent_key}' IS NOT DISTINCT FROM r.required -> 'intent_key',
     'needs the once_within and intent_key that are in force: see leasehold tool list, and use that configuration or dismiss its report')

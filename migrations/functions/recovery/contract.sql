@@ -88,10 +88,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.beat_contract TO leasehold_reconciler, leasehold_operator;
 
--- reopen_after_restart accepts a server that was only restarted, and keeps the gate's state. The
--- arguments are the newest position that the caller or the witness has seen, or null. A server
--- behind that position is an older copy. Like a new timeline or system identifier, or a restored
--- dump, it needs an operator.
+-- reopen_after_restart lets writes continue on a server that was only restarted, and keeps the gate's state. The arguments are
+-- the newest incarnation, WAL position and heartbeat that the caller or the witness has seen, or null. A server that is behind
+-- them is an older copy. An operator must then acknowledge a failover, as for a new timeline, a new system identifier or a
+-- restored dump.
 -- Returns ok | same | standby | promoted | other_system | superseded | behind.
 CREATE OR REPLACE FUNCTION leasehold.reopen_after_restart(
   p_incarnation bigint, p_lsn text, p_beat bigint, p_nonce uuid

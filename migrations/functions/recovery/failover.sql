@@ -19,7 +19,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
     AND (a.backend_xid IS NOT NULL AND age(a.backend_xid) > age(p_xid::xid))
     AND NOT EXISTS (SELECT FROM open_submissions() s WHERE s.pid = a.pid)
-    -- A login with only the submitter's role has no other way to write.
+    -- Skip logins that have only the submitter's role. They can only submit, and open_submissions has already counted those that
+    -- did.
     AND ARRAY(SELECT g.rolname::text FROM pg_roles g WHERE starts_with(g.rolname, 'leasehold_')
               AND g.oid <> a.usesysid AND pg_has_role(a.usesysid, g.oid, 'MEMBER')) <> ARRAY['leasehold_submitter']
 $$;

@@ -100,7 +100,8 @@ DECLARE
   v_run uuid := (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_root);
 BEGIN
   RETURN CASE WHEN has_lost_effects(v_run) THEN 'unrecorded effect'
-              -- If the run has undos, the question about the first undo has already shown this finding.
+              -- If the run has a compensation task, the operator has already seen this warning, in the question about its first
+              -- undo.
               WHEN may_have_succeeded(v_run) AND NOT EXISTS (SELECT FROM compensation_of(v_run)) THEN 'may have succeeded' END;
 END $$;
 

@@ -105,7 +105,8 @@ BEGIN
     -- with the same intent instead.
     v_same_request := NOT v_once_within OR had_turn(p.operation_id);
   ELSE
-    -- It was registered after the loss. Only a plan that has survived is sure to make the same request again.
+    -- p was registered after the loss. Only a task of the built-in workflow 'plan' from before the loss is sure to repeat its
+    -- request.
     v_same_request := v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p) AND NOT v_once_within;
   END IF;
   IF v_same_request IS NOT TRUE THEN
@@ -256,7 +257,7 @@ BEGIN
     CONTINUE WHEN v_op.status <> 'prepared' OR (v_op.capabilities ? 'once_within_ms' AND NOT had_turn(v_op.operation_id));
     PERFORM add_hold(v_op.operation_id, 'failover'), add_hold(v_op.operation_id, 'withdrawn');
     IF NOT presume_sent(v_op, p_at) THEN
-      -- Another call has its resource. This one is never sent again, so it does not need the resource.
+      -- Another call is using the resource. This call will never be sent, so clear its resource_key and try again.
       UPDATE tool_operations o SET resource_key = NULL WHERE o.operation_id = v_op.operation_id RETURNING * INTO v_op;
       PERFORM presume_sent(v_op, p_at);
     END IF;

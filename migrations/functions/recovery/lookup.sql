@@ -36,7 +36,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   ORDER BY h.due_at LIMIT p_limit
 $$;
 
--- recovery_has_work is part of the reconciler's poll.
+-- recovery_has_work tells a polling reconciler whether a lookup is due, or a recovery can be advanced (advance_recovery).
 CREATE OR REPLACE FUNCTION leasehold.recovery_has_work() RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -106,7 +106,7 @@ DECLARE
   v_failures integer;
   v_finding  text;
 BEGIN
-  PERFORM FROM lost_history WHERE p_kind <> 'absent' FOR UPDATE;  -- excludes a release of the family
+  PERFORM FROM lost_history WHERE p_kind <> 'absent' FOR UPDATE;  -- blocks a concurrent release
   v_op := lock_bound_operation(p_id);
   v_sender := for_tool(p_senders, v_op.tool_name);
   SELECT h.failures + 1 INTO v_failures FROM operation_holds h WHERE h.operation_id = p_id AND h.reason = 'lookup' AND h.due_at = p_until;
@@ -126,7 +126,8 @@ BEGIN
     PERFORM return_to_recovery(v_op) WHERE p_kind IN ('succeeded','in_progress');
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
     SELECT p_id, v_op.revision, nextval('operation_evidence_seq'), 'query', v_op.status, p_evidence, clock_timestamp() WHERE v_failures = v_max_failures;
-    -- Keep repeating the lookup after it has become a question. If the service comes back, no operator needs to answer.
+    -- Schedule the next lookup, even once the operator is being asked about the call. If the service comes back, no answer is
+    -- needed.
     UPDATE operation_holds h SET failures = v_failures, due_at = clock_timestamp() + 2 ^ least(v_failures - 1, 5) * interval '1 second'
     WHERE h.operation_id = p_id AND h.reason = 'lookup';
     PERFORM hold_for_finding(p_id, CASE p_kind WHEN 'in_progress' THEN 'in progress' ELSE 'lookup failed' END)
@@ -191,7 +192,7 @@ BEGIN
   IF v_known.operation_id IS NULL AND EXISTS (SELECT FROM lost_effects e WHERE (e.operation_id, e.tool_name) = (p.operation_id, p.tool_name)) THEN
     RETURN 'key conflict';
   ELSIF v_answer ->> 'answer' = 'happened' THEN
-    -- An operator has compared the requests, and this lookup only fetches the result.
+    -- An operator has confirmed that the effect is this call's. The lookup was needed only to fetch the result.
     IF p_result IS NULL OR (p.status = 'prepared' AND NOT presume_sent(p, clock_timestamp())) THEN
       RETURN 'no result';
     END IF;

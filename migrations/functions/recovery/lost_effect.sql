@@ -13,7 +13,7 @@ BEGIN
   RETURN coalesce(substring(p.step_id, ':([0-9a-f]{10}):[0-9]+$'), '') = left(p.request_digest, 10)
      -- An amendment keeps the step id, so a later version may have had any request.
      AND p.effect_version = 1
-     -- The id leaves out protected arguments. The lost call may have had one that this call lacks.
+     -- The digest in the step id omits protected arguments. If the tool has any, two different requests can have the same id.
      AND p.capabilities #> '{hidden,request}' IS NULL
      AND NOT EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.rules -> 'protected' @> '[{"part":"request"}]');
 END $$;

@@ -15,7 +15,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_derived CONSTANT text := ':[0-9a-f]{10}:[0-9]+$';  -- see id_names_request
 BEGIN
-  -- A lost task may have had the same once_within intent under its own key.
+  -- Until a once_within tool's lost intents are restored, a lost task may have made the same call with another idempotency key.
   RETURN (NOT p.capabilities ? 'once_within_ms' OR l.released OR p.tool_name = ANY (l.cleared_tools)) AND (has_certain_id(p) OR (
     p.effect_version = 1 AND p.step_id !~ v_derived AND NOT undoes_uncertain_id(p)
     AND NOT EXISTS (SELECT FROM parent_edges(run_task(p.run_id)) e WHERE e.child ~ v_derived)
@@ -63,7 +63,7 @@ BEGIN
     RETURN;
   END IF;
   v_lag := (call_lag(p, '')).reason;
-  -- Evidence about the call comes first. The findings from 'other effect' on only say where the operator should look.
+  -- Findings with evidence about this call take precedence. Those from 'other effect' down are only hints for the operator.
   finding := CASE
     WHEN h.finding IS NULL AND has_hold(p.operation_id, 'lookup') THEN 'pending'
     WHEN v_lag = 'undone' THEN 'undone'

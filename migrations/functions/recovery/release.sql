@@ -96,7 +96,7 @@ BEGIN
   keeps_holds := 'failover' <> ALL (holds_of(p.operation_id));
   IF NOT keeps_holds AND may_have_succeeded(v_task.compensates)
      AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p.run_id AND o.attempts > 0) THEN
-    reason := 'timed_out';  -- also after a race, because released programs know only this name
+    reason := 'timed_out';  -- covers any cause; older programs know only this name
     keeps_holds := true;
     RETURN;
   END IF;
@@ -209,7 +209,7 @@ DECLARE
   v_lagging text[];
   v_held    text[];
 BEGIN
-  PERFORM FROM lost_history FOR UPDATE;  -- excludes an audit
+  PERFORM FROM lost_history FOR UPDATE;  -- keeps an audit from running meanwhile
   SELECT count(*), array_agg(l.task_id), array_agg(l.task_id) FILTER (WHERE l.keeps_holds), jsonb_agg(l) FILTER (WHERE l.ordinality <= 50)
   INTO lagging, v_lagging, v_held, left_out FROM lagging_families(p_tool, p_despite_audit) WITH ORDINALITY l;
   released := release_except(p_tool, p_despite_audit, v_lagging, v_held, p_actor, p_reason);

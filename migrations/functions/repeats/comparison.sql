@@ -1,7 +1,7 @@
 -- Comparison of a repeat's request with that of its intent's holder. All callers use these functions.
 
--- compare_requests returns 'same', 'different' or 'unknown'. Encrypted values can be compared only if they
--- were encrypted for the same purpose. A body is null after a purge.
+-- compare_requests returns 'same', 'different' or 'unknown'. The digests of requests with encrypted values can be compared only
+-- if those values have the same purpose label (the key "for" in "$sealed"). A request body is null after a purge.
 CREATE OR REPLACE FUNCTION leasehold.compare_requests(p_digest text, p_body jsonb, p_other_digest text, p_other jsonb) RETURNS text
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -24,8 +24,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_
                   compare_requests(p_digest, p_body, (SELECT i.request_digest FROM operation_intents i WHERE i.operation_id = p_holder), NULL))
 $$;
 
--- later_call returns a call with another intent that has changed the resource of p_holder since its success, or still
--- may. It reads the newest 1,000 calls on that resource from before p_before.
+-- later_call returns a call that may have overwritten the effect of p_holder, or null. Such a call has the same resource and
+-- another intent, and has succeeded after p_holder or is still open. It searches the resource's newest 1,000 calls before
+-- p_before.
 CREATE OR REPLACE FUNCTION leasehold.later_call(p_holder text, p_before timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -42,8 +43,8 @@ BEGIN
            FROM operation_intents i WHERE i.operation_id = r.operation_id) LIMIT 1);
 END $$;
 
--- waited_for_denial reports whether an operator has denied an operation of p's intent while p waited.
--- It reads the last 1,000 admitted operations.
+-- waited_for_denial reports whether an operator denied a call with the same intent while the repeat p was waiting. It searches
+-- the last 1,000 calls that once_within has let through for that intent.
 CREATE OR REPLACE FUNCTION leasehold.waited_for_denial(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

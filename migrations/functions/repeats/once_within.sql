@@ -4,9 +4,9 @@
 -- next number. The first operation of an intent is admitted when it is registered. Every other one gets
 -- the hold 'repeat', until decide_repeats admits or stops it.
 --
--- The rows of an intent are written only under lock_intent, and read in a statement after the one that locks.
--- Nothing waits for that lock: an operation that does not get it is left to decide_repeats. The unique index on
--- the column turn and the trigger tool_operations_transition are the backstops.
+-- A transaction must hold lock_intent to write an intent's rows. It reads them in a later statement than the one that locks, so
+-- that its snapshot is current. Nothing waits for that lock: an operation that does not get it is left to decide_repeats. As a
+-- second defence, the unique index on turn and the trigger tool_operations_transition refuse a wrong admission.
 
 CREATE OR REPLACE FUNCTION leasehold.lock_intent(p_tenant text, p_tool text, p_intent text) RETURNS boolean
 LANGUAGE sql VOLATILE AS
@@ -19,7 +19,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
 SET enable_hashjoin = off SET enable_mergejoin = off SET enable_material = off AS $$
 DECLARE
-  -- Advisory locks fill a shared table of fixed size.
+  -- Lock at most this many intents, because PostgreSQL's lock table has a fixed size. Further operations wait for decide_repeats.
   v_max_locks CONSTANT integer := 200;
   v_new       new_intent[];
   v_waiting   text[];
@@ -78,9 +78,9 @@ END $$;
 -- intent_holder returns the operation that holds p's intent, or no row if the intent is free. Its state is 'open', 'undoing' or
 -- 'done'. The once_within window is read from p_capabilities.
 --
--- The search starts at the newest admitted operation. If that was a deliberate repeat and had no effect, the
--- operation that it follows is the holder again. Any other operation was admitted while the intent was free,
--- so the search ends there.
+-- The search starts at the intent's newest admitted operation. That may be a deliberate repeat, whose column follows names the
+-- holder before it. If the repeat had no effect, the search continues with that earlier holder. An operation without follows was
+-- admitted while the intent was free, so the search ends there.
 CREATE OR REPLACE FUNCTION leasehold.intent_holder(p leasehold.operation_intents, p_capabilities jsonb, p_at timestamptz)
 RETURNS TABLE (operation_id text, state text, repeat_allowed boolean)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -139,7 +139,8 @@ BEGIN
   END IF;
 
   v_later := later_call(v_holder.operation_id, p.created_at);
-  -- If the holder may be this operation's own lost effect, the operation is admitted, and waits with the hold 'failover'.
+  -- Admit the operation if the intent is free, the repeat is deliberate, or a later call has changed the state that it sets. Also
+  -- admit it if the holder may be this same call, as sent in the lost history. It then waits with the hold 'failover'.
   IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
      OR (v_later IS NOT NULL AND v_rules.sets_state) THEN
     IF waited_for_denial(p) THEN
@@ -168,7 +169,7 @@ BEGIN
   UPDATE operation_intents i SET repeats = v_holder.operation_id WHERE i.operation_id = p.operation_id;
   UPDATE tool_operations o SET status = 'cancelled', hold = NULL, revision = o.revision + 1, updated_at = v_at
   WHERE o.operation_id = p.operation_id;
-  -- The result is copied, so that a replay needs no other run.
+  -- Copy the holder's result into the repeat's journal, so that replaying this run does not depend on the holder's run.
   INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, result, evidence, created_at)
   VALUES (p.operation_id, p_op.revision + 1, 'cancel', 'prepared', 'cancelled',
           coalesce((SELECT coalesce(h.result, 'null') FROM find_operation(v_holder.operation_id) h), v_listed, '{"$purged": true}'),
@@ -177,7 +178,8 @@ BEGIN
   RETURN 'stopped';
 END $$;
 
--- decide_repeat_now is decide_repeat for a locked operation that cannot wait for decide_repeats. It returns the new row.
+-- decide_repeat_now decides a waiting repeat at once, instead of leaving it to the next decide_repeats. The caller has locked the
+-- operation. It returns the operation's updated row.
 CREATE OR REPLACE FUNCTION leasehold.decide_repeat_now(p_op leasehold.tool_operations) RETURNS leasehold.tool_operations
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -190,7 +192,8 @@ BEGIN
   RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_op.operation_id);
 END $$;
 
--- repeat_awaits returns what a repeat waits for (waiting.sql), or null if only decide_repeat can tell.
+-- repeat_awaits is a cheap check of why the repeat p must keep waiting. It returns 'holder' or 'other', as defined in
+-- waiting.sql. It returns null if it finds no reason, and decide_repeat must then make the full check.
 CREATE OR REPLACE FUNCTION leasehold.repeat_awaits(p leasehold.operation_intents) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -204,8 +207,9 @@ BEGIN
       THEN CASE WHEN awaits_recovery(p) THEN 'other' END END;
 END $$;
 
--- decide_repeats decides a batch of waiting operations, and waits for none. Callers repeat it until it returns no row.
--- outcome: admitted | stopped | gone (it was cancelled while it waited) | waits (it is no longer due).
+-- decide_repeats decides a batch of waiting repeats, and skips those that are locked. Callers call it until it returns no row.
+-- outcome: admitted | stopped | gone (it was cancelled while it waited) | waits (it must wait further, and will be checked
+-- later).
 CREATE OR REPLACE FUNCTION leasehold.decide_repeats() RETURNS TABLE (operation_id text, tool_name text, outcome text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
@@ -250,8 +254,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.decide_repeats TO leasehold_worker;
 
--- allow_repeat allows one more operation of an intent. p_id is the holder, or a repeat that
--- it stopped. outcome: ok | missing | not_allowed (why has the reason) | proposed | same_person.
+-- allow_repeat lets one more call with the same intent pass once_within. p_id is the intent's holder, or a repeat that the holder
+-- has stopped.
+-- outcome: ok | missing | not_allowed (why has the reason) | proposed (a second operator must confirm) | same_person.
 CREATE OR REPLACE FUNCTION leasehold.allow_repeat(p_id text, p_actor text, p_reason text)
 RETURNS TABLE (outcome text, status text, revision bigint, why text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -264,11 +269,11 @@ DECLARE
   v_holder text;
 BEGIN
   PERFORM require_reason(p_reason);
-  -- decide_repeats never writes the row of an admitted operation, so the row's lock is enough.
+  -- Lock only the holder's row. lock_intent is not needed, because decide_repeats never writes the row of an admitted operation.
   SELECT * INTO v_row FROM operation_intents i WHERE i.operation_id = v_id AND i.turn IS NOT NULL FOR NO KEY UPDATE;
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
-  -- If the holder is purged, the decision is recorded with the repeat.
+  -- If the holder has been purged, record the operator's decision on the stopped repeat p_id instead.
   SELECT * INTO v_op FROM find_operation(CASE WHEN v_row.expires_at IS NULL THEN v_id ELSE p_id END);
   v_holder := (SELECT h.operation_id FROM intent_holder(v_row, v_op.capabilities, clock_timestamp()) h);
   why := CASE
@@ -300,7 +305,8 @@ GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, le
 CREATE OR REPLACE TRIGGER operation_intents_identity
   BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes, lost_result ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
--- An admission is final, with one exception: restore_intent makes an unsent operation wait as a repeat again.
+-- operation_intents_decided refuses to change the decision that once_within has admitted or stopped an operation, except in a
+-- purge. It also lets restore_intent, during a recovery, turn an admitted but unsent operation back into a waiting repeat.
 CREATE OR REPLACE FUNCTION leasehold.operation_intents_decided() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

@@ -1,13 +1,13 @@
--- Which waiting repeats decide_repeats reads. Thousands can wait for days, so it reads those that are
--- due, and sweeps through the others a few at a time. Tenants get equal shares of both.
--- This affects delay and cost, never a decision.
+-- Scheduling of the repeats that wait for a decision by decide_repeats. Thousands can wait for days, so it does not read them
+-- all. It reads those that are due (awaits = ''), and a sweep goes through the others a few at a time. Each tenant gets an equal
+-- share of both. The schedule affects delay and cost, but never whether a repeat is sent.
 --
 --   awaits   meaning                                 read again
 --   ''       it is new, or its intent has changed    at once
 --   holder   the last admitted operation is open     when an operation of the intent ends, and by a sweep
 --   other    an undo, recovery or rollout goes on    by a sweep of its own
 
--- waiting_repeats returns the repeats of an intent that are not decided. It is inlined.
+-- waiting_repeats returns an intent's repeats that are neither admitted nor stopped, oldest first. PostgreSQL inlines it.
 CREATE OR REPLACE FUNCTION leasehold.waiting_repeats(p_tenant text, p_tool text, p_intent text) RETURNS SETOF leasehold.operation_intents
 LANGUAGE sql STABLE AS $$
   SELECT * FROM leasehold.operation_intents w
@@ -27,7 +27,7 @@ DECLARE
   v        operation_intents := (SELECT i FROM operation_intents i WHERE i.operation_id = p.operation_id);
   v_locked boolean := p.status = 'dispatching' AND lock_intent(v.tenant_id, v.tool_name, v.intent);
 BEGIN
-  -- A repeat that is stopped changes nothing for the others.
+  -- Skip p if it was itself stopped as a repeat. It never held the intent, so its end frees no other repeat.
   IF v.intent IS NOT NULL AND v.repeats IS NULL AND (NOT v_locked OR EXISTS (SELECT FROM waiting_repeats(v.tenant_id, v.tool_name, v.intent))) THEN
     INSERT INTO intent_changes VALUES (v.tenant_id, v.tool_name, v.intent);
   END IF;
@@ -43,7 +43,8 @@ DECLARE
 BEGIN
   FOR v IN
     SELECT c.* FROM intent_changes c WHERE in_batch(c.tenant_id)
-    -- Repeats on one resource are sent in the order of their admission.
+    -- Within a tenant, start with the intent whose repeat has waited longest. Calls on one resource are sent in the order in
+    -- which they are admitted, so a newer repeat must not be decided first.
     ORDER BY row_number() OVER (PARTITION BY c.tenant_id
       ORDER BY (SELECT (w.created_at, w.operation_id) FROM waiting_repeats(c.tenant_id, c.tool_name, c.intent) w LIMIT 1)), c.change_id
     LIMIT batch_size(5000)
@@ -78,7 +79,7 @@ BEGIN
   END IF;
 END $$;
 
--- repeat_shares divides p_size rows among the tenants whose repeats await p_awaits. If there are
+-- repeat_shares divides a batch of p_size rows among the tenants that have waiting repeats with awaits = p_awaits. If there are
 -- more tenants than rows, successive calls serve them round robin.
 CREATE OR REPLACE FUNCTION leasehold.repeat_shares(p_awaits text, p_size integer) RETURNS TABLE (tenant text, share integer)
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -153,7 +154,8 @@ BEGIN
   v_rows := ARRAY(SELECT unnest(tenant_repeats('', s.tenant, NULL, s.share)) FROM repeat_shares('', batch_size(50)) s);
   FOR v_turn IN SELECT * FROM unnest('{holder,other}'::text[]) AS a(awaits), repeat_shares(a.awaits, batch_size(20)) LOOP
     v_taken := (SELECT count(*) FROM unnest(v_rows) w WHERE w.tenant_id = v_turn.tenant AND w.awaits = '');
-    -- Skip the sweep while the tenant has further due repeats, which the swept ones would overtake.
+    -- Skip the tenant's sweep if not all its due repeats fit in this batch. A repeat from the sweep could be admitted ahead of
+    -- them.
     CONTINUE WHEN cardinality(tenant_repeats('', v_turn.tenant, NULL, v_taken + 1)) > v_taken;
     v_rows := v_rows || sweep_tenant_repeats(v_turn.awaits, v_turn.tenant, v_turn.share);
   END LOOP;

@@ -22,7 +22,7 @@ DECLARE
   v_new uuid;
 BEGIN
   SELECT t.active_run_id INTO v_run FROM agent_tasks t WHERE t.task_id = p_task FOR NO KEY UPDATE;
-  -- A child that is still live after this lock ends after our commit, and reports to its new parent.
+  -- Lock the child's lease. A child that is still live can then end only after this transaction, and so reports to p_parent.
   PERFORM FROM worker_leases l WHERE l.run_id = v_run FOR NO KEY UPDATE;
   UPDATE child_tasks c SET parent_run_id = p_parent WHERE c.task_id = p_task;
   SELECT * INTO v_old FROM agent_runs r WHERE r.run_id = v_run;

@@ -1,7 +1,8 @@
 -- The effects that a retry would repeat or build on. Their states come from undo/effect.sql.
 
--- repeatable_effects lists what a fresh run of a task may repeat: the effects of its family that were not undone.
--- A descendant whose effects cannot be listed has a row without an operation: it is live, or has lost records.
+-- repeatable_effects lists the effects that a fresh retry of a task may repeat: those of its family that were not undone. If a
+-- descendant is still live, or a purge or failover has removed its records, its effects cannot be listed. That descendant gets a
+-- row with a null operation_id.
 CREATE OR REPLACE FUNCTION leasehold.repeatable_effects(p_task text) RETURNS TABLE (task_id text, operation_id text, tool text, status text)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$
@@ -17,8 +18,8 @@ BEGIN
       FROM agent_tasks t WHERE t.task_id = c.task_id);
 END $$;
 
--- own_undos lists the effects that the workflow's own code has undone in p_run's line. step_id is the step that made
--- the effect, and place is the position of its undo (history.sql).
+-- own_undos lists the effects that the workflow's own code has undone in p_run's line. step_id is the step that made the effect.
+-- place is the number of the journal entry that started the undo, as line_entries counts them.
 CREATE OR REPLACE FUNCTION leasehold.own_undos(p_run uuid) RETURNS TABLE (step_id text, operation_id text, place bigint)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

@@ -16,7 +16,7 @@ END $$;
 
 -- line_entries numbers the journal entries of p_run's line. In this file, "place" and "position" mean that number.
 --   ends_run  it is the last entry of its run
---   goes_on   it shows that the code has gone past the steps before it
+--   goes_on   the entry shows that the workflow's code continued after the earlier steps
 CREATE OR REPLACE FUNCTION leasehold.line_entries(p_run uuid) RETURNS TABLE (
   place bigint, run_id uuid, kind text, step_id text, created_at timestamptz, payload jsonb, ends_run boolean, goes_on boolean
 )
@@ -42,7 +42,7 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_has
 BEGIN
   RETURN QUERY
     WITH registration AS (
-      -- Match each operation to the 'plan' entry that registered it. The two have the same timestamp.
+      -- Match each operation to the journal entry of the kind 'plan' that registered it. The two have the same timestamp.
       SELECT o.*, count(*) OVER (PARTITION BY o.created_at) AS together, p.place, p.run_end
       FROM run_ancestry(p_run) a
       CROSS JOIN LATERAL (SELECT x.operation_id, x.run_id, x.step_id, x.effect_version, x.tool_name, x.status, x.created_at
@@ -50,21 +50,22 @@ BEGIN
       LEFT JOIN (SELECT e.kind, e.created_at, e.place, max(e.place) OVER (PARTITION BY e.run_id) AS run_end FROM line_entries(p_run) e WHERE e.goes_on) p
         ON p.kind = 'plan' AND p.created_at = o.created_at
     )
-    -- An amended operation has no 'plan' entry, so it takes the position of the operation that it replaces.
+    -- An operator's amendment creates an operation without a journal entry. So use the position of the step's earlier operation.
     SELECT DISTINCT ON (r.step_id) r.step_id, r.operation_id, r.tool_name, r.status, max(r.place) OVER step,
-           -- A plan entry has at most 100 calls. The entry after a full one may only continue the same batch.
+           -- Compute went_on. Calls that the code starts together are journaled 100 to an entry. After a full entry, the next one
+           -- might hold only the rest of those calls, so it does not prove that the code continued.
            max(r.run_end) OVER step > max(r.place) OVER step AND r.together < 100
     FROM registration r WINDOW step AS (PARTITION BY r.run_id, r.step_id)
     ORDER BY r.step_id, r.status = 'succeeded' DESC, max(r.place) OVER step DESC, r.effect_version DESC;
 END $$;
 
--- step_facts lists what each entry says about a step. fact is one of:
---   error, rejected  the code got its failure
---   expired          a deadline caused that
---   task_id, resume  its child was started or adopted, or was resumed
---   cancel           the code cancelled it
---   compensate       the code asked for its compensation
---   retry, restart   a note has withdrawn its failure, or its cancellation, so that a replay runs the step again
+-- step_facts lists what each journal entry of p_run's line says about a step. fact is one of:
+--   error, rejected  the workflow's code received the step's error, or the rejection of its call
+--   expired          a deadline caused the step's failure
+--   task_id, resume  the step's child was started or adopted (task_id), or was resumed
+--   cancel           the code cancelled the step
+--   compensate       the code asked to undo the step
+--   retry, restart   a note has withdrawn the step's failure or cancellation, so that a replay runs the step again
 --   returned         the last note of p_run marks it to be repeated by a retry, because the code returned its failure
 --   unclear          the last note of p_run says that an operator must choose whether a retry repeats it
 CREATE OR REPLACE FUNCTION leasehold.step_facts(p_run uuid) RETURNS TABLE (place bigint, step_id text, fact text, child text)
@@ -76,7 +77,7 @@ BEGIN
     SELECT e.place, m.* FROM (
       SELECT x.*, x.payload -> 'note' AS note, x.payload -> 'child' AS child, x.payload -> 'cancel' AS cancel FROM line_entries(p_run) x OFFSET 0
     ) e, LATERAL (
-      -- A note or a child's entry has these facts as members.
+      -- These five facts are JSON keys in the entry's 'note' or 'child' object.
       SELECT e.step_id, k.key, e.child ->> 'task_id' FROM unnest('{error,rejected,expired,task_id,resume}'::text[]) AS k(key)
       WHERE coalesce(e.note, e.child) ? k.key
       UNION ALL
@@ -133,7 +134,7 @@ BEGIN
              (k.keeps_error OR k.keeps_child OR k.keeps_rejection) IS TRUE AS has_failure, s.returned IS TRUE AS returned,
              (s.unclear OR k.acted_on) IS TRUE AS unclear, s.expired IS TRUE
       FROM recorded_calls(p_run) c FULL JOIN step_histories(p_run) s USING (step_id), LATERAL (
-        -- IS TRUE skips the lookups after it. AND would evaluate them after a null.
+        -- Wrap cheap conditions in IS TRUE. If one were null, PostgreSQL would still run the expensive lookups after the AND.
         SELECT
           -- The code got the step's error, and no retry has withdrawn it since.
           s.failed > s.retried AS keeps_error,
@@ -143,7 +144,7 @@ BEGIN
                 AND EXISTS (SELECT FROM task_runs(s.child) r WHERE r.task_status IN ('failed','cancelled'))) AS keeps_child,
           -- The call did not succeed, the code went on after that, and no retry has withdrawn it since.
           (c.status <> 'succeeded' AND (s.rejected > c.place OR c.went_on) AND coalesce(s.retried, 0) < greatest(c.place, s.rejected)) IS TRUE
-            -- A call that was cancelled only because its run ended is made again.
+            -- The call's failure is not kept if the call was cancelled only because its run ended. A retry makes that call again.
             AND replayed_status(c.operation_id) = c.status
             AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '') AS keeps_rejection,
           -- The code returned the failure, but had made a call or started a child after it, so it may have handled the failure.
@@ -154,8 +155,8 @@ BEGIN
     WHERE coalesce(x.operation_id, x.child) IS NOT NULL OR x.has_failure OR x.returned OR x.unclear;
 END $$;
 
--- unrecorded_failures lists the steps that failed in the last attempt of p_run. An error that the code returns at
--- once has no entry of its own.
+-- unrecorded_failures lists the steps that failed in the last attempt of p_run. If the workflow returns a step's error at once,
+-- the step gets no journal entry. It is then named only under 'failed_steps' in the entry that ends the attempt.
 CREATE OR REPLACE FUNCTION leasehold.unrecorded_failures(p_run uuid) RETURNS SETOF text
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,7 +1,7 @@
--- What a retry does with each step. A dry run shows this, and refusal.sql decides by it.
+-- What a retry does with each step. A dry run displays this plan, and refusal.sql uses it to decide whether the retry is safe.
 
--- repeats_undone reports whether an operation of p_run's line was stopped as a repeat of another family's effect,
--- which has been undone since, or is being undone. It is null if a purge has left no trace of that effect.
+-- repeats_undone reports whether once_within stopped operation p_id as a repeat of an effect that is now undone, or being undone.
+-- Only effects outside the family of p_run count. It returns null if a purge has left no trace of the earlier effect.
 CREATE OR REPLACE FUNCTION leasehold.repeats_undone(p_id text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -63,13 +63,13 @@ BEGIN
     repeated := CASE WHEN p_named IS NULL THEN v_step.returned ELSE path = ANY (p_named) OR (v_step.returned AND NOT unclear) END;
     action := CASE
       WHEN NOT v_anew AND NOT repeated AND v_step.has_failure THEN 'keep_failure'
-      -- The operator has named other steps, and so leaves this child cancelled.
+      -- An operator has cancelled this child, and it is not among the steps chosen for the retry (p_named). It stays cancelled.
       WHEN NOT repeated AND unclear AND v_cancelled_by_operator AND p_named IS NOT NULL THEN 'keep_failure'
       WHEN NOT v_anew AND (v_step.succeeded OR v_child.status NOT IN ('failed','cancelled')) THEN 'reuse'
       WHEN child IS NOT NULL THEN 'restart'
       WHEN operation_id IS NOT NULL THEN 'send_again'
       ELSE 'run_again' END;
-    -- A step that has succeeded cannot be repeated, unless the code had stopped waiting for it.
+    -- A step that has succeeded is not repeated, unless the workflow saw it fail, for example by a timeout before the result.
     repeated := repeated AND (action <> 'reuse' OR v_step.has_failure OR v_step.returned OR v_step.unclear);
     adopted := CASE WHEN NOT v_anew AND action <> 'keep_failure' THEN v_child.run_id END;
     RETURN NEXT;

@@ -41,7 +41,7 @@ BEGIN
     outcome := CASE
       WHEN v_last.status IN ('pending','running') THEN 'parent_live'
       WHEN outcome_handled(parent, v_last.line, v_child) THEN 'parent_acted'
-      -- A fresh retry has replaced the line, and starts a child of its own.
+      -- The parent has had a fresh retry, whose run starts a new child in place of this one.
       WHEN v_last.status <> 'succeeded' AND v_last.run_id <> (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = parent)
         THEN 'parent_restarted' END;
     IF outcome IS NOT NULL THEN
@@ -70,9 +70,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     WHERE f.status NOT IN ('pending','running') AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100)
 $$;
 
--- undo_refusal returns why the retry of p_run would build on an effect that is undone, or null. Undos by the workflow's
--- own code or by its descendants do not count, because the replayed code knows of them. A fresh retry builds only on the
--- runs before the last continue-as-new.
+-- undo_refusal returns a reason to refuse the retry of p_run if the retry would rely on an effect that is undone, or else null.
+-- Undos that the workflow's own code or its descendants made do not count, because the replayed code knows of them. A fresh retry
+-- relies only on the effects from before the last continue-as-new.
 -- outcome: compensating | compensated | chain_compensated.
 CREATE OR REPLACE FUNCTION leasehold.undo_refusal(p_run uuid, p_fresh boolean) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -150,8 +150,9 @@ BEGIN
     outcome := 'archived';  -- or purged; replay and the checks below read only the live tables
   ELSIF (SELECT r.status FROM agent_runs r WHERE r.run_id = p_run) NOT IN ('succeeded','failed','cancelled') THEN
     outcome := 'run_live';
-  -- This must come before the check for open operations. A descendant that is cancelled after that check could leave a
-  -- call in flight, and would then not be resumed. No run is named, because the task's own run has ended.
+  -- Refuse while a descendant has yet to be cancelled. Check this before the open operations: a descendant that is cancelled
+  -- after that check could leave a call in flight, and the retry would then not resume it. run_id is null here, because the
+  -- task's own run has ended.
   ELSIF cancel_pending(p_task) THEN
     outcome := 'run_live';
     run_id := NULL;

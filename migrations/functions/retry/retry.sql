@@ -20,7 +20,7 @@ BEGIN
   PERFORM move_child(c.id, p_new, true, p_at) FROM inherited_children(p_old) AS c(id);
 END $$;
 
--- keep_signals moves the unreceived signals of p_old to p_new. Their ids keep their order.
+-- keep_signals moves the unreceived signals of p_old to p_new. They keep their ids, and so their order.
 CREATE OR REPLACE FUNCTION leasehold.keep_signals(p_old uuid, p_new uuid) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -70,7 +70,7 @@ BEGIN
   -- And if the old run ended during the recovery, it may have made calls that are not recorded.
   INSERT INTO failover_tasks (task_id, incarnation) SELECT p_task, l.incarnation FROM lost_history l
   WHERE NOT l.released OR (v_active <= l.last_survivor AND v_old.finished_at BETWEEN l.acknowledged_at AND l.confirmed_at) ON CONFLICT DO NOTHING;
-  PERFORM drain_pending_signals(v_active, p_task);  -- before its unreceived signals are read or changed
+  PERFORM drain_pending_signals(v_active, p_task);  -- deliver them first, so that the code below sees every signal
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
                           resumed_from, created_at, updated_at, journal_format)
   VALUES (v_new, p_task, 'pending', v_old.tenant_id, v_old.workflow, v_old.queue, v_old.priority, v_old.input,

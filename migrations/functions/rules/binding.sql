@@ -1,5 +1,5 @@
--- The rules in force (report.sql) bind an operation, whatever its worker had configured. They are
--- added to its capabilities at the registration, or before its first claim if they are newer.
+-- The rules in force (report.sql) apply to every operation, whatever its worker's own configuration says. They are added to the
+-- operation's capabilities when it is registered. Rules that come into force later are added before its first claim.
 --
 -- The rules can change between any two statements. So a decision reads them in one statement, and passes them on.
 
@@ -88,7 +88,7 @@ CREATE OR REPLACE FUNCTION leasehold.still_breaks_rules(p leasehold.tool_operati
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN CASE
-    -- Its request has not been found to fit a schema.
+    -- No reported input schema is known to accept the request.
     WHEN EXISTS (SELECT FROM operation_holds h, rules_of(p.tool_name) r
                  WHERE h.operation_id = p.operation_id AND h.misfits IS NOT NULL AND r.rules ? 'checks_input') THEN true
     -- Its request lacks a field that the intent_key or resource_key in force names.
@@ -108,8 +108,9 @@ BEGIN
       AND CASE WHEN o.status = 'prepared' THEN NOT still_breaks_rules(o) ELSE true END
     LIMIT 1000 FOR NO KEY UPDATE SKIP LOCKED
   LOOP
-    -- If the call has a postponed hold 'failover', start that hold now. In the lost history, an operator has probably amended
-    -- the held call. The amended call had another idempotency key, so the tool would not recognize this one as a duplicate.
+    -- If the call also has the hold 'failover', whose start was postponed, start that hold now. In the lost history, an operator
+    -- has probably amended this call and sent it. The amended call had another idempotency key, so the tool would not recognize
+    -- this one as a duplicate.
     IF has_hold(v_id, 'failover') THEN
       PERFORM add_hold(v_id, 'failover');
     END IF;
@@ -158,7 +159,8 @@ CREATE OR REPLACE FUNCTION leasehold.await_relaxation() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   PERFORM pg_advisory_xact_lock_shared(hashtextextended('rule relaxation', 2));
-  -- Rolling the block back releases the lock, so that a slow registration delays no report or dismissal.
+  -- Release the lock at once by rolling this block back. Otherwise a slow registration would block begin_relaxation, and so every
+  -- change that shortens a once_within window.
   RAISE raise_exception;
 EXCEPTION WHEN raise_exception THEN
   NULL;

@@ -43,7 +43,7 @@ BEGIN
     FROM report r);
 END $$;
 
--- required_capabilities is the part of the rules that the ledger applies to an operation.
+-- required_capabilities converts a tool's combined rules into the capabilities that are added to each of its operations.
 CREATE OR REPLACE FUNCTION leasehold.required_capabilities(p_rules jsonb) RETURNS jsonb
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT (p_rules - '{repeat,protected,intent_sealing,sets_state,checks_input}'::text[]) || jsonb_strip_nulls(jsonb_build_object('hidden', jsonb_object_agg(h.part, h.fields)))

@@ -1,5 +1,5 @@
--- An encrypted value outlives its rule, in a plan, an undo or a queued call. Senders therefore decrypt
--- into every field that the tool has ever encrypted, and into no other.
+-- Fields that a tool has ever encrypted. A task's input, an undo or a queued call can still hold an encrypted value after the
+-- rule that encrypted it is removed. So these fields are remembered. Senders decrypt values in them, and in no other field.
 
 CREATE OR REPLACE FUNCTION leasehold.remember_encrypted_fields() RETURNS trigger
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

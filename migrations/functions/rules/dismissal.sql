@@ -1,4 +1,4 @@
--- How an operator ends reports before they lapse (report.sql).
+-- How an operator removes a process's rule reports (report.sql) without waiting for them to expire.
 
 -- dismiss_report drops the reports of a process until it restarts. It reports whether there were any.
 CREATE OR REPLACE FUNCTION leasehold.dismiss_report(p_name text, p_actor text, p_reason text) RETURNS boolean
@@ -30,8 +30,8 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_stopped uuid[] := ARRAY(SELECT p.process_id FROM process_reports p WHERE p.expires_at <= now());
 BEGIN
-  -- The first pass deletes stale reports that compute intents differently. That can make keeps_intents false for the
-  -- remaining reports, which the second pass then deletes.
+  -- Two passes are needed. A report is kept while another one computes intents differently (keeps_intents). The first pass may
+  -- delete that other report, and the second pass can then delete the kept one.
   FOR pass IN 1 .. 2 LOOP
     DELETE FROM rule_reports r WHERE r.process_id = ANY (v_stopped) AND p_tool IN ('', r.subject) AND (p_change_intents OR NOT keeps_intents(r))
       -- Keep a once_within report while no live process has the tool: the next process may compute intents differently.

@@ -9,8 +9,8 @@ BEGIN
                WHERE (a.value @> b.value AND b.value @> a.value) IS NOT TRUE ORDER BY 1);
 END $$;
 
--- disputed_members lists the members of p_rules that some process lacks or reports with another value. It adds 'paths' if
--- the live dispatchers report different paths.
+-- disputed_members lists the keys of p_rules that some process lacks or reports with another value. It adds 'paths' if the live
+-- dispatchers report different URL paths for the tool.
 CREATE OR REPLACE FUNCTION leasehold.disputed_members(p_tool text, p_rules jsonb) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -63,7 +63,8 @@ BEGIN
       SELECT r.subject, p.role, r.rules, p.expires_at > now() AS live, max(p.started_at) AS started_at, array_agg(p.process_id) AS processes
       FROM rule_reports r JOIN process_reports p USING (process_id) GROUP BY 1, 2, 3, 4
     ), vote AS (
-      -- These three settings are not part of the combined rules. votes counts the live processes that have the same value.
+      -- The sender's contract, the URL paths and the input schema have no strictest value, so they are compared with the
+      -- majority. votes counts the live processes that report the same value.
       SELECT x.*, k.name, sum(cardinality(x.processes)) OVER (PARTITION BY x.subject, k.name, x.rules -> k.name) AS votes
       FROM variant x, unnest('{sender,paths,input_schema}'::text[]) AS k(name) WHERE x.live
     ), fleet AS MATERIALIZED (

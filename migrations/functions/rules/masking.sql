@@ -44,7 +44,8 @@ BEGIN
           SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = r.run_id AND c.in_lineage AND CASE
             WHEN EXISTS (SELECT FROM child_tasks k WHERE k.parent_run_id = r.run_id) THEN NOT lineage_is_plain(r.tenant_id, r.run_id) END
           UNION ALL
-          -- An operation id begins with tenant/run/, and '0' follows '/'.
+          -- Add the tasks whose results this run got through stopped repeats. The range matches the ids that begin with
+          -- tenant/run/, because '0' is the character after '/'.
           SELECT run_task(h.run_id::uuid) FROM (
             SELECT DISTINCT split_part(i.repeats, '/', 2) FROM operation_intents i
             WHERE i.operation_id > r.tenant_id || '/' || r.run_id || '/' AND i.operation_id < r.tenant_id || '/' || r.run_id || '0'
@@ -119,8 +120,8 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold
 $$ BEGIN RETURN QUERY SELECT * FROM hidden_tasks(p_tasks, '{}'); END $$;
 GRANT EXECUTE ON FUNCTION leasehold.tasks_with_hidden_fields TO leasehold_operator, leasehold_auditor, leasehold_worker;
 
--- masked hides the encrypted values in a task's result or failure. A hidden field may be
--- repeated anywhere in it, so a task that has one is masked whole.
+-- masked returns a task's result or failure with its encrypted values replaced by a placeholder. If the task has fields that are
+-- omitted from logs, their values may have been copied anywhere. The whole document is then replaced.
 CREATE OR REPLACE FUNCTION leasehold.masked(p_task text, p_document jsonb) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

@@ -1,4 +1,4 @@
--- Inputs that may have protected fields before their task has an operation.
+-- Checks of a task's input for fields that a data policy hides or encrypts. They work before the task has any operation.
 
 -- names_tool reports whether a task's input mentions one of p_tools, directly or through a pattern, as a step's "tool" or in an
 -- agent's "tools". In a plan, it does not search inside the requests, where such a key is only data.
@@ -42,8 +42,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.unencrypted_field TO leasehold_operator, leasehold_auditor;
 
--- input_is_hidden reports whether an input must be masked whole. p_tools adds tools with hidden fields
--- that the caller has configured, for a fleet that has not reported them.
+-- input_is_hidden reports whether a task's whole input must be masked: it names a tool with fields that are omitted from logs, or
+-- has plain text in a field that should be encrypted. p_tools are further such tools from the caller's own configuration, which
+-- no process may have reported yet.
 CREATE OR REPLACE FUNCTION leasehold.input_is_hidden(p_workflow text, p_input jsonb, p_tools text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

@@ -1,8 +1,8 @@
 -- Rule reports keep a process with an outdated configuration from weakening a guard. Long-running processes report their
 -- safety rules, and the strictest combination is in force (tool_rules). A report has the members of rules.Tool.
 --
--- A rule applies from its first report, and stays after its process stops. The report of a stopped process lapses only
--- after others have reported the same subject for a minute. Time in which no process can report does not count.
+-- A rule applies from its first report, and stays after its process stops. A stopped process's report expires ("lapses") only
+-- after other processes have reported on the same tool for a minute. Time in which no process can report does not count.
 
 -- lock_reports serializes changes of reports, and checks that the gate allows writes. The first report of p_process skips that
 -- check: a restore may have lost the process's rules, and they must be back before the gate opens.
@@ -104,8 +104,9 @@ BEGIN
   WHERE e.n > 1 AND e.expires_at <= now() AND (r.subject, r.process_id) = (e.subject, e.process_id);
 END $$;
 
--- lapse_reports ages the reports of stopped processes for the subjects that p_process also reports. It deletes those that
--- have aged a minute, unless they await dismissal, and reports whether it deleted any.
+-- lapse_reports expires the reports of stopped processes, for the tools that the live process p_process also reports on. It adds
+-- the elapsed time to their column outlived, and deletes them at one minute, unless awaits_dismissal is true. It returns whether
+-- it has deleted any.
 CREATE OR REPLACE FUNCTION leasehold.lapse_reports(p_process uuid, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -5,7 +5,8 @@ CREATE OR REPLACE FUNCTION leasehold.text_digest(p_text text) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT 'sha256:' || left(encode(sha256(convert_to(p_text, 'UTF8')), 'hex'), 32) $$;
 
--- store_schema stores the schema of a report, and returns the report with its digest.
+-- store_schema saves the input schema of the report p_rules in reported_schemas. It returns p_rules with the schema replaced by
+-- its digest.
 CREATE OR REPLACE FUNCTION leasehold.store_schema(p_rules jsonb) RETURNS jsonb
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -58,7 +59,8 @@ BEGIN
   WHERE h.operation_id = p.operation_id AND h.reason = 'rule';
 END $$;
 
--- unchecked_misfits returns held requests whose tool has got another schema, as after a rollback.
+-- unchecked_misfits returns the held requests that fit no input schema so far, but whose tool now has a schema that they were not
+-- checked against. That happens after a rollback, for example.
 CREATE OR REPLACE FUNCTION leasehold.unchecked_misfits() RETURNS jsonb
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   SELECT coalesce(jsonb_agg(m), '[]') FROM (
@@ -68,7 +70,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.unchecked_misfits TO leasehold_reconciler;
 
--- record_misfits stores the checks of unchecked_misfits. The schemas of an item are null if its request fits one.
+-- record_misfits stores the results of a reconciler's check of unchecked_misfits. Each item lists the schemas that its request
+-- does not fit. The list is null if the request fits a schema, and its hold can then be lifted.
 CREATE OR REPLACE FUNCTION leasehold.record_misfits(p_checked jsonb) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

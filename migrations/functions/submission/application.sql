@@ -73,7 +73,8 @@ BEGIN
   concurrency_limit := coalesce(nullif(concurrency_limit, 0), CASE WHEN concurrency_key IS NOT NULL THEN 1 END);
   PERFORM
     require_field('task_id', is_printable(task_id, 200), 'must be 1 to 200 bytes of printable text'),
-    -- A worker or reconciler that creates such an id would wait for this transaction. See reservedIDs in internal/control.
+    -- Refuse the ids that Leasehold generates itself. A worker or reconciler that inserted the same id would block until the
+    -- application's transaction ended. See reservedIDs in internal/control.
     require_field('task_id', task_id !~ '^(compensate/|child/[0-9a-f-]{36}/|schedule/.+/[0-9T:-]{19}Z$|schedule/[^/]+/trigger/|mcp-call/[0-9a-f]{32}/)',
                   'has a form that is reserved for compensations, children, schedules and MCP calls'),
     require_field('task_id', task_id NOT IN ('.', '..', '/'), 'cannot be ., .. or /, which have another meaning in a URL'),
@@ -115,9 +116,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.submit_task TO leasehold_submitter, leasehold_operator;
 
--- signal_task accepts a signal for a task's active run. It is delivered after the commit
--- (events/signal_delivery.sql). Its checks take no lock, so the delivery checks the key again. A
--- refusal is an error, so that a caller cannot overlook it and commit.
+-- signal_task accepts a signal for a task's active run. The signal is delivered after the commit (events/signal_delivery.sql).
+-- The checks here take no lock, so the delivery checks the deduplication key again. A refusal is an error, so that a caller
+-- cannot overlook it and commit.
 CREATE OR REPLACE FUNCTION leasehold.signal_task(
   task_id text, name text, data jsonb DEFAULT NULL, key text DEFAULT NULL, OUT run_id uuid, OUT duplicate boolean
 )

@@ -24,7 +24,7 @@ BEGIN
     RAISE EXCEPTION 'actor must be given' USING ERRCODE = 'LH003';
   END IF;
   v_run := ARRAY(SELECT new_run_id() FROM unnest(p_task));
-  IF EXISTS (SELECT FROM queue_canaries) THEN -- cheaper than the call
+  IF EXISTS (SELECT FROM queue_canaries) THEN -- usually empty, and cheaper to test than to call canaried
     p_queue := canaried(p_queue, p_task);
   END IF;
 
@@ -47,7 +47,8 @@ BEGIN
       FROM unnest(p_task, v_run) WITH ORDINALITY AS q(task_id, run_id, i) ORDER BY q.i);
   END IF;
 
-  -- No subscripts: each would scan its array of variable-length values from the start.
+  -- Use unnest and not subscripts such as p_task[i]. Each subscript would scan its array of variable-length values from the
+  -- start.
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
                           deadline, created_at, updated_at, journal_format)
   SELECT q.run_id, q.task_id, 'pending', q.tenant, q.workflow, q.queue, q.priority,

@@ -60,8 +60,8 @@ BEGIN
   RETURN v_text;
 END $$;
 
--- definition_digest takes the canonical input. As in Go, HTML characters and line separators
--- are escaped, and the ciphertext of encrypted values is left out.
+-- definition_digest hashes a task's definition exactly as pkg/store does. p_input comes from canonical_input. As in Go, HTML
+-- characters and line separators are escaped, and the ciphertext of encrypted values is left out.
 CREATE OR REPLACE FUNCTION leasehold.definition_digest(
   p_tenant text, p_workflow text, p_queue text, p_priority bigint, p_max_attempts bigint, p_deadline timestamptz, p_input text,
   p_key text, p_limit bigint

@@ -78,11 +78,11 @@ BEGIN
           p_priority, p_max_attempts, p_deadline_ms, p_delay_ms, p_digest, v_at, v_at, v_last, v_at, p_key, nullif(p_limit, 0), p_actor)
   ON CONFLICT (name) DO NOTHING;
   IF FOUND THEN
-    -- The same holds for its last triggered task. Triggered ids are not ordered by time.
+    -- Also carry over the deleted schedule's last manually triggered task. Such ids do not sort by time, so order by created_at.
     UPDATE schedules s SET triggered_task_id = (
       SELECT t.task_id FROM agent_tasks t
       WHERE t.task_id BETWEEN triggered_task_prefix(p_name) AND triggered_task_prefix(p_name) || '~' AND t.tenant_id || '' = p_tenant
-      ORDER BY t.created_at + interval '0' DESC LIMIT 1)  -- only the index on task_id may be used
+      ORDER BY t.created_at + interval '0' DESC LIMIT 1)  -- + '0' rules out an index on created_at
     WHERE s.name = p_name;
     PERFORM write_audit(p_actor, 'create_schedule', NULL, NULL, NULL, p_reason,
                         jsonb_build_object('schedule', p_name, 'cron', p_cron, 'time_zone', p_time_zone));
@@ -154,9 +154,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.due_schedules TO leasehold_reconciler;
 
--- advance_schedule moves handled_until from p_from to p_to and, if p_fire, creates the task of
--- the tick p_to in the same transaction. Only one caller can find p_from, so a tick has one task,
--- even after that task has been purged.
+-- advance_schedule moves handled_until from p_from to p_to. With p_fire, it creates the task of the tick p_to in the same
+-- transaction. If handled_until is no longer p_from, another caller was first, and the outcome is 'stale'. So a tick never gets a
+-- second task, even after its first has been purged.
 -- With p_error it only records the error and delays the next attempt.
 -- outcome: fired | skipped | waiting | advanced | failed | stale.
 CREATE OR REPLACE FUNCTION leasehold.advance_schedule(

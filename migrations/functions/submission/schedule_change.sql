@@ -65,7 +65,8 @@ BEGIN
       max_attempts = v.max_attempts, deadline_ms = v.deadline_ms, delay_ms = v.delay_ms, task_digest = v.task_digest,
       concurrency_key = v.concurrency_key, concurrency_limit = v.concurrency_limit, error = NULL, authors = with_actor(v.authors, p_actor),
       due_at = CASE WHEN s.due_at IS NOT NULL THEN least(s.due_at, v_at) END,
-      -- A reconciler that read the old definition no longer finds the row, and reads it again.
+      -- Change the id, so that advance_schedule refuses a reconciler that has read the old definition. That reconciler then reads
+      -- it again.
       schedule_id = gen_random_uuid()
   WHERE s.name = p_name;
   PERFORM write_audit(p_actor, 'update_schedule', NULL, NULL, NULL, p_reason, jsonb_build_object(
@@ -90,7 +91,7 @@ BEGIN
   SELECT * INTO v FROM schedules s WHERE s.name = p_name FOR NO KEY UPDATE;
   PERFORM enter_gate(false);
   v_running := overlapping_task(v);
-  -- This comes first, so that a repeated call does not overlap with its own task.
+  -- Check for an existing task before the overlap policy. Otherwise a repeated call would report an overlap with its own task.
   IF v_task = v.triggered_task_id OR EXISTS (SELECT FROM agent_tasks t WHERE t.task_id = v_task) THEN
     RETURN QUERY SELECT CASE WHEN (SELECT t.tenant_id FROM agent_tasks t WHERE t.task_id = v_task) <> v.tenant_id THEN 'conflict' ELSE 'exists' END, v_task;
   ELSIF v.name IS NULL THEN

@@ -1,6 +1,6 @@
--- Compensation. A run that fails or is cancelled leaves effects behind. If their plans name calls
--- that undo them, the transaction that ends the run also creates a compensation task. A run
--- therefore never ends with effects to undo and no task to undo them.
+-- Compensation. A run that fails or is cancelled leaves effects behind. If the workflow has declared undos for them, the
+-- transaction that ends the run also creates a compensation task. A run therefore never ends with effects to undo and no task to
+-- undo them.
 --
 -- The undo is stored in the journal entry that registers the operation, which never changes: calls[].compensate = {tool,
 -- request, digest, inherited}. An inherited undo is also sent if its task succeeds, and an ancestor then fails or is cancelled.
@@ -36,9 +36,11 @@ BEGIN
     WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up');
 END $$;
 
--- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants that have a declared
--- undo which no compensation task will send. The run's own effects should never be among them. The column standing is true for
--- a descendant's or an earlier run's effect, unless a retry has resumed p_run, or the undo is about to start (late_child.sql).
+-- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants whose declared undo is
+-- in no compensation task. The run's own effects should never be among them.
+--
+-- standing is true for an effect of a descendant, or of a run before a continue-as-new. But it is false once a retry has resumed
+-- p_run, or if the undo is about to start (late_child.sql).
 CREATE OR REPLACE FUNCTION leasehold.uncompensated_effects(p_run uuid)
 RETURNS TABLE (task_id text, operation_id text, tool text, status text, standing boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -108,15 +110,15 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   PERFORM start_compensations(ARRAY[r.run_id], CASE WHEN p_parent_ended THEN p_parent END, p_at) FROM stored_runs(ARRAY[p_run]) r
   WHERE r.status = 'succeeded' AND NOT EXISTS (SELECT FROM compensation_of(p_run));
-  -- If the parent is in recovery, so is the compensation task. The lost history may have run that task, even if the child
-  -- had ended before the loss.
+  -- If the parent is under recovery, put the compensation task under recovery too. The lost commits may already include that task
+  -- and its calls, even if the child had ended before them.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT t.task_id, f.incarnation FROM agent_tasks t, failover_tasks f WHERE t.compensates = p_run AND f.task_id = run_task(p_parent)
   ON CONFLICT DO NOTHING;
 END $$;
 
--- undoes_in_order reports whether a run has ended without success under edition 2. Its children are then undone
--- before it, and it keeps its concurrency key meanwhile.
+-- undoes_in_order reports whether p_run has failed or was cancelled under edition 2. Such a run's children are undone before its
+-- own effects are. Its concurrency key stays taken until the undos are done.
 CREATE OR REPLACE FUNCTION leasehold.undoes_in_order(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -133,7 +135,8 @@ BEGIN
   RETURN cancel_pending(v_task) OR EXISTS (SELECT FROM family_runs(v_task) f WHERE f.task_id <> v_task AND undo_is_unfinished(f.run_id));
 END $$;
 
--- awaited_failed_undo returns an effect whose failed undo holds up a live run, or null.
+-- awaited_failed_undo returns the id of an operation whose undo has failed in a descendant, if p_run is waiting for that
+-- descendant to be undone. Otherwise it returns null.
 CREATE OR REPLACE FUNCTION leasehold.awaited_failed_undo(p_run uuid) RETURNS text
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -121,11 +121,11 @@ BEGIN
     ), entry AS (
       SELECT r.task_id, r.line, r.depth, j.revision, j.payload -> 'calls' AS calls, j.payload ->> 'discharge' AS discharge,
              j.payload ->> 'discharged_child' AS child,
-             -- The journal's order holds within a line, even if the clock was set back.
+             -- Use a running maximum, so that sorting by this time keeps the journal's order even if the clock was set back.
              max(j.created_at) OVER (PARTITION BY r.line ORDER BY r.depth, j.revision) AS at
       FROM run r, call_entries(r.run_id, p_step) j
     ), registered AS (
-      -- The first registration of an operation counts.
+      -- Several journal entries can register the same operation. Use the first.
       SELECT DISTINCT ON (e.line, c.body ->> 'operation_id') e.task_id, e.line, e.at, e.depth, e.revision, c.i,
              c.body ->> 'operation_id' AS operation_id, c.body -> 'compensate' AS call, c.body ->> 'undoes' AS undoes
       FROM entry e CROSS JOIN LATERAL jsonb_array_elements(CASE WHEN jsonb_typeof(e.calls) = 'array' THEN e.calls END)
@@ -143,8 +143,8 @@ BEGIN
     FROM registered r CROSS JOIN LATERAL find_operation(amended_to(r.operation_id)) o
     LEFT JOIN undo u ON u.line = r.line AND u.undoes = o.step_id
     WHERE r.call ? 'tool' AND ((r.line, o.run_id) IN (SELECT x.line, x.run_id FROM run x)) IS TRUE
-      -- If the workflow's code, and not an operator, has registered the step's later version, that version declares its own
-      -- undo or none. It does not take over this one.
+      -- A later version of the operation inherits this undo only if an operator's amendment created that version. A version that
+      -- the workflow's code registered has its own undo, or none.
       AND (o.operation_id = r.operation_id OR NOT EXISTS (SELECT FROM registered x WHERE x.operation_id = o.operation_id));
 END $$;
 
@@ -182,7 +182,7 @@ BEGIN
            -- Do not take 'given_up' from the compensation task: after a task retry, the workflow's code may have undone the
            -- effect.
            coalesce(nullif(t.state, 'given_up'), state_after_undos(o.operation_id, o.status, c.undone_by)), c.call, c.place,
-           -- The undos of the compensation, and then those of the workflow's own code.
+           -- List the compensation task's undo calls first, and then the remaining ones of the workflow's own code.
            nullif(t.undos || ARRAY(SELECT u.id FROM unnest(c.undone_by) AS u(id) WHERE (u.id = ANY (t.undos)) IS NOT TRUE), '{}'), t.run_id
     FROM called c LEFT JOIN taken t ON t.operation_id = c.operation_id CROSS JOIN LATERAL find_operation(c.operation_id) o
     WHERE o.status IN ('succeeded','dispatching','unknown');
@@ -213,7 +213,7 @@ BEGIN
   RETURN coalesce((SELECT e.state FROM undoable_effect(p) e WHERE p_compensable), settlement_of(p.operation_id), 'standing');
 END $$;
 
--- unsent_calls lists the writes that a failed run had started, and that its end has cancelled.
+-- unsent_calls lists the calls of a failed run that were cancelled unsent when the run failed. It leaves out read-only calls.
 CREATE OR REPLACE FUNCTION leasehold.unsent_calls(p_run uuid) RETURNS TABLE (operation_id text, step_id text, tool text, created_at timestamptz)
 LANGUAGE plpgsql STABLE ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

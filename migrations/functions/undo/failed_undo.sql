@@ -1,7 +1,8 @@
 -- Finding failed undos without scanning history. stopped_compensations lists the runs to examine: those whose compensation
 -- task has failed or was cancelled, and those in which the workflow's own Compensate has failed. effect.sql gives the state.
 
--- own_failed_undos lists the effects that the code of p_run's line has failed to undo, unless a compensation has taken them on.
+-- own_failed_undos lists the effects that the workflow's own code has tried and failed to undo in p_run's line. It leaves out
+-- those that a compensation task is now responsible for.
 CREATE OR REPLACE FUNCTION leasehold.own_failed_undos(p_run uuid) RETURNS SETOF text
 LANGUAGE plpgsql STABLE STRICT ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -10,9 +11,9 @@ BEGIN
     WHERE e.state = 'undo_failed' AND e.taken_by IS NULL;
 END $$;
 
--- on_undo_failure records a run in which an undo by the workflow's own code has failed. The run may still succeed, and
--- reading the journal at the end of every run would cost too much. The trigger's condition on the step id is only a
--- prefilter.
+-- on_undo_failure adds a run to stopped_compensations when an undo that the workflow's own code sent has failed. This is done
+-- here because the run may still succeed, and searching the journal at the end of every run would cost too much. The trigger
+-- fires for any step id that ends in '.undo', so the function checks that the call really is an undo.
 CREATE OR REPLACE FUNCTION leasehold.on_undo_failure() RETURNS trigger
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -1,11 +1,11 @@
 -- Chunks are the text of a model's reply before the reply is stored. They are only displayed.
 --
--- Their writer locks neither lease nor run, so it never makes a commit or a renewal wait. A chunk can
--- therefore be inserted just after its attempt has ended. Readers repeat the writer's check and so
--- never see that chunk, and the sweep deletes it.
+-- The worker that writes chunks locks neither lease nor run, so it never delays a commit or a lease renewal. A chunk can
+-- therefore be inserted just after its attempt has ended. Readers filter out such a chunk with chunk_is_current, and
+-- forget_chunks deletes it.
 
--- chunk_is_current reports whether the attempt that wrote a chunk still executes its step. Storing
--- the reply raises the revision, and every other end of the attempt ends the lease.
+-- chunk_is_current reports whether the attempt that wrote a chunk is still executing its step. It is false once the reply is
+-- stored, which raises the run's revision. It is also false if the attempt ended in another way, which ends the lease.
 CREATE OR REPLACE FUNCTION leasehold.chunk_is_current(p_run uuid, p_owner text, p_epoch bigint, p_revision bigint) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -41,7 +41,8 @@ BEGIN
     v_chunks := ARRAY(SELECT n FROM unnest(v_chunks) n WHERE v_hidden = '{}' OR n.start > 0 OR run_task(n.run_id) <> ALL (v_hidden));
   END IF;
   PERFORM drop_chunks(p_ended || ARRAY(SELECT n.run_id FROM unnest(v_chunks) n WHERE n.start = 0));
-  -- A step that returns an error writes no entry, so the next step may have the same revision.
+  -- When a reply starts, delete the chunks of other steps at the same revision. A step that returns an error writes no journal
+  -- entry, so the revision stays the same, and drop_chunks would take its chunks for current.
   DELETE FROM run_chunks c USING unnest(v_chunks) n
   WHERE n.start = 0 AND c.run_id = ANY (ARRAY[n.run_id]) AND c.owner = n.owner AND c.revision = n.revision
     AND (c.step_id <> n.step_id OR n.run_id = ANY (p_ended));

@@ -6,8 +6,9 @@ CREATE OR REPLACE FUNCTION leasehold.run_matches(p_tenant text, p_workflow text,
 RETURNS boolean LANGUAGE sql IMMUTABLE AS
 $$ SELECT (p_tenants IS NULL OR p_tenant = ANY (p_tenants)) AND p_only_workflow IN ('', p_workflow) AND p_only_queue IN ('', p_queue) $$;
 
--- sample_live_runs returns the oldest and the newest 1,000 live runs that match. So that many sleeping runs cannot hide
--- the others, it adds up to 500 from each index of work that waits or executes. Each scan reads at most 10,000 rows.
+-- sample_live_runs returns the oldest and the newest 1,000 live runs that match. Those might all be sleeping, so it adds up to
+-- 500 runs from each of eight groups, such as runs with held calls, blocked runs and executing runs. Each scan reads at most
+-- 10,000 rows. partial is true if runs may have been left out.
 CREATE OR REPLACE FUNCTION leasehold.sample_live_runs(p_tenants text[], p_workflow text, p_queue text, OUT runs uuid[], OUT partial boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_custom_plan SET enable_seqscan = off AS $$
@@ -60,8 +61,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT x.run_id, bool_or(x.parent IS NULL), max(x.parent::text) FROM (SELECT * FROM walk LIMIT 10000) x GROUP BY 1
 $$;
 
--- run_facts returns a dbquery.RunFacts for each run of with_awaited_descendants. p_tools are names to look for in
--- the input. A run's input may be large, so it is read only where it matters.
+-- run_facts returns a dbquery.RunFacts for each run of with_awaited_descendants. 'names_tool' says whether the run's input
+-- mentions one of p_tools. An input may be large, so that is checked only for a run that has an error or an open question.
 CREATE OR REPLACE FUNCTION leasehold.run_facts(p_runs uuid[], p_partial boolean, p_tools text[]) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

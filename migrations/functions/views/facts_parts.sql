@@ -25,8 +25,8 @@ LANGUAGE sql STABLE AS $$
         FROM leasehold.recent_entries(p_run, p_workflow, 8) x) l(is_backoff, error, reply)
 $$;
 
--- failing_since returns the time of the first error after a run's last result. It reads 500 entries, which cover about six hours
--- of retries while a model is down.
+-- failing_since returns since when a run has been failing: the time of its first error after its last successful step. It reads
+-- 500 journal entries, which cover about six hours of retries while a model is down.
 CREATE OR REPLACE FUNCTION leasehold.failing_since(p_run uuid, p_workflow text) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -47,8 +47,8 @@ BEGIN
   RETURN v_since;
 END $$;
 
--- other_signal describes the newest unreceived signal of a run that waits for a signal of another name. Among the keys
--- of a wait, the names of signals are those without a slash.
+-- other_signal helps to detect a misnamed signal. If the run waits for a signal, it describes the newest unreceived one with
+-- another name. p_awaited lists all that the run waits for, and the entries without a slash are signal names.
 CREATE OR REPLACE FUNCTION leasehold.other_signal(p_run uuid, p_awaited text[], p_parked timestamptz) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -59,7 +59,8 @@ BEGIN
     WHERE strpos(e.name, '/') = 0 AND e.name <> ALL (p_awaited) ORDER BY e.created_at DESC LIMIT 1);
 END $$;
 
--- slots_of_ancestors counts the slots of a concurrency key that are held by ancestors which wait for a task.
+-- slots_of_ancestors counts how many slots of the concurrency key p_key are held by ancestors that are waiting for p_task. If
+-- they hold all slots, p_task can never start.
 CREATE OR REPLACE FUNCTION leasehold.slots_of_ancestors(p_task text, p_key text) RETURNS integer
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -80,7 +81,8 @@ BEGIN
           FROM run_slots s WHERE s.concurrency_key = p_key COLLATE "C" AND s.state = 'admitted' ORDER BY s.priority, s.available_at, s.arrival LIMIT 1);
 END $$;
 
--- holds_schedule_since returns when a tick was first skipped or delayed for a live task, or null.
+-- holds_schedule_since returns since when the scheduled task p_task has made its schedule skip or delay later runs, because it
+-- has not ended. It returns null if that has not happened.
 CREATE OR REPLACE FUNCTION leasehold.holds_schedule_since(p_task text) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -112,8 +114,8 @@ BEGIN
     WHERE r.finished_at IS NULL LIMIT 1000);
 END $$;
 
--- operation_facts lists the open operations that a run waits for, the oldest of each tool and state. It leaves out
--- those with a live claim. A run that executes waits in memory, so all its operations count.
+-- operation_facts describes the open operations that a run waits for, the oldest of each tool and state. It leaves out those that
+-- a dispatcher is sending now. An executing run has no row in run_waits, so all its open operations count.
 CREATE OR REPLACE FUNCTION leasehold.operation_facts(p_run uuid, p_tenant text, p_awaited text[], p_executing boolean) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -143,7 +145,8 @@ BEGIN
       'read_only', o.read_only, 'max_attempts', o.max_attempts, 'ended', r.ended, 'basis_from_query', v.evidence ? 'asked',
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
-      -- Only released programs read evidence. The newest entry may be a reconciler's, which lacks the tool's error.
+      -- Only programs of earlier releases read the key 'evidence'. The newest journal entry may be a reconciler's, which lacks
+      -- the tool's error text, so that text is added here.
       'evidence', (v.evidence - 'answer') || jsonb_strip_nulls(jsonb_build_object('error_text',
         CASE WHEN o.attention IS NOT NULL THEN decision_detail(o.operation_id, o.revision + 1) -> 'tool_error' END)),
       'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (

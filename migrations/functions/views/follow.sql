@@ -46,7 +46,7 @@ BEGIN
     SELECT x.run_id, x.task_id, x.key FROM run_events x
     WHERE left(x.task_id || ' ' || (x.data ->> 'reply_to'), 600) COLLATE "C" = left(p_task || ' ' || p_name, 600)
       AND starts_with(x.data ->> 'reply_to', 'reply.') OFFSET 0) e
-  WHERE e.task_id = p_task AND e.key IS NOT NULL;  -- a fresh retry clears the keys, and its task answers again
+  WHERE e.task_id = p_task AND e.key IS NOT NULL;  -- skip requests from before a fresh retry, which clears their keys
   RETURN (
     SELECT entry
     FROM (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task AND x.created_at >= v_since ORDER BY x.created_at LIMIT 20) r,

@@ -1,9 +1,9 @@
 -- The vacuum horizon. PostgreSQL keeps every row version that the oldest snapshot may need. While
 -- the horizon stands still, each acquisition and each statistics query reads more dead rows.
 
--- horizon_holders lists what holds the horizon of this database, and by how many transactions.
--- holder is a login or a slot. since is null if the server does not tell: for a slot or a standby,
--- and for a session if the owner lacks pg_read_all_stats. No query text is returned.
+-- horizon_holders lists the sessions, standbys, prepared transactions and replication slots that keep vacuum from removing dead
+-- rows, and how many transactions old each one is. holder is a login or a slot's name. since is null for a slot or a standby, and
+-- for a session if this function's owner lacks pg_read_all_stats. No query text is returned.
 CREATE OR REPLACE FUNCTION leasehold.horizon_holders() RETURNS TABLE (
   kind text, holder text, subject text, detail text, transactions bigint, since timestamptz
 )
@@ -13,8 +13,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
                    'address ' || host(a.client_addr), 'database ' || a.datname, a.state),
          held.transactions::bigint, CASE WHEN a.datid IS NOT NULL THEN a.xact_start END
   FROM pg_stat_activity a
-  -- A transaction ID counts in every database, and a snapshot only in its own. Each new snapshot
-  -- starts at the oldest open transaction, which is listed instead.
+  -- A session's transaction ID holds back vacuum in every database, but its snapshot does so only in its own. Ignore a snapshot
+  -- whose xmin is a transaction that is still open: that transaction is the cause, and has its own row.
   CROSS JOIN LATERAL (SELECT greatest(age(a.backend_xid), CASE
       WHEN (a.datid IS NULL OR a.datname = current_database())
        AND NOT EXISTS (SELECT FROM pg_stat_activity w WHERE w.backend_xid = a.backend_xmin)

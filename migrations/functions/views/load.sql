@@ -48,7 +48,8 @@ GRANT EXECUTE ON FUNCTION leasehold.held_operations TO leasehold_worker;
 
 -- waiting_calls returns a dbquery.WaitingCall for each of p_ids that is held or unsent.
 --
--- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
+-- enable_sort is off. Otherwise a query plan that was cached while the table was small would read and sort the tool's whole queue
+-- for each resource.
 CREATE OR REPLACE FUNCTION leasehold.waiting_calls(p_ids text[])
 RETURNS TABLE (id text, held boolean, queue text, unsent interval, rate_limited boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

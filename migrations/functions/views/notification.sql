@@ -7,7 +7,8 @@
 -- The plans belong to the tenant leasehold.notify. Their own events are never announced.
 
 -- unannounced_events lists up to 10,000 events of the given kinds that a route has not announced.
--- detail is unmasked text from the run or the tool. p_stuck has the kind and the start of each overdue cause, by run.
+-- detail is unmasked text from the run or the tool. p_stuck maps the id of each run that has been stuck too long to its cause's
+-- 'kind' and start time ('since').
 CREATE OR REPLACE FUNCTION leasehold.unannounced_events(p_tool text, p_events text[], p_failed_after timestamptz, p_stuck jsonb)
 RETURNS TABLE (event text, key text, run_id uuid, operation_id text, subject text, detail text, task_id text, tenant_id text, workflow text)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -38,7 +39,7 @@ BEGIN
       SELECT 'stuck', concat('stuck ', s.key, ' ', s.value ->> 'kind'), s.key::uuid, NULL, s.value ->> 'kind', NULL
       FROM jsonb_each(p_stuck) s WHERE 'stuck' = ANY (p_events) AND EXISTS (SELECT FROM worker_leases l WHERE l.run_id = s.key::uuid OFFSET 0)
       UNION ALL
-      -- A child's failure is its parent's to handle, unless the parent had ended.
+      -- Announce failed runs. Skip a failed child, because its parent handles the failure, unless the parent had already ended.
       SELECT 'failed', 'failed ' || f.run_id, f.run_id, NULL, NULL, coalesce(f.failure ->> 'error', f.failure ->> 'message', f.failure ->> 'reason')
       FROM (
         SELECT x.run_id, x.task_id, x.failure, x.finished_at FROM agent_runs x WHERE x.failure IS NOT NULL AND x.finished_at > p_failed_after
@@ -53,7 +54,7 @@ BEGIN
       SELECT x.task_id, x.tenant_id, x.workflow FROM agent_runs x
       WHERE x.run_id = e.run_id AND NOT EXISTS (
         SELECT FROM notified_events n WHERE n.tool_name = p_tool AND n.key = e.key AND (n.retry_at <= now()) IS NOT TRUE
-          -- A cause that began after its last notification has recurred, and is announced again.
+          -- If a run got stuck for the same cause again after the last notification, announce it again.
           AND (e.event <> 'stuck' OR n.created_at >= (p_stuck #>> ARRAY[e.run_id::text, 'since'])::timestamptz) OFFSET 0) OFFSET 0) r
     WHERE r.tenant_id <> 'leasehold.notify' OR (SELECT NOT has_actor(t.creators, 'notify') FROM agent_tasks t WHERE t.task_id = r.task_id)
     LIMIT batch_size(10000);
@@ -130,7 +131,8 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.due_events TO leasehold_reconciler;
 
 -- announce_events creates the notifications for a result of due_events: a summary, or one for each event. p_texts are their
--- messages. It does nothing if the route has changed since. refused counts the events that it has found undelivered.
+-- messages. It does nothing if another poll has updated the route since due_events read it. refused counts the events whose
+-- earlier notifications turn out to have failed.
 CREATE OR REPLACE FUNCTION leasehold.announce_events(p_tool text, p_queue text, p_due jsonb, p_texts text[], OUT created integer, OUT refused integer)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -189,7 +191,7 @@ CREATE OR REPLACE FUNCTION leasehold.failed_after(p leasehold.notification_route
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT greatest(p.failed_through - interval '1 minute', coalesce(p.created_at, now()), now() - interval '1 day') $$;
 
--- forget_events deletes the records of events that cannot be found again.
+-- forget_events deletes the rows of notified_events that are no longer needed, because no poll can return their events again.
 CREATE OR REPLACE FUNCTION leasehold.forget_events(p leasehold.notification_routes) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

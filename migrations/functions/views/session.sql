@@ -29,15 +29,15 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   SELECT a.pid, a.xact_start
   FROM pg_stat_activity a
   WHERE a.datname = current_database() AND a.pid <> pg_backend_pid()
-    -- A listening session delivers each notification in a transaction that has the start time of
-    -- its LISTEN. It stays idle even if its client is slow, and holds no row lock.
+    -- Skip idle sessions. While PostgreSQL delivers a NOTIFY to a slow client, the session looks like an old transaction that
+    -- waits for its client. But its state is idle, and it holds no row lock.
     AND a.state <> 'idle' AND a.wait_event IN ('ClientRead','ClientWrite')
     AND CASE
       WHEN NOT EXISTS (SELECT FROM runtime_roles(a.usesysid, a.application_name)) THEN false
-      -- An application's transaction holds no row that another process needs.
+      -- Skip an application's own transaction that submits tasks or signals. It locks no row that another process needs.
       WHEN a.pid IN (SELECT s.pid FROM open_submissions() s) THEN false
       WHEN session_component(a.application_name) <> '' THEN true
-      -- A program that embeds the libraries names its connections itself.
+      -- A program that embeds Leasehold's Go packages chooses its own application_name. Recognize it by its write locks instead.
       ELSE EXISTS (SELECT FROM pg_locks l JOIN pg_class c ON c.oid = l.relation
                    WHERE l.pid = a.pid AND l.mode <> 'AccessShareLock' AND c.relnamespace = 'leasehold'::regnamespace)
     END

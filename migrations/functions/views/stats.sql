@@ -1,8 +1,8 @@
 -- The reconciler's idle poll, and the counts behind its metrics.
 
--- look_for_work tells an idle reconciler which sweeps have work, and how long the oldest silent
--- session has been silent. It replaces one round trip for each sweep and takes no lock. Each sweep
--- checks again under its own locks.
+-- look_for_work tells an idle reconciler, in one round trip, which of its periodic jobs have work. silent_ms is the age of the
+-- oldest transaction whose client has stopped responding (silent_sessions). It takes no lock, so each job checks again under its
+-- own locks.
 CREATE OR REPLACE FUNCTION leasehold.look_for_work(p_tools text[]) RETURNS TABLE (
   claims boolean, leases boolean, doubts boolean, silent_ms bigint, at timestamptz
 )
@@ -50,9 +50,9 @@ SET statement_timeout = '5s' AS $$
            min(x.updated_at) FILTER (WHERE NOT x.throttled) AS claimable_since
     FROM (SELECT o.updated_at, is_throttled(o.lane) AS throttled FROM tool_operations o
           WHERE o.status = 'prepared' AND o.hold IS NULL AND o.tool_name = tool.name
-          ORDER BY o.lane, o.updated_at LIMIT 10000) x) p  -- throttled lanes sort last, so they hide no other call
-  -- Only a claim moves a call out of its throttled lane. If no dispatcher claims, each tenant whose token
-  -- is due has one call that has been claimable since then.
+          ORDER BY o.lane, o.updated_at LIMIT 10000) x) p  -- throttled calls sort last, so LIMIT drops them first
+  -- A call stays marked as throttled until a dispatcher claims it, even once its tenant's rate limit allows a call (due_at).
+  -- Count one call of each such tenant as claimable, so that the metrics show when dispatchers are not claiming.
   CROSS JOIN LATERAL (
     SELECT least(count(*), p.throttled) AS n, min(u.due_at) AS since
     FROM (SELECT x.tenant_id, x.due_at FROM tenant_usage x

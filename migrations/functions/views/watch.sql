@@ -53,7 +53,7 @@ BEGIN
         SELECT c.step_id || ' ' || c.start + octet_length(c.data) FROM run_chunks c
         WHERE l.held AND c.run_id = t.active_run_id AND c.owner = l.owner AND c.revision = r.revision ORDER BY c.start DESC LIMIT 1), l.held) END,
       coalesce(CASE q.kind WHEN 'value' THEN r.revision::text WHEN 'progress' THEN concat_ws(' ', r.revision, l.epoch, (
-        -- An approval lifts a hold without a new revision.
+        -- Include the number of held calls, because an approval lifts a hold without changing the operation's revision.
         SELECT sum(o.revision) || ' ' || count(o.hold) FROM tool_operations o WHERE o.run_id = t.active_run_id)) END, ''),
       l.held IS TRUE, coalesce(v.call::text, ''),
       coalesce(plain_result(q.id, t.active_run_id, CASE
