@@ -20,7 +20,7 @@ const (
 )
 
 // Submitter creates tasks, sends signals and reads results, through the API only. It is below every other role, so it
-// fails any check for a minimum role. It is negative because session cookies store the numbers of the other roles.
+// fails any check for a minimum role. Its value is negative so that the other roles keep the numbers that session cookies store.
 const Submitter Role = -1
 
 var roleNames = map[Role]string{Submitter: "submitter", Viewer: "viewer", Operator: "operator", Admin: "admin"}

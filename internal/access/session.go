@@ -39,8 +39,9 @@ func markOf(u User) string {
 	return fingerprint(append([]string{u.Name, u.Role.String(), u.Hash}, u.Scope.Tenants.List()...))
 }
 
-// mark returns a fingerprint of the tenant settings, or "" if there are none. Sessions end when it changes. An
-// older release without tenant limits accepts only "", so it refuses the session of a user whom it could not limit.
+// mark returns a fingerprint of the tenant settings, or "" if there are none. Sessions end when the fingerprint changes.
+// A release that predates tenant limits accepts only sessions marked "". That release thus refuses a user who is limited to
+// tenants, instead of giving the user access to all tenants.
 func (p *provider) mark() string {
 	if p.cfg.TenantClaim == "" {
 		return ""

@@ -11,9 +11,9 @@ import (
 // drainTimes returns the drain timeout of a dispatcher or reconciler. extra is how much longer than the configured
 // timeout the whole drain can take.
 //
-// The timeout is raised for a tool whose own timeout exceeds dispatcher.drain_timeout, so that a shutdown does not cut
-// its calls off. A tool that needs claims longer than ttl only increases extra, because the role already waits for the
-// calls under those claims.
+// If a tool's timeout exceeds dispatcher.drain_timeout, the drain timeout is raised so that a shutdown does not interrupt its calls.
+// The exception is a tool whose claims must last longer than ttl, the normal length of a claim. A draining process already
+// waits for such a tool's calls, so that tool only increases extra.
 func drainTimes(cfg config.Dispatcher, reg *tools.Registry, configured, ttl time.Duration) (timeout, extra time.Duration) {
 	timeout = configured
 	for _, name := range reg.Names() {

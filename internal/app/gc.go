@@ -52,12 +52,12 @@ func setGCPercent() {
 	}
 }
 
-// softLimit returns the memory limit for a process with this many live bytes. Without it, gcPercent would let the heap
-// grow to five times the size of large responses. Twice the live bytes matches Go's default collection rate.
+// softLimit returns the memory limit for a process with this many live bytes. Twice the live bytes is the heap size at which Go
+// collects by default. With gcPercent alone, a process that holds large responses could grow its heap to five times their size.
 func softLimit(live int64) int64 { return max(256<<20, 2*live) }
 
-// adjustMemoryLimit applies softLimit now and after each collection. It can run a cycle late, which
-// only causes an early collection. Adjusting GOGC that late would let a growing heap overshoot.
+// adjustMemoryLimit applies softLimit now and after each collection. An adjustment can come one GC cycle late. With a memory
+// limit, that only causes an early collection. If GOGC were adjusted instead, the delay would let a growing heap get too large.
 func adjustMemoryLimit(ceiling int64) {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(s)

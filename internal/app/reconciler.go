@@ -150,8 +150,9 @@ func reconcilerConfig(c *config.Config) (reconciler.Config, error) {
 	rc.SweepEvery = c.Reconciler.Interval
 	rc.SweepLimit = c.Reconciler.Batch
 	rc.StuckAfter = c.Reconciler.WatchdogAfter
-	// Poll once per WatchdogAfter. If a client stalls just after one poll, the next finds it at about its time limit. So a
-	// stalled client holds its locks at most 25% longer than WatchdogAfter: by default under 2 s, even on a busy machine.
+	// One poll per WatchdogAfter is enough: the next poll finds a stalled client in time to disconnect it near its limit.
+	// The poll interval has up to 25% jitter, so the client holds its locks at most 25% longer than WatchdogAfter.
+	// By default that is under 2 s, even on a busy machine.
 	rc.WatchEvery = c.Reconciler.WatchdogAfter
 	rc.StatsEvery = c.Reconciler.StatsInterval
 	rc.DrainTimeout = c.Reconciler.DrainTimeout

@@ -112,8 +112,8 @@ func (e *env) access(ctx context.Context, cfg *config.Config, log *slog.Logger) 
 	return a, nil
 }
 
-// localUsers returns the authentication of --alone for a role. A local request without a token has that
-// role. One with a token of console.tokens has the token's rights, as it will have in production.
+// localUsers returns a function that builds the authenticator of --alone for a given role. A local request without a token gets
+// that role. A local request with a token from console.tokens gets the token's rights, as it would in production.
 func (e *env) localUsers(ctx context.Context, cfg *config.Config, log *slog.Logger) func(access.Role) func(*http.Request) (access.Person, bool) {
 	var tokensOnly config.Config
 	tokensOnly.Console.Tokens, tokensOnly.Console.TokensFile = cfg.Console.Tokens, cfg.Console.TokensFile

@@ -90,7 +90,8 @@ type causeReporter struct {
 	began   time.Time
 }
 
-// TaskResult shortens the wait, because only a poll that times out reports a cause. Polls slow down to one in ten seconds.
+// TaskResult long-polls for the result and prints any new cause. The result has a cause only if the poll times out, so
+// TaskResult uses a shorter timeout than wait. That timeout grows with the time already waited, up to 10 seconds.
 func (r *causeReporter) TaskResult(ctx context.Context, id protocol.TaskID, wait time.Duration) (store.TaskResult, error) {
 	result, err := r.ledger.TaskResult(ctx, id, min(wait, max(causeInterval, time.Since(r.began)/10), 10*time.Second))
 	if err != nil || result.Cause == "" {

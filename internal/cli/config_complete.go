@@ -63,8 +63,9 @@ result with "leasehold config validate".`,
 	return cmd
 }
 
-// writeCompleted does not validate the other settings. They can depend on variables that only the processes
-// have: on Kubernetes, contract.reopen is in the file and the witness that it needs is in the environment.
+// writeCompleted adds the app's workflows and tools to the configuration file's content, and writes the result to o.to or stdout.
+// It does not validate the other settings, which can depend on environment variables that this command lacks. For example, on
+// Kubernetes contract.reopen is in the file, but the witness that it requires is set in the pods' environment.
 func (e *env) writeCompleted(ctx context.Context, o completeOptions) error {
 	description, err := o.describe(ctx)
 	if err != nil {

@@ -97,8 +97,8 @@ func (d *devSession) suspend(err error) {
 	d.say("%v\nruns wait until you save a fix", err)
 }
 
-// dismissRetired ends the rules of old processes once they have exited. An approval that was removed from
-// the configuration would otherwise apply for another minute.
+// dismissRetired discards the tool settings that processes from before a reload have reported, once those processes have exited.
+// Otherwise a rule that was removed from the configuration, such as a required approval, would stay in force for another minute.
 func (d *devSession) dismissRetired(ctx context.Context) {
 	before := len(d.retired)
 	d.retired = slices.DeleteFunc(d.retired, (*supervisor.Group).Exited)

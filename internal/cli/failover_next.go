@@ -71,8 +71,8 @@ func nextFailoverStep(s failoverState, p dbquery.Progress) failoverStep {
 	case s.lost(), s.Loss != nil && p.Unfinished && !p.Confirmed:
 		return failoverStep{fence, nextRecover}
 	case s.Loss != nil && c.Durability == store.DurabilityPlatform && !c.Drained:
-		// Only the operator can tell these cases apart. The provider keeps every commit through its own
-		// failovers, but not through a restore, and a restored copy can contain the last heartbeat too.
+		// Only the operator can tell a provider's failover from a restore, so the advice covers both. The provider's failover keeps
+		// every commit, and a restore may lose some. The last heartbeat does not tell them apart: a restored copy can contain it too.
 		return failoverStep{fence + `. After the provider's own restart or failover, run "failover acknowledge --fenced". ` +
 			`On a restore, a clone, a read replica or in another region, run "failover recover --fenced --assume-loss"`, ""}
 	case s.Loss != nil:

@@ -131,8 +131,8 @@ legacy program uses them.`,
 	return cmd
 }
 
-// checkConstraints fails if the ledger's triggers are disabled or a table has a foreign owner. An
-// owner could disable them whatever privileges are revoked.
+// checkConstraints fails if the ledger's triggers are disabled, or if a table is not owned by leasehold_owner. A table's
+// owner can disable its triggers, whatever privileges are revoked.
 func checkConstraints(ctx context.Context, dsn string) error {
 	st, err := store.Open(ctx, store.Config{DSN: dsn, MaxConns: 1, AppName: app.SessionName("cli")}) //nolint:forbidigo // e.open takes the operator's DSN
 	if err != nil {

@@ -203,8 +203,8 @@ func oneLine(s string) string {
 
 var unfit = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
 
-// printSection prints configuration entries for the tools that have none yet. A server's hint can
-// add a safeguard, such as approval, but never removes one.
+// printSection prints configuration entries for the tools that have none yet. An MCP server's annotation of a tool, such as
+// "destructive", can add a safeguard such as approval to the entry. An annotation never removes a safeguard.
 func (e *env) printSection(cfg *config.Config, servers []*offering) error {
 	taken := map[string]bool{}
 	for _, t := range cfg.Tools {

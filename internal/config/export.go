@@ -36,8 +36,9 @@ func (c *Config) Export(document *yaml.Node) (file []byte, secrets []string, err
 // NamedVariables returns the environment variables from which tools, callbacks and models read secrets.
 func (c *Config) NamedVariables() []string { return envNamedBy(c.Tools, c.Models) }
 
-// LoadDatabase loads only the database section of o.Document, with its variables and flags. The tool entries of
-// an app are incomplete until it is imported, and the import must not see the owner's login.
+// LoadDatabase loads only the database section of o.Document, with its variables and flags. `leasehold serve` needs the database
+// owner's login before it imports the Python app, to remove that login from the app's environment. The whole configuration
+// cannot be loaded that early, because the app's tool entries are incomplete until the import.
 func LoadDatabase(o Options) (Database, error) {
 	only := &yaml.Node{Kind: yaml.MappingNode}
 	for pair := range slices.Chunk(o.Document.Content, 2) {

@@ -166,8 +166,9 @@ func settingsOf(t Tool, byKind map[string]tools.Factory) (tools.Factory, any, er
 	return f, settings, err
 }
 
-// presetDefaults returns the settings that replace a factory's defaults for this tool, or nil. A Python tool's timeout defaults to
-// zero, which makes the HTTP adapter derive one. With the usual default, the adapter could not tell whether the user had set it.
+// presetDefaults returns the settings that replace a factory's defaults for this tool, or nil. For a Python tool, it sets the default
+// timeout to zero. The HTTP adapter takes zero to mean that the user set no timeout, and derives one. The factory's nonzero
+// default would look like a value that the user had set.
 func (t Tool) presetDefaults() *yaml.Node {
 	if t.Kind != "http" || t.Config == nil || scalarUnder(t.Config, "preset") != "python" {
 		return nil

@@ -17,9 +17,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// contractSettings returns the settings of an adapter that say where a request goes, and how the service
-// recognizes it again. A setting includes those below it.
-// Other adapters' contracts have only their capabilities.
+// contractSettings returns the adapter settings that are part of a sender's contract: those that say where a request goes, and how
+// the service recognizes a resend. A name also covers the settings nested under it. For any other kind of adapter it returns
+// nil, and the contract depends only on the tool's capabilities.
 func contractSettings(kind string) []string {
 	switch kind {
 	case "http":
@@ -96,8 +96,8 @@ const LocalToolsVariable = EnvPrefix + "SERVE_LOCAL_TOOLS"
 // logicalOrigin replaces the origin in LocalToolsVariable when a tool's settings are digested. Nothing connects to it.
 const logicalOrigin = "http://serve.invalid"
 
-// withLogicalOrigin gives a tool of the app the same url on every replica of `leasehold serve`, whatever its port.
-// A reconciler would otherwise leave the unknown calls of another replica to an operator, as sent to another service.
+// withLogicalOrigin gives a tool of the app the same url on every replica of `leasehold serve`, whatever its port. With different urls,
+// a reconciler would conclude that another replica's unknown calls went to a different service, and would leave them to an operator.
 func (t Tool) withLogicalOrigin() Tool {
 	if t.localOrigin == "" || t.Config == nil {
 		return t

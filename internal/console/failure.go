@@ -76,8 +76,8 @@ func describeFailure(message string) string {
 	})
 }
 
-// exceptionBehind returns the last exception of the call that a run's failure names, unless the failure already quotes
-// it. If a lookup or an operator has found that the call had no effect, the failure does not say what the tool raised.
+// exceptionBehind returns the last exception of the call that a run's failure names, or "" if the failure already quotes that exception.
+// A failure omits the exception if the call was first unknown, and a lookup or an operator then found that it had no effect.
 func exceptionBehind(failure string, rows []stepRow) string {
 	for _, row := range rows {
 		if row.Exception != "" && strings.Contains(failure, string(row.OperationID)+" ") && !strings.Contains(describeFailure(failure), row.Exception) {

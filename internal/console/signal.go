@@ -35,8 +35,8 @@ type revealPage struct {
 	Question protocol.Question
 }
 
-// revealQuestion shows a masked question in the response to the form. It has no URL, so each
-// viewing has an audit entry.
+// revealQuestion shows the unmasked text of a question directly in the response to the form's POST. The page has no URL of its
+// own, so it cannot be viewed again without a new audit entry.
 func (c *Console) revealQuestion(q *request) error {
 	if err := q.checkAction(access.Admin); err != nil {
 		return err

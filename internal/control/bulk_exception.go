@@ -27,8 +27,8 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 		return fmt.Errorf("%w: it is held as a possible duplicate: see leasehold failover questions", protocol.ErrNotAllowed)
 	case slices.Contains(o.Holds, "intent"):
 		why = "it is held as a possible duplicate"
-	// An ordinary approval writes no "hold" event. The event means that the approver must read a specific
-	// reason, for example that a refund of 900 undoes a charge that was amended to 90.
+	// A call that needs only an ordinary approval has no "hold" event. Such an event records a specific reason that the approver
+	// must read, so the call cannot be approved in bulk. An example is a refund of 900 for a charge that an operator amended to 90.
 	case b.Decision == tools.DecideApprove && slices.ContainsFunc(events, func(e store.OperationEvent) bool { return e.Kind == "hold" }):
 		why = "its history has a reason for the hold"
 	case b.Decision == tools.DecideApprove:
@@ -47,8 +47,9 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
 }
 
-// checkUnamended refuses a call whose request may not reflect an operator's earlier amendment: any call of an undo, of a run with
-// an amended call, or of a retry after an amendment. checkRoutine can miss these, because older releases wrote no "hold" event.
+// checkUnamended refuses bulk approval of a call whose request may ignore an operator's amendment of an earlier call. It refuses
+// every call of an undo run, of a run with an amended call, and of a retry that follows an amendment. checkRoutine's test for a
+// "hold" event is not enough, because older releases wrote no such event for these calls.
 func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	// A workflow can also undo a call in its own run.
 	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: run.RunID, Status: protocol.OperationCancelled}, store.Page{Limit: All})
@@ -68,8 +69,8 @@ func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	return nil
 }
 
-// checkUnread refuses a call if a retry of its task would read fields of the call's result. A decision by filter
-// stores a null result, so those fields would be missing. A decision by id only warns of this.
+// checkUnread refuses to mark a call of an ended plan as succeeded in bulk if a retry of the task would read fields of the result.
+// A bulk decision stores a null result, so those fields would be missing. A decision by id is allowed, with a warning.
 func checkUnread(ctx context.Context, d Decider, id protocol.OperationID) error {
 	choices, err := d.Choices(ctx, id)
 	if len(choices) > 0 && choices[0].ResultFields != "" {

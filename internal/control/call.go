@@ -173,8 +173,8 @@ func (s *Service) newCallQuery(ctx context.Context, tool Tool, tenant string, r 
 	return q, err
 }
 
-// sealCall encrypts a request with the same context for all calls of a tool, instead of the call's own
-// id. Equal arguments then have equal digests, by which a client's retry is recognized.
+// sealCall encrypts a request. The encryption is bound to the tool's name instead of the call's id, so equal arguments get equal
+// digests in all calls of a tool. StartCall relies on those digests to recognize a client's retry.
 func (s *Service) sealCall(ctx context.Context, q dbquery.CallQuery) (json.RawMessage, error) {
 	cfg, err := s.options.Config()
 	if err != nil {
@@ -333,8 +333,8 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// toolError returns the last error text of an unknown or failed call. It returns "" if the call is the operation of an
-// ordinary task with the same intent, because the text may quote a value that that task hides.
+// toolError returns the last error text of an unknown or failed call. If an ordinary task already had an operation with the same
+// intent, the call refers to that operation. toolError then returns "", because the error may quote that task's hidden values.
 func (s *Service) toolError(ctx context.Context, v dbquery.CallView) (string, error) {
 	if v.Status != CallUnknown && v.Status != CallFailed || v.OperationID == "" || v.RunID.IsZero() || v.Stopped {
 		return "", nil
@@ -348,8 +348,8 @@ func (s *Service) toolError(ctx context.Context, v dbquery.CallView) (string, er
 	return "", ignoreAbsent(err)
 }
 
-// CancelCall withdraws a call if it is unsent, and reports whether it was. A dispatcher may still win
-// the race, so read the call afterwards. The task of a sent call is left running, because only the
+// CancelCall cancels the task of a call that has not been sent, and reports whether it cancelled the task. A dispatcher may still
+// send the call at the same moment, so read the call afterwards. The task of a sent call is left running, because only the
 // operation of a live run can be resent.
 func (s *Service) CancelCall(ctx context.Context, tenant, id string, by store.Actor) (bool, error) {
 	v, err := s.readCall(ctx, tenant, id)

@@ -10,10 +10,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// CheckResolution validates a decision. A confirmed effect should have either its remote id,
-// by which others can find it, or the statement that it has none.
+// CheckResolution validates a decision. A decision that an operation succeeded should give the effect's id at the remote service,
+// or set noRemoteID to state that the effect has no id.
 //
-// Having neither is a warning, not an error, because released CLI and API calls omit both.
+// Omitting both is only a warning, because CLIs and API clients of earlier releases omit both.
 func CheckResolution(d store.Decision, noRemoteID bool) (warning, err error) {
 	warning = require(d.Status != protocol.OperationSucceeded || d.RemoteID != "" || noRemoteID,
 		"remote_id", "is missing: give the effect's id at the remote service, or state that it has none")

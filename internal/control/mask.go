@@ -44,8 +44,8 @@ func maskEvents(o store.OperationView, events []store.OperationEvent, family fam
 	return events
 }
 
-// maskRunEvents keeps an event's documents only if its operation is known to hide nothing.
-// Lists do not read requests, so copies of hidden values could not be found.
+// maskRunEvents masks events. It drops an event's result and evidence unless the operation is known to have no hidden fields.
+// Those documents may repeat a hidden value of the request. Lists do not load requests, so such a value could not be redacted.
 func maskRunEvents(operations []store.OperationView, events []store.RunEvent, family familyMask) []store.RunEvent {
 	public := make(map[protocol.OperationID]bool, len(operations))
 	for _, o := range operations {
@@ -60,8 +60,8 @@ func maskRunEvents(operations []store.OperationView, events []store.RunEvent, fa
 	return events
 }
 
-// privateRuns returns a test for those of the unmasked runs whose task has hidden fields. Their
-// documents may repeat such a field anywhere, so they are withheld whole.
+// privateRuns returns a predicate that reports whether one of runs belongs to a task with hidden fields. Call it before masking runs.
+// Such a run's input, result and other documents may repeat a hidden value anywhere, so the caller withholds them entirely.
 func (s *Service) privateRuns(ctx context.Context, runs []store.RunView) (func(store.RunView) bool, error) {
 	var tasks []protocol.TaskID
 	for _, r := range runs {

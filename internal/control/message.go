@@ -125,9 +125,9 @@ func MessageNote(m *store.MessageView) string {
 	return strings.Join(parts, ", ")
 }
 
-// withoutHistory replaces the history that a conversation passes to its next run with a note. It is in
-// the next run's input, and in the result of the run before. It is large, and has texts that the
-// transcript may hide.
+// withoutHistory replaces a conversation's history with a placeholder that gives its size. A conversation passes the history from
+// one run to the next, so it appears in one run's result and in the next run's input. The history is left out because it is
+// large, and may contain text that the transcript masks.
 func withoutHistory(run store.RunView) store.RunView {
 	if run.Workflow != agent.Name {
 		return run

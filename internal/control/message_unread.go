@@ -30,8 +30,8 @@ func (t unreadTargets) addOperation(o *store.OperationView) {
 	}
 }
 
-// setUnread sets the fields of the tasks whose conversation has unread messages. The caller has applied
-// the scope, and a sub-agent has the tenant of its conversation.
+// setUnread fills the fields in targets for each task whose conversation has unread messages. It needs no scope check: the caller
+// has checked the tasks, and a sub-agent's task has the same tenant as the conversation that it belongs to.
 func (s *Service) setUnread(ctx context.Context, targets unreadTargets) error {
 	for batch := range slices.Chunk(slices.Sorted(maps.Keys(targets)), unreadBatch) {
 		found, err := dbquery.ReadUnread(ctx, s.store.Pool(), batch)

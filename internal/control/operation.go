@@ -209,8 +209,8 @@ func afterLostHistory(d store.Desk, choices []tools.Choice) []tools.Choice {
 			choices[i].AcceptDuplicate, choices[i].Why = true, lost+", so a resend can cause a second effect"
 		case c.Decision == tools.DecideApprove && slices.Contains(d.Holds, "failover") && slices.Contains(d.Holds, "approval"):
 			choices[i].Why = lost + ", so the call then still waits for the recovery"
-		// An approval gets this warning only if the call has the hold "failover". Before that hold starts, the service would
-		// still recognize a second send by the call's idempotency key, so the warning is not needed.
+		// Warn of a possible earlier send. For an approval, warn only if the call has the hold "failover". Until the call gets that hold,
+		// the service would still recognize a second send by the call's idempotency key, so approving is safe.
 		case d.LostHistory && d.Status == protocol.OperationPrepared && (c.Decision != tools.DecideApprove || slices.Contains(d.Holds, "failover")):
 			choices[i].Why = lost + ": choose this only if the remote service does not have the effect"
 		}

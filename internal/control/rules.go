@@ -70,9 +70,9 @@ func (s *Service) requireDataRules(ctx context.Context, cfg *config.Config, op s
 	return nil
 }
 
-// requireCallRules makes a call unavailable at a console that lacks a data rule, so that the client tries again. The
-// console does not apply the rule from another process's report. It recognizes a client's retry by the request's
-// digest, and a rule that arrived between two attempts would change that digest and cause a second call.
+// requireCallRules returns ErrBusy if this console lacks one of the fleet's data rules for the arguments, so that the client tries again.
+// The console must not adopt the missing rule from another process. A rule adopted between two attempts of a client would
+// change the request's digest. The console would then not recognize the retry, and would make a second call.
 func (s *Service) requireCallRules(ctx context.Context, tool Tool, arguments json.RawMessage) error {
 	inForce, err := s.rules.Recent(ctx)
 	unused := slices.DeleteFunc(slices.Clone(inForce.For(tool.Name).Protected), func(f rules.Field) bool {

@@ -52,8 +52,8 @@ type caller struct {
 
 	name               string
 	limited, submitter bool
-	// hideShared stays set in an unlimited context. It removes text that may be about other tenants,
-	// such as the reason of a pause, from the caller's own work.
+	// hideShared removes text that may concern other tenants, such as the reason for a tool's pause, from what the caller sees of
+	// its own tasks. Unlike the other fields, it stays set in the context that the function unlimited returns.
 	hideShared bool
 }
 

@@ -48,8 +48,8 @@ func (s *Service) scopedAudit(ctx context.Context, q store.AuditQuery) (store.Au
 	}
 }
 
-// keepEntries keeps the entries about an operation, run, task or schedule of the tenants. The id of a
-// purged task and the name of a deleted schedule can be reused, so older entries do not count.
+// keepEntries keeps the entries about an operation, run, task or schedule of the tenants. It drops entries that are older than
+// their task or schedule. Those describe a purged task or deleted schedule whose id or name has been reused.
 func (s *Service) keepEntries(ctx context.Context, tenants access.Names, entries []store.AuditEntry) ([]store.AuditEntry, error) {
 	var (
 		tasks []protocol.TaskID

@@ -26,8 +26,8 @@ func StepStatus(st store.StepView) string {
 	return string(st.Status)
 }
 
-// UnknownNeedsAttention reports whether a summary highlights its unknown operations, which include the jobs in progress.
-// The age is that of the alert LeaseholdDoubtOld.
+// UnknownNeedsAttention reports whether a summary should highlight its count of unknown operations. The count includes remote jobs
+// that are still in progress, so a nonzero count alone is no problem. The 15 minutes match the alert LeaseholdDoubtOld.
 func UnknownNeedsAttention(o store.Overview) bool {
 	return o.NeedsPerson > 0 || o.OldestUnknown > 15*time.Minute
 }

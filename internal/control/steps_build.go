@@ -73,8 +73,9 @@ type stepPayload struct {
 		Error      string
 	} `json:"child_run"`
 	AvailableAt time.Time `json:"available_at"`
-	// Reply is set if the journal entry has a model's reply, or a step id like that of the built-in agent's replies. Model
-	// is set if the worker marked the entry as a model's reply. Outside the built-in agent, Reply counts only with Model.
+	// Reply is set if the journal entry has a model's reply, or a step id like that of the built-in agent's replies.
+	// Model is set if the worker marked the entry as a model's reply. For workflows other than the built-in agent, Reply is
+	// ignored unless Model is set.
 	Reply    *stepReply
 	Model    bool
 	Buffered map[string]int

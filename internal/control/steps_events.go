@@ -76,8 +76,8 @@ func (b *stepBuilder) addNotedWait(e store.JournalEntry, name string) {
 	}
 }
 
-// notedWait returns the step for which a run has parked to wait for the signal name. That is the oldest open wait for
-// the signal, or else the latest wait if another branch of a select has won. It returns "" if the journal does not tell.
+// notedWait returns the step in which a parked run waits for the signal name: the oldest open wait for that signal. If no wait is
+// open, it returns the latest wait if that was cancelled, as when another branch of a select has won. Otherwise it returns "".
 func (b *stepBuilder) notedWait(name string) protocol.StepID {
 	waits := b.noted[name]
 	// Drop the ended waits. Otherwise a workflow that waits for one signal in a loop would make this scan quadratic.

@@ -274,8 +274,9 @@ func (st *Stream) end(ctx context.Context, purged bool) error {
 	return err
 }
 
-// checkPrivacy sets st.private if the task has hidden fields, as RunSteps does. The check reads the operations of the task's family,
-// so it runs only for a new entry or a new attempt. A reply that is already streaming cannot quote a value that arrives later.
+// checkPrivacy sets st.private if the task has hidden fields, as RunSteps does. The check is costly: it reads the operations of the
+// task's family. So it runs only for a new journal entry or a step's new attempt, and not for each chunk of streamed text.
+// That is safe, because a reply that is already streaming cannot quote a hidden value that arrives later.
 func (st *Stream) checkPrivacy(ctx context.Context, records []store.JournalEntry) error {
 	last, d := records[len(records)-1], st.at.Draft
 	newAttempt := last.Kind == "chunk" && (last.StepID != d.Step || last.Epoch != d.Epoch || st.inspected != st.at.Run)

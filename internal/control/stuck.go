@@ -81,8 +81,8 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	return out, err
 }
 
-// HastenRuns makes runs available to workers now if new code may help them: they are blocked, their
-// worker lacked something such as a tool, or they wait after a failed attempt.
+// HastenRuns makes runs that new code may help available to workers now. These are blocked runs, runs whose worker lacked
+// something such as a tool, and runs that wait to retry after a failed attempt.
 func (s *Service) HastenRuns(ctx context.Context, by store.Actor) error {
 	_, err := dbquery.HastenRuns(ctx, s.store.Pool(), by.Name, by.Reason)
 	return err

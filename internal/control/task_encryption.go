@@ -16,8 +16,8 @@ import (
 
 func isPlan(t store.NewTask) bool { return t.Workflow == plan.Name }
 
-// createUnderRules creates tasks, and allows for differences in `encrypt` rules. It first applies the fleet's rules that this process
-// lacks. It also accepts a resubmitted task that differs from the stored one only in which fields are encrypted.
+// createUnderRules creates tasks although this process's `encrypt` rules may differ from the fleet's. It first encrypts the fields that
+// only the fleet's rules cover. It also accepts a resubmitted task that differs from the stored one only in which fields are encrypted.
 func (s *Service) createUnderRules(ctx context.Context, by store.Actor, tasks []store.NewTask) ([]store.CreatedTask, error) {
 	if slices.ContainsFunc(tasks, isPlan) {
 		s.adoptEncryption(ctx, tasks)

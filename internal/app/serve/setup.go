@@ -47,8 +47,8 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	// An ordinary start writes nothing, so that the console also comes up while the server cannot commit.
 	lacksLogins := d.derived != nil && d.checkLogins(ctx) != nil
 	if lacksLogins {
-		// Create the logins before migrating. That needs more privileges than the migration, so one error can tell the user of
-		// every missing privilege. Leave out the watchdog's grant until the migration has found out whether the server allows it.
+		// Create the logins before migrating. Creating them needs more privileges than the migration does, so this order reports all
+		// missing privileges in one error. Do not grant the watchdog's privilege yet: the migration finds out whether the server allows it.
 		if err := d.createLogins(ctx, migrations.Without{Watchdog: true}); err != nil {
 			return err
 		}

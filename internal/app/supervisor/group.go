@@ -75,8 +75,8 @@ func (g *Group) PID(name string) int {
 	return 0
 }
 
-// Drain stops each child once its callers have exited. It does not wait. Children without callers drain
-// together, so that none starts a long call while it waits to be stopped.
+// Drain stops each child once the children in its Callers have exited. Drain does not wait. Children without Callers are all
+// stopped at once. If they were stopped one by one, a child could start a long call while it waited for its turn.
 func (g *Group) Drain() {
 	for _, p := range g.children {
 		_, _ = p.stopWriter.Write([]byte{0}) // it fails only if the child has been stopped already

@@ -20,8 +20,8 @@ type History struct {
 	ArchiveAfter, PurgeAfter, ForgetAfter time.Duration
 }
 
-// planCopies is how often a plan stores each response again: in its result and in its last journal
-// entry. A request has only one copy, in the input, but is usually smaller.
+// planCopies is History.Copies for the built-in workflow "plan", which copies each response into its result and its last journal
+// entry. It copies a request only once, in its input. The estimate ignores that difference, because requests are usually smaller.
 const planCopies = 2
 
 // DefaultHistory returns plans with the calls of the storage benchmark, without a rate or any retention.

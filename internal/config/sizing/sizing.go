@@ -114,8 +114,8 @@ const (
 	sweep = 2 * time.Second
 	// renewalBytes is the most WAL that one batched renewal writes.
 	renewalBytes = 130
-	// ExtraConns counts a process's connections outside its pool: one for renewals, one for
-	// confirmations and two for LISTEN, of which one is used only while the other is replaced.
+	// ExtraConns counts a process's connections outside its pool: one for lease renewals, one for Store.ConfirmLease and two
+	// for LISTEN. The second LISTEN connection is open only while it replaces the first.
 	ExtraConns = 4
 	// SessionBytes is the server's memory for a connection that has compiled the SQL functions of its role.
 	SessionBytes = 12 << 20
@@ -168,8 +168,8 @@ func leases(l Load) (Settings, error) {
 	calls := max(timeoutFactor, 2*ceil(float64(l.Slots)/loops.RenewBatch))
 	s.HeartbeatTimeout = up(max(time.Duration(calls)*l.DatabaseP99, 100*time.Millisecond))
 	s.TrustMargin = up(max(timeoutFactor*l.DatabaseP99, 500*time.Millisecond))
-	// After a worker dies, its lease expires and a sweep finds it. Another worker then acquires the
-	// run, reads it and writes.
+	// found is the time from a dead worker's lease expiry to the run's next write. A sweep must find the expired lease, and
+	// another worker must then acquire the run, read it and write.
 	found := sweep + 4*l.DatabaseP99
 	renewals := time.Duration(l.Missed + 1)
 	room := func(ttl time.Duration) time.Duration {

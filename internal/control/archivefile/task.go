@@ -20,8 +20,8 @@ type Place struct {
 	RunID protocol.RunID `json:"run_id,omitzero"`
 }
 
-// Task is an archived task or chain run with all its rows. On disk it is one line without rows,
-// followed by a line for each.
+// Task is an archived task with all its rows, or a single archived run if Place.RunID is set. On disk it is one line with the
+// fields other than Rows, followed by one line for each row.
 type Task struct {
 	Place
 
