@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// reservedIDs lists the task ids that Leasehold derives. A task that takes one stops the child, scheduled
-// task or call that needs it. The store refuses those of compensations. The SQL function submit_task
-// refuses the same forms, and a test compares the two.
+// reservedIDs maps a prefix to the form of the task ids that Leasehold generates under it. A user's task with such an id would
+// block the child, scheduled task or MCP call that needs the id. The prefix "compensate/" is not here, because the store refuses it.
+// The SQL function submit_task refuses the same forms, and a test compares the two lists.
 var reservedIDs = map[string]*regexp.Regexp{
 	"child/":    regexp.MustCompile(`^[0-9a-f-]{36}/`),
 	"schedule/": regexp.MustCompile(`^(.+/[0-9T:-]{19}Z$|[^/]+/trigger/)`),

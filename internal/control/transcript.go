@@ -105,8 +105,9 @@ func (s *Service) addAmendments(ctx context.Context, turns []*store.StepView, al
 	return nil
 }
 
-// newTurn returns the view of a reply. If private is set, it withholds all that the model wrote, which may repeat a hidden
-// field. number is 0 outside the built-in agent. Other workflows choose their own step ids, so their calls get no StepID here.
+// newTurn returns the view of a model's reply. If private is set, the view masks all that the model wrote, because the model may
+// have repeated a hidden field. number is the turn number in the built-in agent, and 0 in any other workflow. Other workflows choose
+// their own step ids, so their calls get no StepID here.
 func newTurn(number int, reply agent.Reply, private bool) *store.TurnView {
 	turn := &store.TurnView{
 		Number: number, Text: maskText(reply.Text, private), Reasoning: maskText(reasoning(reply), private),

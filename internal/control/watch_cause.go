@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// causePoll is how often a stream's cause is read while its run does not change. A pause, an outage or
-// a descendant changes the cause from outside the run.
+// causePoll is how often the watcher rereads why a streamed run is stuck, while the run itself does not change. The cause can
+// still change, through a tool's pause, an outage or a descendant task.
 const causePoll = 10 * time.Second
 
 // needsCause reports whether a poll that began at now and found state must read the cause too.
@@ -46,8 +46,8 @@ func (w *watcher) updateCauses(due []*watch, states []watchState, now time.Time)
 	}
 }
 
-// readCauses returns only the kinds of causes, which need no masking. A run that waits for a stuck
-// descendant gets that one's kind.
+// readCauses returns the kind of cause for each stuck run. It omits the details, so nothing needs masking. If a run waits for a
+// stuck descendant, the run gets the kind of the descendant's cause.
 func (s *Service) readCauses(ctx context.Context, runs []protocol.RunID) (map[protocol.RunID]store.CauseKind, error) {
 	ctx, stop := context.WithTimeout(ctx, watchTimeout)
 	defer stop()

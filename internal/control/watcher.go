@@ -24,11 +24,11 @@ const (
 	idlePoll = 500 * time.Millisecond
 )
 
-// watcher polls for all waiting clients of a process, with one statement for those that are due. A
-// notification makes its subject due at once. It only reduces latency: polling finds the same changes.
+// watcher polls the database for all waiting clients of a process. One statement reads all subjects that are due. A notification
+// makes its subject due at once. Notifications only reduce latency: polling finds the same changes.
 //
-// The watcher applies no scope and reports no errors. A client gets a zero state from a failed poll, and
-// then makes its own read, which has the error. A watcher without clients has no goroutine.
+// The watcher does not check a client's scope, and reports no errors. After a failed poll, a client gets a zero state. The client
+// then queries the database itself, and sees any error there. A watcher without clients has no goroutine.
 type watcher struct {
 	read func(context.Context, []subject) ([]watchState, error)
 	// readCauses may be nil.

@@ -52,8 +52,8 @@ type workerCache struct {
 
 const workerCacheTTL = 5 * time.Second
 
-// WorkerWarnings returns for each task a warning if no live worker serves it, or else "". If the
-// workers are not known, it warns of nothing, because the tasks have been created all the same.
+// WorkerWarnings returns one string for each task: a warning if no live worker serves the task, or else "". If the live workers
+// cannot be read, every string is "". That failure is not reported, because the tasks have already been created.
 func (s *Service) WorkerWarnings(ctx context.Context, tasks ...store.NewTask) []string {
 	ctx, hideShared := unlimited(ctx), callerOf(ctx).hideShared
 	s.workers.mu.Lock()

@@ -23,9 +23,9 @@ import (
 const (
 	// describeInterval is the least time between two tasks that describe a tool.
 	describeInterval = 10 * time.Minute
-	// describePatience is how long, after a tool's server was asked for its first description, requests wait for the
-	// response. Later requests do not wait, so that a server that is down does not slow every tool list. Until a
-	// description arrives, it is also the interval at which the server is asked again.
+	// describePatience limits how long MCP requests wait for a tool's description. It counts from when the tool's server was asked.
+	// After that time, requests do not wait, so that a server that is down does not slow every tool list. Until a description
+	// arrives, describePatience is also the interval at which the server is asked again.
 	describePatience = time.Minute
 )
 

@@ -13,8 +13,8 @@ import (
 // maxBlocks is the number of content blocks that may follow a reply's text.
 const maxBlocks = 10
 
-// detachMedia returns the images, audio and embedded resources of a masked result, and the result with
-// a note in place of each. One whose content is masked does not decode, and stays where it is.
+// detachMedia extracts the images, audio and embedded resources from a masked result. It returns the result with a note in place
+// of each item, and the items as content blocks. An item whose data was masked cannot be decoded, and stays in the result.
 func detachMedia(result json.RawMessage) (json.RawMessage, []mcp.Content) {
 	if !bytes.Contains(result, []byte(`"mimeType"`)) && !bytes.Contains(result, []byte(`"uri"`)) {
 		return result, nil

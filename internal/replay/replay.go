@@ -1,7 +1,7 @@
 // Package replay runs workflow code against a recorded run, up to the end of its journal. It runs no step's
 // function, and stores and sends nothing.
 //
-// It says nothing about what the code does after that point.
+// A replay says nothing about what the code does after the end of the journal.
 package replay
 
 import (
@@ -57,8 +57,8 @@ var (
 
 // ReadOnly is a workflow.EventBackend that stops the execution at its first new step or wait. A sleep ends at once.
 type ReadOnly struct {
-	// Adopts lets the replay of a retry continue when it takes over a child of the run that it resumes. That
-	// writes a journal entry, which would otherwise stop the replay like any new step.
+	// Adopts lets the replay of a task retry continue when the retry takes over a child task of the earlier run. A takeover writes a
+	// journal entry, and without Adopts that write would stop the replay like any new step.
 	Adopts bool
 }
 

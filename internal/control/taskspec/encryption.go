@@ -57,8 +57,8 @@ func digestSealedLike(sealer *datapolicy.Requests, t store.NewTask, input, other
 
 var requestField = regexp.MustCompile(`^(/steps/\d+(?:/compensate)?)/request(.*)$`)
 
-// SurvivesEncryption reports whether a plan does the same in its encrypted form. It does not if a newly encrypted
-// value contains a reference, or is also used outside the fields that the tools decrypt.
+// SurvivesEncryption reports whether sealed, the encrypted input of a plan workflow, would run the same as plain. It returns false
+// if a newly encrypted value contains a "$ref", or if a step uses that value outside the request fields that its tool decrypts.
 func SurvivesEncryption(plain, sealed json.RawMessage, decrypts func(tool, field string) bool) bool {
 	index := protocol.NewIndex(plain)
 	isDecrypted := func(pointer string) bool {

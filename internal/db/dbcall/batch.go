@@ -22,11 +22,11 @@ const (
 	queryCanceled = "57014"
 )
 
-// Batches sizes the batches of background loops, so that none repeats a batch that has timed out.
-// The SQL functions batch_size and in_batch apply its decisions. A healthy call is sent unchanged.
+// Batches sizes the batches of background loops, so that no loop repeats a batch that has timed out. The SQL functions batch_size
+// and in_batch apply the sizes. A call at the full size is sent without extra settings.
 //
-// A timeout shrinks the batch, and each quick success doubles it. If the smallest batch times out,
-// the next calls serve half of the tenants, and a different half each time.
+// A timeout shrinks the batch, and each quick success doubles it. If the smallest batch times out, the next calls serve only half
+// of the tenants. Each further timeout selects a different half.
 type Batches struct {
 	timeout time.Duration
 
@@ -80,15 +80,16 @@ func (s batchSize) after(err error, quick bool) batchSize {
 	case cancelled:
 		s.halvings = min(s.halvings+timeoutHalvings, maxHalvings)
 	case errors.Is(err, context.DeadlineExceeded):
-		// The client timed out, so either the batch is too large or the network is down. Halve it only once, because the backlog after
-		// an outage needs large batches. A reduced batch has a server-side timeout, so a slow statement then takes the cases above.
+		// The client timed out, so either the batch is too large or the network is down. Halve the batch only once, because the backlog
+		// after an outage needs large batches. A reduced batch also gets a server-side timeout. So if the statement is really too slow,
+		// the server cancels the next attempt, and the cases above shrink the batch further.
 		s.halvings = max(s.halvings, 1)
 	}
 	return s
 }
 
-// begin returns the size of an attempt, and the function that records its end. It gives a reduced
-// call a limit on the server, just before the deadline of ctx.
+// begin returns the batch size for an attempt, and a function to call with the attempt's error. If the batch is reduced, begin
+// sets c.ServerLimit so that the server cancels the statement just before the deadline of ctx.
 func (b *Batches) begin(ctx context.Context, c *Call) (size batchSize, end func(error)) {
 	if b == nil {
 		return size, func(error) {}

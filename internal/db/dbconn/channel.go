@@ -13,8 +13,8 @@ const ChannelProgress = "leasehold_progress"
 const notifySQL = `SELECT set_config('synchronous_commit', 'off', true), pg_notify(h.channel, h.named)
   FROM unnest($1::text[], $2::text[]) AS h(channel, named)`
 
-// Notify sends each payload on its channel, in a transaction that does not wait for the disk or a standby.
-// NOTIFY holds a server-wide lock until its commit ends, so writes that notified would commit one at a time.
+// Notify sends each payload on its channel, in a separate transaction that does not wait for the disk or a standby.
+// NOTIFY holds a server-wide lock until its commit ends. If the writes sent their own notifications, they would commit one at a time.
 func Notify(ctx context.Context, pool *pgxpool.Pool, channels, payloads []string) error {
 	return Exec(ctx, pool, notifySQL, channels, payloads)
 }

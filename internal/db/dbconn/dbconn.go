@@ -61,8 +61,8 @@ func setDefaultTimeout(c *pgx.ConnConfig) {
 	}
 }
 
-// UseISODates overrides the DateStyle of the server, the database and the login. In its text modes, pgx reads no other.
-// Poolers keep this parameter for each client.
+// UseISODates sets DateStyle to ISO, whatever the default of the server, the database or the login. In its text modes, pgx can
+// parse only ISO dates. The setting also works through a pooler, which tracks DateStyle for each client.
 func UseISODates(c *pgx.ConnConfig) {
 	maps.DeleteFunc(c.RuntimeParams, func(name, _ string) bool { return strings.EqualFold(name, "DateStyle") })
 	c.RuntimeParams["DateStyle"] = "ISO"

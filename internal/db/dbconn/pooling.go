@@ -12,14 +12,12 @@ import (
 // has other clients, takes a few more.
 const rounds = 8
 
-// Lent reports whether conn shares backends with other connections between transactions. A direct
-// connection costs one short query. Otherwise Lent opens a second connection with dial, and closes
-// it afterwards.
+// Lent reports whether conn shares backends with other connections between transactions. That happens behind a pooler in
+// transaction or statement mode, such as PgBouncer. Such a pooler loses session state or passes it to other clients, which affects
+// prepared statements, LISTEN, session advisory locks and SET.
 //
-// A pooler in transaction or statement mode, such as PgBouncer, does that. It loses session state or
-// passes it to other clients, which affects prepared statements, LISTEN, session advisory locks and SET.
-// Lent works with any product: it looks for a backend that serves two open connections, or a connection
-// that changes backends.
+// For a direct connection, Lent makes one short query. Otherwise it opens a second connection with dial, and closes it afterwards.
+// The test works with any pooler: it looks for a backend that serves two open connections, or a connection that changes backends.
 //
 // A false result does not rule out a pooler, such as one in session mode.
 func Lent(ctx context.Context, conn *pgx.Conn, dial func(context.Context) (*pgx.Conn, error)) (bool, error) {

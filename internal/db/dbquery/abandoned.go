@@ -20,7 +20,7 @@ const abandonedCallsSQL = `SELECT i.id FROM unnest($1::text[]) i(id)
     AND (SELECT r.finished_at FROM leasehold.agent_runs r WHERE r.run_id = x.run_id)
         < x.first_send_at + (x.capabilities ->> 'retention_ms')::bigint * interval '1 millisecond'`
 
-// AbandonedCalls returns those of the operations that need manual review only because their run has ended. Had the run
+// AbandonedCalls filters operations. It returns the ones that need manual review only because their run has ended. Had the run
 // continued, a reconciler would have resent them with their idempotency key.
 func AbandonedCalls(ctx context.Context, pool *pgxpool.Pool, operations []protocol.OperationID) ([]protocol.OperationID, error) {
 	ids := mapSlice(operations, func(id protocol.OperationID) string { return string(id) })

@@ -31,8 +31,8 @@ const readAncestrySQL = `SELECT i.id, a.path, a.is_undo FROM unnest($1::text[]) 
       WHERE u.depth < 32 AND ($2::text[] IS NULL OR p.tenant_id = ANY ($2)))
     SELECT u.task_id || u.path AS path, u.is_undo FROM up u WHERE u.depth > 0 ORDER BY u.depth DESC LIMIT 1) a`
 
-// ReadAncestry returns an entry for each of the tasks that is a child or an undo. It follows up to 32 ancestors
-// of the given tenants. Nil tenants select all tenants.
+// ReadAncestry returns an entry for each of the tasks that is a child or an undo. It follows at most 32 ancestors, and stops
+// before an ancestor whose tenant is not in tenants. Nil tenants select all tenants.
 func ReadAncestry(ctx context.Context, pool *pgxpool.Pool, tasks []protocol.TaskID, tenants []string) ([]Ancestry, error) {
 	ids := mapSlice(tasks, func(id protocol.TaskID) string { return string(id) })
 	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read ancestry", readAncestrySQL, ids, tenants)), pgx.RowToStructByPos[Ancestry])

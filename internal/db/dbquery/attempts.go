@@ -41,7 +41,8 @@ const readToolBugSQL = `SELECT recorded, waits FROM leasehold.read_tool_bug($1)`
 type ToolBug struct {
 	// Recorded is set if the newest journaled attempt that ran the tool ended in a programming error.
 	Recorded bool
-	// Waits is set if the call must wait for a fix after a programming error, because failing it could start an undo.
+	// Waits is set if failing the call could fail its run and start an undo. After a programming error in the tool, such a call
+	// waits for a fix instead of failing.
 	Waits bool
 }
 

@@ -42,7 +42,8 @@ const (
 // live status, and the newest $3 finished runs that are at most $4 milliseconds old. The finished
 // statuses share that limit, because a limit for each would distort the failure rate.
 //
-// The last two columns report the limits. Without a workflow, one row carries them.
+// The last two columns say whether a live status reached $2, and the creation time at which $3 cut off the finished runs.
+// If no run matches, the query returns one row with an empty workflow name, so that those columns are still present.
 const WorkflowsSQL = `WITH live AS MATERIALIZED (
     SELECT r.* FROM unnest(ARRAY['pending','running']) t(status) CROSS JOIN LATERAL (
       ` + summarisedRuns + ` t.status ORDER BY x.created_at DESC LIMIT $2) r),

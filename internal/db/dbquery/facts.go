@@ -150,8 +150,8 @@ type OperationFacts struct {
 	LookupDueAt time.Time `json:"lookup_due_at"`
 	// Misfit is set if it is held because its request fits no input schema.
 	Misfit bool `json:"misfit"`
-	// Rules are the tool's settings on which the running processes disagree, and those that the operation may be held for
-	// breaking (the hold "rule").
+	// Rules lists the tool's settings on which the running processes disagree. If the operation has the hold "rule", it also
+	// lists the settings that can cause that hold, such as input_schema and intent_key.
 	Rules []RuleSource `json:"rules"`
 	// DueAt is when a reconciler should take the operation, or zero.
 	DueAt time.Time `json:"due_at"`

@@ -1,8 +1,8 @@
 package dbquery
 
-// readOperations is the query behind every list of operations, and behind a single operation. It
-// follows the common table expression page, which has their ids and positions (n). Its column run_at
-// is the creation time of the run, in lists by run, and waiting is the reason for an inbox entry.
+// readOperations is the shared end of every query for one or more operations. The query must first define the common table
+// expression "page", with these columns: operation_id, n (the sort position), run_at (the run's creation time, in lists by run)
+// and waiting (the reason why the operation is in the inbox).
 const readOperations = `
   SELECT o.operation_id, o.run_id, r.task_id, o.step_id, o.effect_version, o.tool_name,
        coalesce(o.capabilities ->> 'class', ''), o.status, o.revision, o.attempts, coalesce(o.hold, ''), coalesce(o.attention, ''),
@@ -53,10 +53,10 @@ const (
 // OperationSQL reads one operation, live or archived.
 const OperationSQL = `WITH page AS (SELECT $2::text AS operation_id, 1 AS n, ` + ungrouped + `)` + readOperations
 
-// FilteredOperationsSQL reads a page of the operations that match a store.OperationFilter, from
-// ($2, $3) back to ($16, $17). The candidates are those of the statuses $18, each read through its
-// partial index. If $18 is empty, they are those of the run, the contradictions, the failed undos or the settlements,
-// and include archived ones if $14 is true.
+// FilteredOperationsSQL reads a page of the operations that match a store.OperationFilter, from the position ($2, $3) back to
+// ($16, $17). It finds candidates through the partial index of each status in $18. If $18 is empty, the candidates are the
+// operations of run $6, or those with a contradiction ($10), a failed undo ($19) or a settlement ($8). In that case, $14 says
+// whether to include archived operations.
 const FilteredOperationsSQL = `WITH named AS (
     SELECT x.operation_id FROM ` + allOperations + ` WHERE x.run_id = $6::uuid AND NOT $19
     UNION SELECT j.operation_id FROM leasehold.operation_journal j WHERE $6 IS NULL AND $10 AND j.kind = 'contradiction'

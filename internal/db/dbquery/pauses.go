@@ -12,9 +12,9 @@ import (
 const suspectQueueSQL = `SELECT leasehold.suspect_queue($1, $2)::text`
 
 // MarkSuspects records that a paused tool's oldest calls may fail because of their own requests, not because of an outage.
-// Probes then also try its newest calls. That changes only the order of claims, so a sender is correct without it.
+// Probes then also try the tool's newest calls. The mark changes only the order of claims, so failing to store it is harmless.
 //
-// It marks one tenant's calls of a tool, or all of them if tenant is "". Call it after the pause is stored.
+// It marks one tenant's calls of a tool, or all of the tool's calls if tenant is "". Call it after the pause is stored.
 func MarkSuspects(ctx context.Context, db Database, tool, tenant string) error {
 	_, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("mark suspect calls", suspectQueueSQL, tool, tenant), pgx.RowTo[string])
 	return err
@@ -22,8 +22,8 @@ func MarkSuspects(ctx context.Context, db Database, tool, tenant string) error {
 
 const endProbingSQL = `SELECT leasehold.end_probing($1, $2)::text`
 
-// EndProbing says that a tool has accepted the resend that was granted under c, so that its calls no longer
-// go one at a time. That changes only when calls are claimed, so a reconciler is correct without it.
+// EndProbing records that a tool is back, because it has accepted the resend that was granted under c. The tool's calls are then
+// no longer sent one at a time as probes. This changes only when calls are claimed, so a failure of EndProbing is harmless.
 func EndProbing(ctx context.Context, db Database, c protocol.Claim) error {
 	_, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("end the probing of a tool", endProbingSQL, c.OperationID, c.Revision), pgx.RowTo[string])
 	return err

@@ -72,9 +72,9 @@ func StepOutputs(ctx context.Context, pool *pgxpool.Pool, sources []StepSource, 
 	})
 }
 
-// StreamRecords returns, from one snapshot and unmasked, what a task's stream needs of a run after a
-// revision. If the task has no such run, it reads the task's oldest run from its start. The chunks of
-// the attempt (epoch, step) begin at offset. The kinds and payloads are not a stable format.
+// StreamRecords returns the records for a task's stream that follow the revision after in run. They come from one snapshot, and are
+// unmasked. If the task has no such run, it reads the task's oldest run from the start. offset is how many bytes of streamed text
+// the caller already has from the attempt that epoch and step identify. The kinds and payloads are not a stable format.
 func StreamRecords[R ~record](
 	ctx context.Context, pool *pgxpool.Pool, task protocol.TaskID, run protocol.RunID, after protocol.Revision, epoch protocol.Epoch, step protocol.StepID, offset int,
 ) ([]R, error) {

@@ -125,8 +125,8 @@ type PossibleUndo struct {
 
 const possibleEventsSQL = `SELECT * FROM leasehold.possible_events($1)`
 
-// PossibleEvents returns the possible events of all tasks that are still under recovery.
-// readers is an object with the rules.Sender of each tool.
+// PossibleEvents lists the undos, signals and successes that may have happened in the lost history, for all tasks that are still
+// under recovery. readers is a JSON object that maps each tool to the caller's settings for it, as a rules.Sender.
 func (d Recovery) PossibleEvents(ctx context.Context, readers json.RawMessage) ([]PossibleEvent, error) {
 	return queryRecovery(ctx, d, dbcall.Retried("list possible undos and signals", possibleEventsSQL, string(readers)), pgx.RowToStructByPos[PossibleEvent])
 }
@@ -151,8 +151,8 @@ func (d Recovery) StartRecovery(ctx context.Context) error {
 
 const recordListsSQL = `SELECT true FROM leasehold.record_lists($1, $2)`
 
-// RecordLists notes that an audit has applied the complete list of effects of each tool in listed. cleared names those among
-// them whose lost intents the audit has all restored, so that once_within stops their repeats again.
+// RecordLists notes that an audit has applied the service's complete list of effects for each tool in listed. cleared is the subset
+// of listed for which the audit has also restored every lost intent. For those tools, once_within stops repeated calls again.
 func (d Recovery) RecordLists(ctx context.Context, listed, cleared []string) error {
 	_, err := queryRecovery(ctx, d, dbcall.Retried("record the lists", recordListsSQL, listed, cleared), pgx.RowTo[bool])
 	return err

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Lookups has the SQL calls that a reconciler makes after a loss of commits. A lookup queries a service to learn whether the
-// lost history has sent a call (recovery/lookup.sql).
+// Lookups has the SQL calls that a reconciler makes after a loss of commits (recovery/lookup.sql). A lookup asks a service whether
+// it received a call whose record was lost with those commits.
 type Lookups struct {
 	Pool *pgxpool.Pool
 	// Describer may be nil.
@@ -102,8 +102,9 @@ func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
 
 const advanceRecoverySQL = `SELECT leasehold.advance_recovery($1)`
 
-// Advance takes the next batch of tasks under recovery whose ids follow after. It releases the families that have finished, or
-// whose held calls an operator has answered for. It returns the value of after for the next call, or "" at the end.
+// Advance checks the next batch of tasks under recovery, beginning after the task id in after. It takes finished families out of
+// the recovery. It also releases a family's held calls once an operator has stated that none was sent in the lost history.
+// It returns the value of after for the next call, or "" at the end.
 func (d Lookups) Advance(ctx context.Context, after string) (string, error) {
 	return first(queryRecovery(ctx, Recovery{d.Pool}, dbcall.Retried("advance the recovery", advanceRecoverySQL, after), pgx.RowTo[string]))
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// isRoot holds for a run x unless it belongs to a child or an undo, or is a schedule's tick that has succeeded.
-// A schedule that fires every minute would otherwise fill the list.
+// isRoot is the condition for listing a run x as a root run. It excludes the runs of children and undos. It also excludes
+// scheduled runs that have succeeded, because a schedule that fires every minute would fill the list.
 const isRoot = `NOT (starts_with(x.task_id, 'child/') AND ` + isChild + ` OR starts_with(x.task_id, 'compensate/')
       OR x.status = 'succeeded' AND x.task_id ~ '^schedule/.+/[0-9T:-]{19}Z$')`
 

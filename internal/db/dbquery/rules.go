@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// These are the statements of package rules, which documents them. A type parameter is that package's type for
-// a JSON result. Each call can be repeated after a lost response, and none retries by itself.
+// This file has the SQL calls of package rules, which documents them. Where a call returns JSON, its type parameter is the type in
+// package rules that decodes the result. Each call is safe to repeat after a lost response, but none retries by itself.
 
 const valueTimeout = 10 * time.Second
 
@@ -89,8 +89,8 @@ func SenderRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 
 const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @edition, @rules::text::jsonb, @ttl)`
 
-// ReportRules stores a process's rules, which are a JSON object. It returns the tools, patterns or
-// "(retention)" in which they differ from the fleet's.
+// ReportRules stores a process's rules, which are a JSON object. Each key is a tool, a pattern or "(retention)".
+// It returns the keys for which the process's rules differ from the fleet's.
 func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, role string, edition int, rules string, ttl time.Duration) ([]string, error) {
 	return queryValue[[]string](ctx, pool, "report the rules", reportRulesSQL, pgx.NamedArgs{
 		"id": id.String(), "name": name, "role": role, "edition": edition, "rules": rules, "ttl": ttl.Milliseconds(),

@@ -36,8 +36,8 @@ func MeasureRuns(ctx context.Context, db Database, runs []protocol.RunID, limit 
 
 const releaseLargeRunSQL = `SELECT leasehold.release_large_run($1, $2, $3)`
 
-// ReleaseLargeRun releases a lease, and marks the run for AcquireRequest.SkipLarge until its next acquisition.
-// Other workers find it at their next poll.
+// ReleaseLargeRun releases the lease of a run for which the worker lacks memory. Until the run is next acquired, requests with
+// AcquireRequest.SkipLarge leave it out. Other workers find the run at their next poll.
 func ReleaseLargeRun(ctx context.Context, db Database, lease protocol.Lease) error {
 	call := dbcall.Retried("release large run", releaseLargeRunSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch))
 	outcomes, err := dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[string])
@@ -83,7 +83,7 @@ type WaitingCall struct {
 	RateLimited bool
 }
 
-// Tool returns the tool of the call's queue, whose name starts with eight digits of a priority. It is empty without a queue.
+// Tool returns the tool's name, or "" if Queue is empty. Queue consists of an eight-digit priority followed by that name.
 func (c WaitingCall) Tool() string { return c.Queue[min(8, len(c.Queue)):] }
 
 const waitingCallsSQL = `SELECT id, held, queue, unsent, rate_limited FROM leasehold.waiting_calls($1)`

@@ -1,8 +1,8 @@
 package dbquery
 
-// readRuns is the query behind every list of runs, and behind a single run. It follows two common
-// table expressions: page has the run ids, and edge has the position at which their scan stopped,
-// if any. An empty page returns one row without a run, which carries the edge.
+// readRuns is the shared end of every query for one or more runs. The query must first define two common table expressions.
+// "page" has the run ids. "edge" has the position at which the scan reached its limit, if it did. If the page is empty, the query
+// returns one row without a run, so that the caller still gets that position.
 const readRuns = `
   SELECT r.*, (SELECT e.created_at FROM edge e), (SELECT e.run_id FROM edge e)
   FROM (VALUES (true)) always(row)
@@ -42,7 +42,7 @@ const (
 	allRuns = `(SELECT ` + runRow + ` FROM leasehold.all_runs x) x`
 )
 
-// otherRuns selects the other runs of r's task as x. Its users find the runs before and after a continue-as-new by time: the old
+// otherRuns selects the other runs of r's task as x. Queries use it to find the run before or after a continue-as-new: the old
 // run's finished_at equals the new run's created_at.
 const otherRuns = allRuns + ` WHERE ` + whole + ` AND x.task_id = r.task_id AND x.run_id <> r.run_id`
 
@@ -82,8 +82,8 @@ const awaitedSlot = `SELECT CASE
         ELSE format('waiting for concurrency key %s (limit %s)', s.concurrency_key, s.concurrency_limit) END
       FROM leasehold.run_slots s WHERE s.run_id = r.run_id AND s.state <> 'admitted'`
 
-// awaited describes what a wait w is waiting for, if that includes signals or children. It tells the ids in w.operations
-// apart by their slashes: only a signal's name has none. Finished ids stay in that list, and only w.remaining counts down.
+// awaited builds the display text for a wait w that includes signals or children. It classifies each id in w.operations by its
+// number of slashes: a signal's name has none. w.operations keeps the ids that have finished, so only w.remaining says how many are left.
 const awaited = `SELECT CASE
         WHEN e.payload ? 'any' OR k.compensations > 0 THEN concat_ws(', ', k.signals, nullif(k.children, 0) || ' child task(s)',
           'the compensation of ' || nullif(k.compensations, 0) || ' child task(s)', nullif(k.calls, 0) || ' operation(s)')

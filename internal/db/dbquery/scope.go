@@ -20,8 +20,8 @@ type ScopeView struct {
 	Tenant, Workflow string
 	// CreatedAt is when the task was created.
 	CreatedAt time.Time
-	// Creator is the actor who created the task, or the task that caused it. It never changes, and is
-	// empty for a task from a release that did not record it.
+	// Creator is the actor who created the task. A child or an undo inherits the Creator of the task that caused it. Creator never
+	// changes, and is empty for a task from a release that did not record it.
 	Creator string
 	// Questions are the signals that answer the run's open questions.
 	Questions []string

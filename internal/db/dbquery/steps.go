@@ -3,8 +3,8 @@ package dbquery
 // StepRecordsSQL reads the journal and the operations of a run and of the runs that it resumes,
 // without their outputs. One statement gives them one snapshot.
 //
-// An operation has the timestamp of the plan that registered it. Ordering operations of one plan
-// by length first puts step-2 before step-10.
+// Operations that one journal entry has registered share that entry's timestamp. The query sorts them by the length of the step id
+// and then by the id, so that step-2 comes before step-10.
 const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
     SELECT $1::uuid, 0
     UNION ALL
@@ -52,9 +52,9 @@ const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status,
     x.approved_until, x.next_attempt_at, x.created_at, x.updated_at, ` + basisIfUnknown + ` AS last_evidence,
     CASE WHEN x.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(x.operation_id) END AS repeats`
 
-// StepOutputsSQL reads the output of each given journal entry or operation, in the given order.
-// A request is read only to mask its hidden fields in the response, and then counts as output.
-// The compressed copy of a model's reply is left out, because no mask can look into it.
+// StepOutputsSQL reads the output of each given journal entry or operation, in the given order. An output over $4 bytes is omitted.
+// If an operation has hidden fields, the query also returns its request, so that the caller can mask their values in the response.
+// That request counts towards $4. The compressed copy of a model's reply is left out, because it cannot be masked.
 const StepOutputsSQL = `SELECT CASE WHEN s.fits THEN coalesce(o.result, j.output) END,
     NOT s.fits AND coalesce(o.result, j.output) IS NOT NULL,
     o.hidden, CASE WHEN s.fits AND o.hidden IS NOT NULL THEN o.request_body END,

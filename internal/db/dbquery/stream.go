@@ -1,9 +1,12 @@
 package dbquery
 
-// StreamRecordsSQL reads the next 64 journal entries of run $2 of task $1 after revision $3. It
-// returns the replies, messages and values among them, then one row of the kind "run" with the last revision
-// that it has read, and then the current chunks if that is the run's last revision. For the attempt
-// with epoch $4 and step $5, chunks begin at byte $6. If no chunk ends there, the text has been replaced, and they begin at 0.
+// StreamRecordsSQL reads the next 64 journal entries of run $2 of task $1 after revision $3. It returns, in order:
+//   - the replies, messages and values among those entries;
+//   - one row of the kind "run", with the last revision that it has read;
+//   - if that is the run's latest revision, the chunks of text that are being streamed.
+//
+// The caller already has $6 bytes of the text of the attempt with epoch $4 and step $5, so those chunks begin at byte $6.
+// If no chunk ends at that byte, the text has been replaced, and the chunks begin at 0.
 const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRuns + ` WHERE x.run_id = $2 AND x.task_id = $1),
   run AS MATERIALIZED (
     SELECT x.*, least(x.revision, x.after + 64) AS through FROM (

@@ -19,8 +19,8 @@ type TaskState struct {
 	Status, Version  string
 	Progress         string
 	Executing        bool
-	// Call is the state of an MCP call, and Result the task's result, both as stored JSON. They save the caller a second query,
-	// which it must still make if they are empty.
+	// Call is the state of an MCP call, and Result is the task's result, both as stored JSON. They save the caller a second query.
+	// If the field that the caller needs is empty, the caller must make that query.
 	Call, Result string
 }
 

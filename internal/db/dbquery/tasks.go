@@ -1,7 +1,7 @@
 package dbquery
 
-// readTasks is the query behind every list of tasks, and behind a single task. It follows the common
-// table expression page, which has their rows.
+// readTasks is the shared end of every query for one or more tasks. The query must first define the common table
+// expression "page", with the tasks' rows.
 const readTasks = `
   SELECT t.task_id, t.tenant_id, t.workflow, t.active_run_id,
          coalesce((SELECT x.status FROM ` + allRuns + ` WHERE x.run_id = t.active_run_id LIMIT 1), t.purged_status, ''),

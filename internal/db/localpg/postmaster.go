@@ -23,10 +23,9 @@ func postmasterReady(data string) bool {
 	return len(lines) >= 8 && strings.TrimSpace(lines[7]) == "ready"
 }
 
-// awaitPredecessor handles the pid file of an earlier run. If that postmaster is alive, its program
-// has just been killed and its supervisor is stopping it, so wait. Otherwise remove the stale file.
-// PostgreSQL would refuse to start if another process of the same user had that pid, as can happen
-// after a reboot.
+// awaitPredecessor waits until no earlier server uses the data directory, and removes a stale pid file. An earlier server can still
+// be alive if its program has just been killed and its supervisor is stopping it. A stale file must go, because PostgreSQL refuses
+// to start if another process of the same user has that pid, as can happen after a reboot.
 func awaitPredecessor(ctx context.Context, data string) error {
 	ctx, cancel := context.WithTimeout(ctx, stopLimit)
 	defer cancel()

@@ -85,8 +85,8 @@ func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
 	return err
 }
 
-// lookUpUndo queries a service for the undo of a standing effect, which the lost history may have sent. If the undo is found,
-// it is stored as a lost effect, which holds the task's calls.
+// lookUpUndo asks a service whether the undo of a standing effect was sent in the lost history. If the service has the undo,
+// lookUpUndo records it as a lost effect. That record keeps the task's calls on hold.
 func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitUntil time.Time) error {
 	d := &Difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
 	a.found = append(a.found, d)
@@ -132,8 +132,8 @@ func (l *lookup) openUndo(e dbquery.PossibleEvent) error {
 	return l.open(e.Subject, e.Undo.ID)
 }
 
-// recordShown tells the database which held calls this audit has looked up, so that "failover release" may release them. It
-// also updates the findings whose stored effect has since marked an operation succeeded.
+// recordShown tells the database which held calls this audit has looked up, so that "failover release" may release them.
+// It also updates the report: if an effect was only stored ("keep") but its operation has since succeeded, the action becomes "record".
 func (a *Auditor) recordShown(ctx context.Context) error {
 	var shown []string
 	var kept []protocol.OperationID

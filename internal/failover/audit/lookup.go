@@ -51,8 +51,8 @@ func (a *Auditor) lookUpHeldCalls(ctx context.Context) (recorded, settling int, 
 	return recorded, settling, err
 }
 
-// findingOf returns the finding of a held call, and creates one if needed. It does not reuse the finding of an effect that has
-// the call's id but is recorded as another operation's.
+// findingOf returns the finding of a held call, and creates one if needed. A listed effect can have the call's id and yet be
+// recorded as the effect of another operation. The call then gets a new finding, instead of sharing the finding of that effect.
 func (a *Auditor) findingOf(entry store.LedgerEntry) *Difference {
 	key := auditedCall{entry.Tool, entry.OperationID}
 	if d := a.byCall[key]; d == nil || d.accounted && !d.held {

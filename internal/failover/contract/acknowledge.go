@@ -66,8 +66,8 @@ func (k *Keeper) awaitLosslessPrimary(ctx context.Context, judged store.Contract
 		call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 		c, err := k.store.Contract(call)
 		stop()
-		// An operator's no_dispatch stops the acknowledgement, but a closed gate does not. The witness already has the next
-		// incarnation, so other reconcilers may have taken this server for an old primary and closed its gate.
+		// Give up if an operator has set the gate to no_dispatch, but carry on if the gate is closed. The witness already has the next
+		// incarnation, so another reconciler may have mistaken this server for an old primary and closed its gate.
 		switch {
 		case err != nil || c.Standby || c.ReadOnly || c.Stuck:
 		case c.Incarnation > judged.Incarnation:

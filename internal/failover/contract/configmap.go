@@ -61,8 +61,9 @@ func (c *ConfigMap) exchange(ctx context.Context, b store.Beat) (store.Beat, err
 		case err == nil:
 			return b, nil
 		case !errors.Is(err, configmap.ErrConflict):
-			// The update may have been applied, so read back once. If it has stored a new incarnation and the caller gave up, every
-			// process would refuse the database as an old primary.
+			// The update may have been applied despite the error, so read the ConfigMap once more before reporting a failure.
+			// A false failure is harmful if b has a new incarnation: the caller would not store that incarnation in the database, and
+			// every process would then refuse the database as an old primary.
 			failed = err
 		}
 	}
@@ -79,8 +80,8 @@ func (c *ConfigMap) get(ctx context.Context) (configmap.Object, store.Beat, erro
 	return object, b, err
 }
 
-// replaces reports whether b is written over stored. The spacing is measured from the stored
-// heartbeat, so the write rate does not depend on the number of reconcilers.
+// replaces reports whether heartbeat b should overwrite stored. Consecutive Lagging heartbeats are written at most once per
+// writeSpacing. That interval counts from the stored heartbeat, so the write rate does not depend on the number of reconcilers.
 func replaces(b, stored store.Beat) bool {
 	switch {
 	case newer(stored, b):

@@ -130,9 +130,9 @@ func (k *Keeper) supersede(ctx context.Context, r Report) {
 // reopen opens the gate after a plain restart. With ReopenLossless, it also acknowledges a failover
 // that lost no data.
 func (k *Keeper) reopen(ctx context.Context, r Report) {
-	// At a managed provider, a restored disk looks like a restart, and the witness cannot detect the loss of commits after the
-	// last heartbeat. So an operator sets contract.reopen to manual before such a restore, and then even a restart needs an
-	// operator.
+	// Under platform durability with contract.reopen set to manual, even a plain restart waits for an operator. At a managed provider,
+	// a restored disk looks like a restart, and the witness cannot detect the loss of commits after the last heartbeat. So operators
+	// choose manual before such a restore.
 	if k.cfg.Durability == store.DurabilityPlatform && !k.cfg.ReopenLossless {
 		k.awaitOperator(ctx, r, "manual")
 		return

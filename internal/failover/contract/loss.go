@@ -78,8 +78,8 @@ func Missing(c store.Contract, highWater store.Beat) Loss {
 	return l
 }
 
-// AfterPlannedMove returns the verdict [LossNone] for a database whose gate an operator has closed at heartbeat closedAt.
-// The operator states that nothing has run on any copy since. The error says what contradicts that.
+// AfterPlannedMove checks an operator's statement that the gate was closed at heartbeat closedAt, and that nothing has run on any
+// copy of the database since. It returns the verdict [LossNone], or an error that says what contradicts the statement.
 func AfterPlannedMove(c store.Contract, highWater store.Beat, closedAt int64) (Loss, error) {
 	witnessed := Missing(c, highWater)
 	switch {

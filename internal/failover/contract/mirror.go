@@ -52,9 +52,9 @@ func (d direct) confirm(context.Context) (store.Beat, error) { return d.Read() }
 
 // mirror exchanges heartbeats with a remote witness in the background.
 //
-// The remote witness gets only some heartbeats. So while they continue, the stored one is marked Lagging: a database that lacks
-// it has lost commits, but a database that has it may still lack later ones. When the heartbeats stop, each keeper stores its
-// last one without the mark.
+// Only some heartbeats are written to the remote witness. So while heartbeats continue, the stored one is marked Lagging, which means
+// that later ones may exist. A database without the stored heartbeat has lost commits. A database with a Lagging heartbeat may still
+// have lost later commits. When the heartbeats stop, each keeper stores its last one without the mark.
 type mirror struct {
 	remote   remote
 	interval time.Duration

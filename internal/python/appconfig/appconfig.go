@@ -64,8 +64,9 @@ func FirstPartialEntry(file *yaml.Node) string {
 	return ""
 }
 
-// DescribeEntries stands in for the description of an app that cannot be imported. It has a tool for each entry
-// without a kind, so that the file's data rules still apply. It lacks signatures, and the rules that undos inherit.
+// DescribeEntries builds a substitute Description from the configuration file, for an app that cannot be imported. Each tool entry
+// that has no kind or that calls the app becomes a Tool, so that the file's data rules still apply. The substitute has no
+// function signatures, and its undos do not inherit the data rules of their calls.
 func DescribeEntries(file *yaml.Node) (d Description) {
 	for _, entry := range get(file, "tools").Content {
 		if get(entry, "kind").Value == "" || CallsApp(get(entry, "config")) {

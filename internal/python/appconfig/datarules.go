@@ -70,8 +70,8 @@ func (t Tool) checkDataRules(entry *yaml.Node) error {
 
 const protectedResultHeader = "Leasehold-Protected-Result"
 
-// nameProtectedResult adds a header to the entry that lists the result fields which have data rules. If another
-// release of the app has renamed one of them, it refuses the call, because no rule would cover the new name.
+// nameProtectedResult adds an HTTP header to the tool's entry. The header lists the result fields that have data rules. If another
+// release of the app has renamed one of those fields, that release refuses the call, because no rule would cover the new name.
 func (t Tool) nameProtectedResult(entry *yaml.Node) {
 	var protected []string
 	for _, field := range t.ResultFields {

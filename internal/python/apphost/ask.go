@@ -10,8 +10,8 @@ import (
 // orderKey pairs an order, which is a message from the worker to the app, with the app's resultMessage.
 type orderKey struct {
 	Ref int `json:"ref"`
-	// Attempt counts the runs of a step's function from 0. A function that has timed out can still send a result, which
-	// must not answer the next attempt.
+	// Attempt numbers the executions of a step's function, from 0. An attempt that has timed out can still send a result. The number
+	// keeps that late result from being taken for the result of the next attempt.
 	Attempt int `json:"attempt"`
 }
 

@@ -17,7 +17,8 @@ type raised struct {
 	Message   string `json:"message"`
 	Traceback string `json:"traceback"`
 	Permanent bool   `json:"permanent"`
-	// Bug is the class of the exception, or of the one that a step has raised, if that is a programming error.
+	// Bug names the programming error, such as "TypeError", if the exception is one or wraps one that a step has raised.
+	// Otherwise it is empty.
 	Bug string `json:"bug"`
 	// Causes has the Ref of each request whose error the exception wraps. Unexplained is set if it also
 	// wraps an error that came from no request.

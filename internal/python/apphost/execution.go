@@ -160,8 +160,8 @@ func (e *execution) reply(ctx context.Context, r request) error {
 	if !reply.Pauses {
 		return nil
 	}
-	// Serve nothing else until the code has reacted to this reply. It may raise the error or cancel a
-	// concurrent request, which must then not start.
+	// Serve nothing else until the code has reacted to this reply. The code may raise the reply's error, or cancel a concurrent
+	// request. In both cases, the concurrent request must not start.
 	_, err = e.ask(ctx, orderKey{}, reactOrder{})
 	return err
 }

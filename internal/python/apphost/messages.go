@@ -237,8 +237,9 @@ type undo struct {
 	Request   raw    `json:"request"`
 	Inherited bool   `json:"inherited"`
 	Signature string `json:"signature"`
-	// Copies names the undo's parameters that receive the call's argument of the same name, or the call's result. It is set if the undo
-	// was chosen for this one call. The undo's tool then does not inherit the data rules of those values, so the worker checks them.
+	// Copies names the undo's parameters that receive the call's result, or the call's argument of the same name. It is set only if the
+	// code chose the undo for this one call. Such an undo does not inherit the call's data rules, so the worker checks that each copied
+	// protected value has a rule in the undo's tool (see exposedByUndo).
 	Copies []string `json:"copies"`
 }
 

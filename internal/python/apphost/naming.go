@@ -47,9 +47,9 @@ func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	return strings.HasPrefix(string(id), r.Name+":"+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
 }
 
-// name returns the step id for a call that has none. If the request matches a recorded call, it gets that
-// call's id, even if a change of the data rules has changed the digest. It does so even if asChanged has
-// given that id to another call, so that the run blocks instead of sending the recorded request again.
+// name returns the step id for a call that has none. If the request matches a recorded call, name returns the recorded id, even if
+// a change of the data rules has since changed the digest. name also returns the recorded id if asChanged has already given it to
+// another call. The run then blocks, whereas a new id would send the recorded request again.
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
 		if r.hasToolOf(id) && (n.engine.Requested(id, r.Name, r.Value, r.History) || n.endedUnregistered(id, r)) {
@@ -83,15 +83,15 @@ func (n *naming) takeBack(id protocol.StepID) {
 	}
 }
 
-// asChanged guesses whether the new call r is a recorded call whose request has changed. If the code has skipped
-// a recorded call to the same tool, it returns that call's id, and otherwise r.ID. The run blocks either way.
-// But if an operator continues it, a changed call gets the recorded outcome, whereas a new call is sent.
+// asChanged guesses whether the new call r is a recorded call whose request has changed. If the code has skipped a recorded call
+// to the same tool, asChanged returns that call's id, and otherwise r.ID. The guess does not decide whether the run blocks. It matters
+// when an operator continues the blocked run: a call with a recorded id gets the recorded outcome, and a call with a new id is sent.
 func (n *naming) asChanged(r *callRequest, isAhead func(protocol.StepID) bool) protocol.StepID {
 	if n.engine.Registered(r.ID) {
 		return r.ID // r is a recorded call that an operator has let the run skip, so it is not new
 	}
-	// Also consider the recorded calls that an operator has let the run skip (ExcusedAhead). Allowing a new call lets the run
-	// skip the recorded calls after it. It does not allow them to be sent with a changed request.
+	// Also consider the recorded calls that an operator has let the run skip (ExcusedAhead). An operator who allows one new call lets
+	// the run skip the recorded calls that follow. That does not allow the run to send one of those calls with a changed request.
 	ahead := slices.DeleteFunc(n.engine.Skipped(), func(id protocol.StepID) bool { return !isAhead(id) })
 	for _, id := range append(ahead, n.engine.ExcusedAhead()...) {
 		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {

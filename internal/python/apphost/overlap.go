@@ -41,8 +41,8 @@ type prefetch struct {
 	// err is the last error of a doRequest's function.
 	err error
 
-	// beside has the prefetches for which a held one waits: those that were still unserved when releasedReply first saw it
-	// held. Only the run's goroutine uses the field.
+	// beside is set for a prefetch in the state held. It has the other prefetches that must be served first: those that were unserved
+	// when releasedReply first saw this one in that state. Only the run's goroutine uses the field.
 	beside []*prefetch
 }
 
@@ -179,8 +179,8 @@ func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() (
 	case *doRequest:
 		return func() (bool, bool) {
 			p.err = e.prefetchFunction(ctx, r)
-			// A failed function is served at once if it has no retries and is not in a run.all, because the code
-			// may react to its error by cancelling the other work.
+			// A result that is final is served at once. A failure is final if the function has no retries and is not in a run.all.
+			// The code may react to such a failure by cancelling the other work, so it must not wait for that work.
 			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0, false
 		}
 	case *modelRequest:

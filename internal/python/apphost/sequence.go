@@ -31,14 +31,15 @@ type sequence struct {
 	passed int
 	// nextTurns has the id of the next recorded model request of each conversation that the replay has begun.
 	nextTurns map[protocol.StepID]struct{}
-	// declined maps a step of nextTurns to the tool of a recorded call that arrived before it, and was answered with notSentThen.
+	// declined maps the step id of an expected model request (see nextTurns) to a tool's name. It has an entry if a recorded call of
+	// that tool arrived before the model request, and was therefore not executed but answered with notSentThen.
 	declined map[protocol.StepID]string
 }
 
 func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
 	recorded := engine.Recorded()
-	// Do not wait for a call that an operator has let the run skip. naming still gets its id: if the code
-	// makes the call after all, a new id would send it again.
+	// Do not wait for a recorded call that an operator has let the run skip. Still pass that call's id to naming. If the code makes
+	// the call after all, it must get the recorded id, because a new id would send the call again.
 	s := sequence{engine: engine, naming: newNaming(engine, worker, recorded), rank: map[protocol.StepID]int{}}
 	s.expected = slices.DeleteFunc(recorded, engine.Excused)
 	s.nextTurns = map[protocol.StepID]struct{}{}

@@ -44,8 +44,8 @@ func (s *sequence) overtakenReply(r *callRequest) protocol.StepID {
 	return ""
 }
 
-// decline frees the id of a call that has arrived before a recorded reply. The framework is expected
-// to request that reply next. wronglyDeclined detects if it does not.
+// decline frees the step id of call r, which was not executed because it arrived before the recorded model reply named reply.
+// The framework is expected to request that reply next. If it does not, wronglyDeclined reports the call.
 func (s *sequence) decline(r *callRequest, reply protocol.StepID) {
 	s.naming.takeBack(r.ID)
 	if s.engine.Registered(r.ID) {
@@ -68,8 +68,9 @@ func (s *sequence) wronglyDeclined(m message) string {
 	return ""
 }
 
-// skippedCall returns a recorded call that came before the model request r and that the replay has not made, or "". The model would
-// not learn of its effect. Calls from before the conversation's first reply do not count, because the framework cannot have made them.
+// skippedCall returns a recorded call that precedes the model request r in the journal and that the replay has not made, or "".
+// If r were served, the model would not learn of that call's effect. Calls from before the conversation's first reply are ignored,
+// because the framework cannot have made them.
 func (s *sequence) skippedCall(r *modelRequest) protocol.StepID {
 	first := s.rank[protocol.StepID(r.Name+".1")]
 	for _, id := range s.engine.Skipped() {

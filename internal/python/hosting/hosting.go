@@ -28,8 +28,8 @@ type MisfitError struct {
 
 func (e *MisfitError) Error() string { return e.Problem }
 
-// FieldHistory says how an earlier release may have written a field of a request: not at all if the field has its
-// Default, or under one of its Aliases.
+// FieldHistory lists the other forms in which an earlier release may have written a field of a request. That release may have
+// omitted the field, if its value is Default. It may also have named the field by one of Aliases.
 type FieldHistory struct {
 	// Path is like "/items/*/price". The star stands for each item of an array, or each member of a dict.
 	Path    string          `json:"path"`
@@ -55,8 +55,9 @@ type Step struct {
 	ByModel bool
 	// DerivedID is set for a call without an id of its own.
 	DerivedID bool
-	// TimedOut is set for a call without an id of its own. It has the steps that the code has stopped waiting for. Under
-	// edition 2, a write that repeats one of them can block the run, or a retry loop would cause the effect once per iteration.
+	// TimedOut is set for a call whose step id was generated. It has the steps that the code has stopped waiting for. Under edition 2,
+	// the run can block if this call has an effect and repeats the request of such a step. Without that check, a loop that retries
+	// after each timeout would cause the effect once per iteration.
 	TimedOut map[protocol.StepID]struct{}
 	// Example and Validate are set for a signal.
 	Example  json.RawMessage

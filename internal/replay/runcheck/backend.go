@@ -89,8 +89,8 @@ func (b *backend) ProtectedFields(tool string) []string {
 	return fields
 }
 
-// seal is a workflow.Seal without keys. It takes each encrypted value from the recorded request, so that
-// the other fields are still compared.
+// seal is a workflow.Seal that needs no keys. Instead of encrypting a value, it copies the ciphertext from the recorded request.
+// Encrypted fields therefore always match the record, and the other fields are still compared.
 func (b *backend) seal(_, document, _ string, request json.RawMessage, as *protocol.Sealing, template bool) (json.RawMessage, *protocol.Sealing, error) {
 	if as == nil || len(as.Fields) == 0 {
 		return request, nil, nil

@@ -100,8 +100,8 @@ func judgeBehind(out workflow.Outcome, p dryrun.Progress) finding {
 		f.Mismatch = protocol.Mismatch{Reason: reasonFails, Requested: endOfWorkflow}
 		f.err = out.Err
 	case p.Strict && effect >= 0 && p.Behind[effect].Passed && errors.Is(out.Err, dryrun.ErrWait):
-		// The code has skipped a recorded call, so the run will block at its next call or its end. The
-		// exception is a call that has only moved to after the wait.
+		// The code has skipped a recorded call, so report a misfit: the run will block at its next call or at its end. The report is
+		// a false alarm if the code has only moved that call to after the wait.
 		f.verdict = Misfit
 		f.Mismatch = protocol.Mismatch{Reason: "a recorded call was skipped before the wait", Requested: p.Stop}
 	default:

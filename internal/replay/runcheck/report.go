@@ -55,7 +55,8 @@ func (r Report) Blocking() (n int) {
 	return n
 }
 
-// Group has the runs with the same finding. A * stands for a part of a step id in which they differ.
+// Group has the runs with the same finding. In its step ids, a * replaces each UUID and each word with a digit, so that runs
+// which differ only in those parts share a group.
 type Group struct {
 	Verdict   Verdict `json:"verdict"`
 	Workflow  string  `json:"workflow"`

@@ -30,8 +30,8 @@ const (
 	// An app's request can spend 10 s waiting for an earlier step.
 	baseTimeout  = 30 * time.Second
 	entryTimeout = 5 * time.Millisecond
-	// maxBreakdowns is how often a workflow may hang or end its app before its other runs are given up.
-	// Each hang takes a timeout, and in Go leaves a goroutine behind.
+	// maxBreakdowns is how many replays of one workflow may hang, or crash the Python app. After that, the workflow's other runs are
+	// not replayed. Each hang costs a whole timeout, and a hang of a Go workflow also leaks a goroutine.
 	maxBreakdowns = 3
 )
 
