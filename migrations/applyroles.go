@@ -44,13 +44,12 @@ SELECT 'new functions of leasehold_owner for PUBLIC' WHERE NOT EXISTS (
   SELECT FROM pg_default_acl d JOIN pg_roles r ON r.oid = d.defaclrole
   WHERE r.rolname = 'leasehold_owner' AND d.defaclnamespace = 0 AND d.defaclobjtype = 'f')`
 
-// missingPrivilegesSQL lists the privileges that the script needs and the connected role lacks,
-// and the SQL that grants them. Before PostgreSQL 16, CREATEROLE allows granting any role but a
-// superuser. Since then, it takes ADMIN on each role. roles.sql reports missing predefined roles
-// itself.
+// missingPrivilegesSQL lists the privileges that the script needs and the connected role lacks, and the SQL that grants them.
+// Before PostgreSQL 16, CREATEROLE allows granting any role but a superuser. From 16 on, granting a role requires ADMIN OPTION on
+// it. roles.sql reports missing predefined roles itself.
 //
-// The migrator only administers a login, and must not get its privileges. Amazon RDS refuses the
-// password of any role that reaches rds_iam through a login, which would lock the migrator out.
+// The grant on a login has INHERIT FALSE and SET FALSE, so that the migrator can administer the login without getting its
+// privileges. If the migrator got rds_iam from a login, Amazon RDS would refuse the migrator's password.
 const missingPrivilegesSQL = `
 SELECT coalesce(string_agg(x.what, ', ' ORDER BY x.what), ''), coalesce(string_agg(x.fix || ';', ' ' ORDER BY x.what), '') FROM (
   SELECT r.*, current_setting('server_version_num')::integer >= 160000 AS admins, d.datdba, d.datname

@@ -10,8 +10,8 @@ import (
 // escaping decodes one kind of escape. Unlike the standard decoders, it accepts any text and keeps positions.
 type escaping struct {
 	lead byte
-	// unescape takes a text that begins with lead. It returns the meaning and the length of that escape,
-	// or lead and 1 if it is none.
+	// unescape decodes the escape at the start of text, which begins with lead. It returns the decoded text and the escape's length.
+	// If there is no valid escape, it returns lead and 1.
 	unescape func(text string) (string, int)
 }
 

@@ -15,8 +15,8 @@ const maxLayers = 3
 // Span is the part text[From:To] of a text.
 type Span struct{ From, To int }
 
-// Spellings returns what to search for in a decoded text. A form encodes a space as a plus sign, which
-// cannot be decoded, because it may also stand for itself.
+// Spellings returns the strings to search for in a decoded text: value, and value with a plus sign for each space. Form encoding
+// writes a space that way. Decoding leaves plus signs unchanged, because they may be literal.
 func Spellings(value string) []string {
 	return slices.Compact([]string{value, strings.ReplaceAll(value, " ", "+")})
 }

@@ -40,11 +40,11 @@ type Decision struct {
 	Parks bool
 }
 
-// CoversAll reports whether basis holds for every attempt of an operation, as [tools.Facts.CoversAll]
-// needs. delivered counts the attempts that are not proven unexecuted.
+// CoversAll reports whether basis is true of every attempt of an unknown operation, for [tools.Facts.CoversAll]. delivered counts
+// the attempts that may have been executed.
 //
-// If a rejection holds for several attempts, the database fails the operation when it records the
-// rejection. So the rejection of an operation that is still unknown holds for only one.
+// A rejection qualifies only if at most one attempt was delivered. Had the rejection accounted for several attempts, the database
+// would already have failed the operation when it recorded the rejection.
 func CoversAll(basis tools.Kind, delivered int, noneExecuted bool) bool {
 	if basis == tools.NotSent || basis == tools.NotExecuted {
 		return noneExecuted
@@ -89,15 +89,15 @@ func Conclude(stored tools.Kind, f tools.Facts, s tools.Step) Decision {
 	case reply == tools.InProgress, reply == tools.KeyConflict: // any other reply is no evidence about the operation
 		open.Basis = reply
 	case f.Cancelled != "" && stored == tools.Rejected:
-		// The stored basis is the rejection of an earlier attempt. Written again under the grant for this
-		// cancellation, it would mean "the service has cancelled the request".
+		// Store 'unknown' instead of the current basis, which is the rejection of an earlier attempt. The database would read
+		// 'rejected' after a request to cancel as "the service has cancelled the request".
 		open.Basis = tools.Unknown
 	}
 	return open
 }
 
-// AfterSend returns the decision after a call's response. A rejection is proposed as a failure. If it does not cover the
-// earlier attempts, the database refuses that.
+// AfterSend returns the decision after a call's response. For a rejection, it proposes to fail the operation. The database
+// refuses that decision if an earlier attempt may still have had an effect.
 func AfterSend(response tools.Kind) Decision {
 	switch response {
 	case tools.Succeeded:
@@ -143,7 +143,7 @@ func (c LongCall) Window() time.Duration {
 	if c.Response == tools.NotSent || c.Response == tools.NotExecuted {
 		acts = min(c.MaxRequest, c.UsualTTL)
 	}
-	// Add the time that a claim of the usual length would have had left. The window of such a claim starts
-	// only when it expires, and a longer claim must not allow an earlier resend.
+	// Add the time that would remain of a claim of the usual length. With such a claim, the wait before a resend starts only when
+	// the claim expires. A lengthened claim must not allow an earlier resend than that.
 	return max(0, c.UsualTTL-c.Took) + acts
 }

@@ -1,5 +1,5 @@
-// Package resultuse checks a result that did not come from its call, but from an operator or a lookup.
-// It knows which parts will be read, but not whether their values are right.
+// Package resultuse checks that an operation's result has the fields that workflows and undos will read. It is for results that
+// an operator or a lookup supplies in place of the call's response. It cannot tell whether the values are right.
 package resultuse
 
 import (
@@ -33,8 +33,8 @@ type use struct {
 // Uses are the parts of one result that will be read.
 type Uses []use
 
-// Check returns an error that wraps ErrNotAllowed if a workflow or an undo would read what result lacks.
-// warning is set if one may.
+// Check returns an error that wraps ErrNotAllowed if result lacks a required part (see use.required and use.typed). Otherwise it
+// returns a warning if a part that may be read is missing or null, or if the whole result is null.
 func (uses Uses) Check(result json.RawMessage) (warning string, err error) {
 	empty := slices.DeleteFunc(slices.Clone(uses), func(u use) bool {
 		value, err := protocol.Lookup(result, u.pointer)

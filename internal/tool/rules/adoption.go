@@ -40,8 +40,8 @@ func EncryptedPointers(fields []Field) (pointers []string) {
 	return pointers
 }
 
-// satisfies reports whether t protects a field at least as f does. Every action keeps a value out of the
-// log, and neither mask nor encrypt stores it in plain text.
+// satisfies reports whether t has a data rule for f's field that is at least as strong as f. Any rule satisfies actionOmit, which
+// only keeps a value out of the log. Mask and encrypt satisfy each other, because neither stores plain text.
 func (t Tool) satisfies(f Field) bool {
 	return slices.ContainsFunc(t.Protected, func(own Field) bool {
 		return own.Part == f.Part && own.Field == f.Field && (f.Action == actionOmit || own.Action != actionOmit)

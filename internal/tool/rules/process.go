@@ -52,8 +52,9 @@ func encode[T Tool | Sender | Retention | map[string]json.RawMessage](v T) json.
 	return text
 }
 
-// Report makes the process's report count as live for ttl, and returns the subjects in which it differs
-// from the fleet. A ttl of 0 says that the process has stopped. It sends the rules only if the database lacks them.
+// Report records the process's rules in the database, and marks the process as live for ttl. A ttl of 0 marks it as stopped. The
+// rules are sent only if the database lacks them. Report returns the subjects whose rules differ from the fleet's. A subject is a
+// tool's name or "(retention)".
 func (p *Process) Report(ctx context.Context, ttl time.Duration) ([]string, error) {
 	differing, err := dbquery.RenewReport(ctx, p.db.pool, p.id, p.report.Role, ttl)
 	if err != nil || differing != nil {
@@ -69,8 +70,9 @@ func (p *Process) Report(ctx context.Context, ttl time.Duration) ([]string, erro
 	return dbquery.ReportRules(ctx, p.db.pool, p.id, p.name, p.report.Role, p.report.Edition, string(encode(subjects)), ttl)
 }
 
-// Run reports before work starts, and until it has returned. differs gets the number of differing subjects.
-// If ctx ends before a report is stored, work is not called. A failed renewal stops nothing.
+// Run stores the process's report, calls work, and renews the report until work returns. If ctx ends before a report is stored,
+// work is not called. A failed renewal does not stop work. After each successful report, Run calls differs with the number of
+// subjects that [Process.Report] returned.
 func (p *Process) Run(ctx context.Context, log *slog.Logger, differs func(int), work func(context.Context) error) error {
 	reporting, stop := context.WithCancel(context.WithoutCancel(ctx))
 	var (

@@ -51,10 +51,9 @@ func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, 
 	return dbquery.MappingDiffers(ctx, d.pool, tool, own)
 }
 
-// CheckRequest refuses a request that fits none of the tool's reported input schemas. One is enough, so
-// that a rollout fails neither the callers of the old schema nor those of the new one. own is the caller's
-// schema, or empty. The error is a MisfitError, unless the schemas could not be read.
-// See schemas.CheckRequest for draft.
+// CheckRequest refuses a request that fits none of the tool's reported input schemas. During a rollout, requests for the old
+// schema and for the new one are therefore both accepted. own is the caller's schema, or empty. If draft is set, masked values
+// fit any schema. The error is a MisfitError, unless the schemas could not be read.
 func (d *Database) CheckRequest(ctx context.Context, tool, own string, request json.RawMessage, draft bool) error {
 	_, err := d.findFit(ctx, tool, own, request, draft)
 	return err

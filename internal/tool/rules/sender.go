@@ -64,8 +64,8 @@ func (p *Process) Senders(ctx context.Context, tools []string) *string {
 		return nil
 	}
 	if p.adopts {
-		// If this read fails, the process describes itself by the rules that it read last. That is safe: the database
-		// gives it no call of a tool that has a newer data rule.
+		// Ignore a failed read, and use the rules that were read last. That is safe: if a tool has a newer data rule, the database does
+		// not let this process claim the tool's calls.
 		_, _ = p.db.forSenders.get(func() (map[string]senderRules, error) {
 			ctx, stop := context.WithTimeout(ctx, reportTimeout)
 			defer stop()

@@ -23,8 +23,8 @@ func (p *Process) Load(ctx context.Context) error {
 	return err
 }
 
-// InForce returns the rules in force. While the database is away, the last known ones count, so
-// call it only after Load has succeeded.
+// InForce returns the rules in force. If the database is unreachable, it returns the rules that were read last. Call it only
+// after Load has succeeded, so that there are such rules.
 func (p *Process) InForce(ctx context.Context) InForce {
 	ctx, stop := context.WithTimeout(ctx, reportTimeout)
 	defer stop()

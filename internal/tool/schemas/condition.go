@@ -9,9 +9,9 @@ import (
 	"strings"
 )
 
-// CheckCondition refuses a schema that a request could fit without meeting its conditions. JSON Schema ignores
-// a missing property, a keyword for another type and a keyword that it does not know.
-// It returns the path of each property that the schema constrains.
+// CheckCondition validates a schema that is used as a condition on requests, and returns the path of each property that it
+// constrains. It refuses a schema that a request could match by accident. Such a match is possible because JSON Schema ignores
+// missing properties, keywords for another type and unknown keywords.
 func CheckCondition(schema json.RawMessage) (paths [][]string, err error) {
 	if _, err := Compile(schema); err != nil {
 		return nil, err

@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// CheckRequest validates a tool's request. An encrypted value fits anywhere. If draft is set, so does a
-// masked one. The error wraps protocol.ErrInvalid. It quotes no value, because any of them may be protected.
+// CheckRequest validates a tool's request. An encrypted value is valid for any field. If draft is set, a masked value is too. The
+// error wraps protocol.ErrInvalid. It quotes no value from the request, because a data rule may protect that value.
 func CheckRequest(schema *Schema, request json.RawMessage, draft bool) error {
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(request))
 	if err != nil {

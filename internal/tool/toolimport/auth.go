@@ -39,8 +39,8 @@ func (e *entry) authenticate(base *url.URL) error {
 	return nil
 }
 
-// requirements returns the document's alternatives, with bearer before basic. A service that offers both
-// often takes its key as the user name, which would put the secret into the configuration.
+// requirements returns the operation's alternative ways to authenticate, with bearer before basic. With basic authentication, a
+// service often takes its API key as the user name, which would put the secret into the configuration.
 func (e *entry) requirements() openapi3.SecurityRequirements {
 	list := slices.Clone(*cmp.Or(e.op.Security, &e.spec.Security))
 	first := func(scheme string) int {

@@ -1,8 +1,8 @@
 // Package toolimport converts operations of an OpenAPI 3 document to HTTP tool entries.
 //
-// An entry loads as printed. An operation that a tool cannot send is refused, and a comment names
-// each field or constraint that is left out. The package reads no URL, and no file outside the
-// document's folder. No text of the document becomes a placeholder or the name of a secret.
+// A generated entry is valid configuration as printed. An operation that a tool cannot send is refused. A YAML comment names each
+// field or constraint that is left out. The package reads no URL, and no file outside the document's folder. No text of the
+// document becomes a placeholder or the name of a secret.
 //
 // It trusts that GET and HEAD have no effect, and does not know whether a write is safe to repeat.
 package toolimport
@@ -123,8 +123,8 @@ func (d *Document) addPath(path string, item source) {
 	}
 }
 
-// unresolvedKey replaces a $ref that has no target, and holds the cause. The entry may not need it,
-// as in a field that is left out.
+// unresolvedKey is the extension that replaces a $ref without a target. Its value is the error message. The import does not fail
+// at once, because the $ref may be in a part that the tool does not need, such as a field that is left out.
 const unresolvedKey = "x-leasehold-unresolved"
 
 func unresolved(extensions map[string]any) error {

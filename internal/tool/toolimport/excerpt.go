@@ -16,8 +16,9 @@ import (
 	"github.com/leasehold/leasehold/internal/text/document"
 )
 
-// excerpt copies what one operation's request needs into a document of its own, because the parser
-// refuses a whole document for a flaw in any part. A value of the wrong type is copied for the parser to refuse.
+// excerpt copies the parts that one operation's request needs into a separate OpenAPI document. The parser refuses a whole
+// document for a flaw in any part, so this keeps unrelated flaws from failing the import. A value of the wrong type is copied
+// unchanged, so that the parser reports it.
 type excerpt struct {
 	refs *resolver
 	// schemas has a copy of each schema that a reference leads to. names maps each original to the key of its copy.
@@ -211,8 +212,8 @@ func (x *excerpt) keyword(key string, value source) *yaml.Node {
 	return nil
 }
 
-// namedSchemas also follows a reference in place of the whole mapping. The specification does not
-// allow that, but bundlers do, and DigitalOcean's document relies on it.
+// namedSchemas copies a mapping from names to schemas. The whole mapping may be a $ref. The OpenAPI specification does not allow
+// that, but bundlers do, and DigitalOcean's document relies on it.
 func (x *excerpt) namedSchemas(s source) *yaml.Node {
 	target, err := x.refs.resolve(s)
 	if err == nil && target != s && (len(s.node.Content) > 2 || !target.is(yaml.MappingNode)) {

@@ -223,8 +223,8 @@ func (c *converter) schema(s *openapi3.Schema, at string, readOnly []string) *ya
 	return n
 }
 
-// translate rewrites the keywords that JSON Schema or its Go validator lacks. Nullable stays set
-// only if a type cannot express it.
+// translate rewrites the OpenAPI keywords that JSON Schema or its Go validator lacks. Where possible, it replaces Nullable by
+// adding "null" to the schema's types. Otherwise Nullable stays set in the result.
 func (c *converter) translate(s openapi3.Schema, at string, readOnly []string) openapi3.Schema {
 	s.Description = shorten(s.Description, fieldTextLimit)
 	if _, err := regexp.Compile(s.Pattern); err != nil {

@@ -7,10 +7,10 @@ import (
 	"sync"
 )
 
-// requestLog follows the HTTP requests of one call.
+// requestLog tracks which HTTP requests of one call have no response yet, to detect a write that the client has resent.
 //
-// A trace does not say which request a response belongs to. So the log assumes the worst: reads are answered before
-// writes, and newer writes before older ones. Requests that are all answered leave none open, whatever their order.
+// httptrace does not say which request a response belongs to. The log assumes the worst case: it assigns a response to an open
+// read if there is one, and otherwise to the newest write. If every request gets a response, none stays open.
 type requestLog struct {
 	mu sync.Mutex
 	// open has the requests without a response, oldest first. mu guards it.

@@ -1,9 +1,9 @@
 -- Archiving moves finished work to the archive tables, which keeps the live tables small.
 --
--- A task moves in one transaction with its compensation tasks, and no other task's rows refer to theirs. Parts of a
--- continue-as-new chain, called segments, can move earlier (chain.sql). The task's own row stays, so that a repeated
--- creation finds it, and so does the audit log. Rows move unchanged. Each is in exactly one place at
--- any time, and a late response finds its operation in either.
+-- A task and its compensation tasks move in one transaction. No other task's rows refer to the moved rows. Parts of a
+-- continue-as-new chain, called segments, can move earlier (chain.sql). The task's row in agent_tasks is not moved, so that a
+-- repeated submission finds it. The audit log is not moved either. Rows move unchanged. Each row is either live or archived,
+-- never both, and a late response finds its operation in either place.
 
 -- archive_members returns the tasks and runs that are archived together. Without p_segment, those are p_task, its compensation
 -- tasks and all their runs. With p_segment, they are the segment that ends with that run, and its compensation tasks with their runs.

@@ -1,6 +1,6 @@
--- Continue-as-new chains. A chain may never end, and may be too long for one transaction, so it is
--- archived and purged in segments. A segment is a run that continued as new, with the runs since the
--- previous continue-as-new that failed before it. No replay or retry reads a segment again.
+-- Continue-as-new chains. A chain may never end, and may be too long for one transaction, so it is archived and purged in
+-- segments. A segment is a run that continued as new, plus the failed runs between it and the previous continue-as-new. No replay
+-- or retry reads a segment again.
 
 -- ends_segment reports whether p_run is the last run of a segment that can be archived or purged without its task. It is false
 -- for a run that was archived together with its task, because the task's digest covers that run.

@@ -8,12 +8,12 @@
 CREATE OR REPLACE FUNCTION leasehold.archive_digest_version() RETURNS smallint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$ BEGIN RETURN 3; END $$;
 
--- rows_of_runs returns the archived rows of runs, each with its own hash, so that an export can be
--- verified without the database. The settings make the text independent of the session. p_version is
--- null for runs that are being archived.
+-- rows_of_runs returns the archived rows of runs, each with its own hash, so that an export can be verified without the database.
+-- The SET clauses make the JSON text independent of the session's settings. p_version is the digest version, or null for runs
+-- that are being archived.
 --
--- PL/pgSQL keeps the plan, which costs more to make than to execute. OFFSET 0 fixes the join order,
--- because that plan may be made while the archive is empty.
+-- The function is PL/pgSQL so that its query plan is cached: planning costs more than execution. The plan may be made while the
+-- archive is empty, so OFFSET 0 forces a join order that also suits a large archive.
 CREATE OR REPLACE FUNCTION leasehold.rows_of_runs(p_runs uuid[], p_version smallint) RETURNS TABLE (kind text, sha256 text, content json)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan
 SET timezone = 'UTC' SET datestyle = 'ISO, YMD' SET enable_seqscan = off

@@ -70,8 +70,9 @@ DECLARE
 BEGIN
   runs := '{}';
   FOR v_run IN SELECT * FROM runs_to_scan(v_scan, p_purge, v_after, p_age_ms) LOOP
-    -- Ids are in creation order, so if the first run is too new for every rule, this is the last page. A derived id has the
-    -- timestamp of an earlier run (derived_run_id), so take the earlier of the id's time and created_at.
+    -- Ids are in creation order, so if the first run is too new for every rule, this is the last page. Judge that by the earlier
+    -- of created_at and the timestamp in the id. They differ for an id from derived_run_id, which copies an earlier run's
+    -- timestamp.
     v_last := coalesce(v_last, (least(v_run.created_at,
       to_timestamp(('x' || left(replace(v_run.run_id::text, '-', ''), 12))::bit(48)::bigint / 1000.0)) <= v_newest) IS NOT TRUE);
     next := CASE WHEN NOT v_last THEN v_run.run_id END;
@@ -143,8 +144,8 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
     p.first_send_at + coalesce((p.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond')
 $$;
 
--- open_work returns why finished runs must be kept, or null. p_at is null for an erasure, which waits neither for late
--- evidence nor for a compensation that an operator has cancelled.
+-- open_work returns why finished runs cannot be archived or purged at the time p_at, or null if they can. erase_task passes a
+-- null p_at. Then neither possible late evidence nor a compensation that an operator has cancelled counts as a reason.
 CREATE OR REPLACE FUNCTION leasehold.open_work(p_runs uuid[], p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

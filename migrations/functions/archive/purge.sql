@@ -194,9 +194,10 @@ BEGIN
   RETURN family_refusal(p_tasks, p_runs, p_at);
 END $$;
 
--- erase_task purges the family of a finished task at once, and the notifications about it. For a purged task, it deletes
--- the responses that have arrived since. detail is the family's root, or why the task is kept.
--- copied_to are up to 100 other tasks that keep a result of the family, because it stopped their repeats.
+-- erase_task purges the family of a finished task at once, and the notifications about it. If the task is already purged, it
+-- deletes the responses that have arrived since. detail is the family's root for 'not_root', and the reason for 'refused'.
+-- copied_to lists up to 100 other tasks that still have a copy of one of the family's results. They got that copy when
+-- once_within stopped their call as a repeat.
 -- outcome: ok | missing | not_root | refused.
 CREATE OR REPLACE FUNCTION leasehold.erase_task(
   p_task text, p_dry_run boolean, p_actor text, p_reason text,
@@ -265,8 +266,8 @@ BEGIN
     -- A reconciler may have read a task's error, and be about to announce it. Raising round makes its announce_events call do
     -- nothing.
     UPDATE notification_routes r SET round = r.round + 1;
-    -- A notification can summarize several events. If its delivery has failed, the events of other tasks must be announced
-    -- again, so record that before it is deleted.
+    -- Record the outcomes of the notifications' deliveries before deleting the notifications. One notification can also cover
+    -- events of other tasks, and those must be announced again if its delivery has failed.
     PERFORM record_deliveries(r.tool_name) FROM notification_routes r;
   END IF;
   FOR v IN

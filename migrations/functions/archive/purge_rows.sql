@@ -7,8 +7,8 @@ BEGIN
   UPDATE retention_state SET purging = pg_current_xact_id();
 END $$;
 
--- keep_intents keeps the intents of operations that are inside their once_within window, and deletes the others. It also
--- keeps the row of a call without an effect, because that row may link to an earlier call that holds the intent.
+-- keep_intents keeps the operation_intents rows of those p_ops that are inside their once_within window, and deletes the others.
+-- Within the window, it keeps a row even if the call had no effect: that row may link to an earlier call that holds the intent.
 CREATE OR REPLACE FUNCTION leasehold.keep_intents(p_ops text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -217,8 +217,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.expire_records TO leasehold_reconciler, leasehold_operator;
 
--- record_export notes that a verified export holds everything that was archived up to p_through. It
--- replaces the earlier time, so that an operator can withdraw an export that has been lost.
+-- record_export records that a verified export contains everything that was archived up to p_through. It overwrites the recorded
+-- time even if p_through is earlier. An operator can thus withdraw an export that has been lost.
 CREATE OR REPLACE FUNCTION leasehold.record_export(p_through timestamptz, p_actor text, p_reason text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

@@ -5,8 +5,9 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
   SELECT sum(pg_total_relation_size(c.oid))::bigint FROM pg_class c WHERE c.relnamespace = 'leasehold'::regnamespace AND c.relkind = 'r'
 $$;
 
--- storage_stats returns the size, its change over the last day, and the number of runs that retention
--- has skipped. The change is extrapolated in the first day, and null in the first minute.
+-- storage_stats returns the schema's size, its growth over the last day, and the number of runs that could not be archived or
+-- purged (retention_failures). With less than a day of samples the growth is extrapolated, and with less than a minute it is
+-- null.
 CREATE OR REPLACE FUNCTION leasehold.storage_stats(OUT bytes bigint, OUT bytes_per_day bigint, OUT failures bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 #variable_conflict use_variable
@@ -19,8 +20,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.storage_stats TO leasehold_reconciler, leasehold_operator, leasehold_auditor;
 
--- sample_storage records the size unless that was done in the last half hour. It also drops the
--- failures of runs that no pass has tried for two days, because no rule covers them any longer.
+-- sample_storage records the schema's size, unless that was done in the last half hour. It also deletes the rows of
+-- retention_failures that are older than two days. No pass has retried those runs since, so no retention rule covers them any
+-- longer.
 CREATE OR REPLACE FUNCTION leasehold.sample_storage() RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '5s' AS $$
 BEGIN

@@ -21,8 +21,9 @@ BEGIN
     OR (SELECT count(*) FROM pg_constraint c WHERE c.conrelid IN ('agent_tasks'::regclass, 'schedules'::regclass) AND c.contype = 'p') < 2;
 END $$;
 
--- require_known_database raises an error if the server has changed or the ledger is a restored copy. In an empty
--- copy it records the new OIDs, because the task that the caller is about to insert would otherwise close the gate.
+-- require_known_database raises an error if the server has changed or the ledger is a restored copy. A copy without tasks and
+-- schedules is accepted, and its OIDs are recorded. Otherwise the caller's first task would make is_restored_copy true, which
+-- closes the gate.
 CREATE OR REPLACE FUNCTION leasehold.require_known_database() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

@@ -26,8 +26,8 @@ BEGIN
     WHERE r.task_id = p_task;
 END $$;
 
--- earlier_lines lists the lines that have led to p_run by continue-as-new. A retry replaces only the last line, so
--- every line that has continued leads to the active run.
+-- earlier_lines returns the first run of each line that has led to p_run by continue-as-new. p_run must be its task's active run.
+-- These are all of the task's lines that ended in continue-as-new, because a retry can replace only the last line.
 CREATE OR REPLACE FUNCTION leasehold.earlier_lines(p_run uuid) RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

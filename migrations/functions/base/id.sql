@@ -22,8 +22,8 @@ BEGIN
           || overlay(left(encode(sha256(uuid_send(p_run) || convert_to(p_task, 'UTF8')), 'hex'), 19) PLACING '8' FROM 4))::uuid;
 END $$;
 
--- retry_run_id derives the id of a run's retry from the run's own id. That is unique, because a run is retried only once.
--- The same holds for its compensation.
+-- retry_run_id derives the id of a run's retry from the run's own id. The result is unique, because a run is retried only once.
+-- compensation_run_id does the same for the run's compensation.
 CREATE OR REPLACE FUNCTION leasehold.retry_run_id(p_run uuid) RETURNS uuid
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT derived_run_id(p_run, 'retry/' || p_run::text) $$;
 

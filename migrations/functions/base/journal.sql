@@ -54,9 +54,9 @@ GRANT EXECUTE ON FUNCTION leasehold.entry_role TO leasehold_operator, leasehold_
 -- replayed_entries returns the entries of a run that a retry replays. If an operator has chosen which steps to repeat
 -- (retry_choices), that choice is appended as a note.
 --
--- A note is marked 'final' if it records the error that ended the run (pkg/workflow/note.go). The operator's choice may name a
--- note that it replaces, and that note is then returned marked 'final'. Its worker could not mark it if the run later ended by
--- using up its attempts.
+-- A note is marked 'final' if it records the error that ended the run (pkg/workflow/note.go). If the operator's choice names a
+-- note in 'replaces', this function adds that mark to the named note. The worker cannot have marked the note if the run ended
+-- only later, by using up its attempts.
 CREATE OR REPLACE FUNCTION leasehold.replayed_entries(p_run uuid) RETURNS SETOF leasehold.run_journal
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

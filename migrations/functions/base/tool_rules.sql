@@ -39,10 +39,12 @@ BEGIN
 END $$;
 
 -- with_rules returns the capabilities p, made at least as strict as p_required. A new operation (p_new) gets the intent_key and
--- resource_key in force. One that is already registered keeps its own, because it may hold an intent or resource under them.
+-- resource_key in force. A registered operation keeps its own keys, because it may already hold the intent or resource that they
+-- select.
 --
--- formerly is the first name of a renamed tool, under which its intents are stored, so it always changes with intent_key.
--- With trust_annotations, an MCP server can mark a tool read_only, which exempts it from once_within.
+-- The capability 'formerly' is the original name of a renamed tool, and the tool's intents are stored under that name. So
+-- 'formerly' and intent_key are always replaced together. With trust_annotations, an MCP server can mark a tool read_only, which
+-- exempts the tool from once_within.
 CREATE OR REPLACE FUNCTION leasehold.with_rules(p jsonb, p_required jsonb, p_new boolean) RETURNS jsonb
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

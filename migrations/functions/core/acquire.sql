@@ -56,8 +56,8 @@ BEGIN
   IF p_mark <> '{}' THEN
     SELECT * INTO mark, v_ready, v_due FROM read_queue_since(p_mark, p_workflows, p_queues);
   END IF;
-  -- v_due says whether timers, concurrency slots or signals are due. It is null without a usable mark, so refresh_queue must
-  -- check. If it is true, refresh_queue may queue more runs, so the changes are read again. If it is false, both are skipped.
+  -- Call refresh_queue unless the mark shows that no timers, concurrency slots or signals are due. v_due is null if there is no
+  -- usable mark. If v_due is true, read the queue's changes again afterwards, because refresh_queue may have queued more runs.
   IF v_due IS NOT FALSE THEN
     v_runs := refresh_queue();
     IF cardinality(v_runs) > 0 THEN
@@ -119,8 +119,8 @@ LANGUAGE sql STABLE ROWS 1 AS $$
   FROM leasehold.agent_runs r WHERE r.run_id = p_run OFFSET 0
 $$;
 
--- refresh_queue makes due timers ready, admits runs to their concurrency slots and delivers pending
--- signals. It returns a null element if it admitted runs, and each run that got a signal.
+-- refresh_queue makes due timers ready, admits runs to their concurrency slots and delivers pending signals. It returns the ids
+-- of the runs that got a signal. If it admitted any runs, the array also has one null element.
 CREATE OR REPLACE FUNCTION leasehold.refresh_queue() RETURNS uuid[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -223,7 +223,8 @@ GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 -- gate. p_pending and p_limited only save work: the caller may pass false if it knows that no run is pending, or that
 -- none has a deadline or has used up its attempts.
 --
--- A fresh run comes with its input if that is small, which saves the worker a read.
+-- The column fresh is true for a run that has just started and resumes no other run. The input of such a run is returned too if
+-- it is small, which saves the worker a read.
 CREATE OR REPLACE FUNCTION leasehold.start_leases(
   p_lease leasehold.worker_leases[], p_owner text[], p_pending boolean, p_limited boolean,
   p_ttl interval, p_worker text, p_edition integer, p_at timestamptz

@@ -28,8 +28,9 @@ CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS tim
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT min(e.created_at) FROM last_attempt_results(p_operation) e WHERE e.basis IN ('not_sent','not_executed') $$;
 
--- extend_send_window returns last_send_until for a new grant that ends at p_until. A trigger lets that column only grow.
--- But p_until can be earlier than its value: after an unexecuted attempt, a grant need not wait until the old claim ends.
+-- extend_send_window returns the new last_send_until for a grant that ends at p_until. The result is always later than the
+-- current value, because a trigger lets that column only grow. p_until itself can be earlier: after an unexecuted attempt, a
+-- grant need not wait until the old claim ends.
 CREATE OR REPLACE FUNCTION leasehold.extend_send_window(p leasehold.tool_operations, p_until timestamptz) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT greatest(p_until, p.last_send_until + interval '1 microsecond') $$;
@@ -82,9 +83,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
      AND (cancel_requested(p.operation_id) OR (p.capabilities @> '{"class":"deterministic_id"}' AND delivered_attempts(p.operation_id) > 1))
 $$;
 
--- resend_until returns until when a resend may leave and still be deduplicated. It is null if the remote does not
--- deduplicate, or the retention is unknown. The margin is a tenth of the retention. It is at least max_request, because
--- the remote may look at the key that long after the request has left.
+-- resend_until returns the latest time at which a resend can start and still be deduplicated. It is null if the service does not
+-- deduplicate, or if its retention of idempotency keys is not known. The time is the end of that retention minus a margin of one
+-- tenth. The margin is at least max_request, because the service may check the key that long after the send.
 CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

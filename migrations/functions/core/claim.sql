@@ -7,9 +7,9 @@
 -- waits. With p_repeat, after a lost response, it first returns the claims that p_owner already holds.
 -- The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools (rules/sender.sql).
 --
--- A row without an operation_id says that a fleet-wide limit held its tool back, and when to try
--- again. Its limited_by is null if another transaction was using the limit. With 'fleet.tenant_rate', only some
--- tenants wait, and a new call of another can be claimed sooner.
+-- A row without an operation_id says that a fleet-wide limit held its tool back, and when to try again. limited_by names the
+-- limit, or is null if another transaction was using the limit. 'fleet.tenant_rate' delays only the tenants that are over their
+-- rate, so a new call of another tenant can be claimed before that time.
 CREATE OR REPLACE FUNCTION leasehold.claim_operations_v4(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
   p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],

@@ -36,7 +36,7 @@ BEGIN
   PERFORM check_batch(p_run, p_ttl_ms);
 
   -- During a recovery, a run may have to wait before it succeeds (recovery/confirm.sql). Park it instead of completing it. The
-  -- worker need not know, because both writes end its lease.
+  -- worker need not be told, because a park ends its lease just as a completion does.
   IF 'complete' = ANY (p_kind) THEN
     FOR v_deferred IN
       SELECT i, d.ms FROM generate_subscripts(p_run, 1) i, success_delay_ms(p_run[i]) AS d(ms)
@@ -164,8 +164,8 @@ BEGIN
     WHERE c.outcome IS NOT NULL);
 END $$;
 
--- apply_writes makes writes that have passed all checks. start, step, checkpoint and note need only
--- their journal entry. p_kinds lists at least the kinds that occur.
+-- apply_writes applies writes that have passed all checks. For the kinds 'start', 'step', 'checkpoint' and 'note', the journal
+-- entry is all that is needed. p_kinds must include the kind of every write, and may include others.
 CREATE OR REPLACE FUNCTION leasehold.apply_writes(
   p_writes leasehold.run_write[], p_kinds text[], p_operations leasehold.new_operation[], p_payloads jsonb[],
   p_waits leasehold.open_wait[], p_at timestamptz

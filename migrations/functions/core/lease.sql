@@ -3,11 +3,11 @@
 -- renew_without_lock is the fast path for a batch whose leases all have more than a second left. It
 -- returns whether it renewed all of them; renewing some of them again is harmless.
 --
--- It reads the clock before it may wait for a row, and still cannot revive a lease: it waits for at
--- most 1 ms, and rolls back if a second has passed.
+-- It checks expiry against a time that it reads before any wait for a row lock (see run_fence.sql for the risk). It still cannot
+-- revive an expired lease. Each wait is limited to 1 ms, and the update is rolled back if it took over a second.
 --
--- The new expiry must use a clock read for each row. PostgreSQL reads it again for a row that a
--- commit renewed during the wait, so that lease never becomes shorter than its worker was told.
+-- The new expiry must use clock_timestamp(), not v_at. If another transaction renews a lease during the wait, PostgreSQL
+-- evaluates clock_timestamp() again for that row. So this update never shortens a lease that the other transaction has extended.
 CREATE OR REPLACE FUNCTION leasehold.renew_without_lock(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_ttl interval
 ) RETURNS boolean
@@ -105,10 +105,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.renew_leases TO leasehold_worker;
 
--- clamp_leases shortens leases that last too long because the database clock was set back, and
--- those beyond the limit of checked_ttl. Each gets its original length from now. With less, it could expire while its worker
--- still relies on it, because the worker times the lease on its own clock. Claims are not shortened: their expiry is
--- journaled, and an operation may become unknown late, but never early.
+-- clamp_leases shortens leases that last too long because the database clock was set back, and those beyond the limit of
+-- checked_ttl. Each lease gets its original length, counted from now. A shorter lease could expire while its worker, which times
+-- it on its own clock, still relies on it. Claims on operations are not shortened. Their expiry is journaled, and expiring a
+-- claim late is safe, while expiring it early is not.
 CREATE OR REPLACE FUNCTION leasehold.clamp_leases(p_limit integer) RETURNS TABLE (
   run_id uuid, owner text, epoch bigint, clamped_ms bigint
 )
@@ -189,9 +189,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_leases TO leasehold_worker;
 
--- first_expiry returns the earliest expiry of an owned lease, or null. expires_at cannot have an index,
--- because renewals must stay heap-only. It reads the index of owned leases, which leaves out parked runs.
--- Unlike a bitmap scan, an index scan marks dead entries, so that the next call skips them.
+-- first_expiry returns the earliest expiry of an owned lease, or null. expires_at cannot have an index, because renewals must
+-- stay heap-only (HOT) updates. So the function reads the index of owned leases, which leaves out parked runs. Bitmap scans are
+-- off because only a plain index scan marks dead entries, which the next call can then skip.
 CREATE OR REPLACE FUNCTION leasehold.first_expiry() RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off SET enable_bitmapscan = off AS $$

@@ -1,8 +1,8 @@
 -- Reconciliation. An unknown operation is resolved by a query, late evidence, a resend under the
 -- same id (resend.sql) or an operator (operator/review.sql).
 
--- take_doubts_v2 reserves due unknown operations for a reconciler until the TTL ends. The revision
--- stays, because nothing new is known. p_senders describes the caller's tools (rules/sender.sql).
+-- take_doubts_v2 reserves due unknown operations for a reconciler, for p_ttl_ms. A reservation adds no evidence, so it does not
+-- change the operation's revision. p_senders describes the caller's tools (rules/sender.sql).
 CREATE OR REPLACE FUNCTION leasehold.take_doubts_v2(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb
 ) RETURNS TABLE (

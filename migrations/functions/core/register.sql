@@ -28,8 +28,8 @@ BEGIN
     WHERE c.outcome IS NOT NULL ORDER BY array_position('{invalid,intent_mismatch,open_operations,busy}', c.outcome));
 END $$;
 
--- check_known_step compares a new operation with the other operations of its step, in this run and
--- in the runs that it resumes. It returns the outcome of a refusal, or null.
+-- check_known_step compares a new operation with the other operations of its step, in this run and in the runs that it resumes.
+-- It returns the outcome code with which to refuse the write, or null if the operation may be registered.
 CREATE OR REPLACE FUNCTION leasehold.check_known_step(p leasehold.new_operation, p_resumed_from uuid, p_plan jsonb, p_locked text[])
 RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -67,9 +67,9 @@ BEGIN
     WHERE o.effect_version > 1 AND t.status IN ('prepared','dispatching','unknown') GROUP BY 1;
 END $$;
 
--- write_plans registers checked operations, and cancels the unsent versions that they replace. An
--- operation that exists stays as it is. p_plans[item] is the payload of an operation's journal entry.
--- The timestamps of consecutive items are p_spacing apart. Only commit_entries sets it, and none of its operations has an intent.
+-- write_plans registers checked operations, and cancels the unsent versions that they replace. An operation that already exists
+-- is not changed. p_plans[item] is the payload of an operation's journal entry. The timestamps of consecutive items are p_spacing
+-- apart. Only commit_entries passes p_spacing, and the operations that it registers have no intent.
 --
 -- If a request fits no input schema that a process has reported, the worker prefixes the operation's hold with 'schema,', as
 -- in 'schema,approval'. This function removes the prefix, and adds the hold 'rule'.
@@ -81,8 +81,9 @@ DECLARE
   v_has     record;
   v_waiting text[];
 BEGIN
-  -- Add any missing rules, except for commit_entries (p_spacing > 0), whose operations must not get an intent here.
-  -- check_entries has found that they lack no rule. If a process has reported one since, they get it before their first claim.
+  -- Give the operations any rules in force that they lack. Skip this for commit_entries (p_spacing > 0), whose operations must
+  -- not get an intent here. check_entries has already found that those operations lack no rule. A rule that was reported after
+  -- that check is added before their first claim.
   IF p_spacing = '0' AND EXISTS (SELECT FROM unnest(p_operations) o, rules_of(o.tool_name) r WHERE lacks_rules(o.capabilities, r.required, true)) THEN
     SELECT * INTO p_operations, v_waiting FROM bind_new_operations(p_operations);
   END IF;

@@ -37,8 +37,9 @@ BEGIN
       OR v_op.reconcile_until <= v_at OR v_op.revision <> p_revision THEN
     outcome := 'claim_lost';
   ELSE
-    -- This passes the holds' starts_at, where start_claims uses hold_start to check for a lost send with other settings. For a
-    -- resend, compare_senders made that check (lost_sender_differs) at the reservation, and send_fence reads it in sender_differs.
+    -- Unlike start_claims, pass the holds' starts_at and not hold_start. hold_start checks whether the lost history may have sent
+    -- the call with other settings. For a resend, compare_senders has already checked that when the operation was reserved, and
+    -- send_fence gets the result from sender_differs.
     why := CASE p_kind WHEN 'ask_cancel' THEN cancel_refusal(v_op, v_at) ELSE send_fence(
       v_op, (SELECT run_may_send(r, v_at) AND run_wants(r, v_op) FROM agent_runs r WHERE r.run_id = v_op.run_id),
       (SELECT min(h.starts_at) FROM operation_holds h WHERE h.operation_id = p_id),
@@ -68,8 +69,8 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.grant_resend TO leasehold_reconciler;
 
--- grant_cancel allows a request to cancel an unknown operation of an ended run (on_cancel: cancel).
--- From then on, earlier evidence no longer proves that the effect exists.
+-- grant_cancel lets a reconciler ask the tool to cancel an unknown operation of an ended run (on_cancel: cancel). The
+-- cancellation may remove the effect, so evidence from before the grant no longer proves that the effect exists.
 CREATE OR REPLACE FUNCTION leasehold.grant_cancel(
   p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint
 ) RETURNS TABLE (outcome text, revision bigint, why text)

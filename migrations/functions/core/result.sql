@@ -1,8 +1,8 @@
 -- Results that dispatchers report, and claims that expire without one.
 
--- complete_successes is the fast path for results that are all successes of their current claims. It
--- writes all or none. It returns null for none, and otherwise whether it woke a parked run. Like
--- renew_without_lock, it updates without a prior lock and waits for at most 1 ms.
+-- complete_successes is the fast path for results that are all successes of their current claims. It writes all of them or none.
+-- It returns null if it wrote none, and otherwise whether it woke a parked run. Like renew_without_lock, it updates without a
+-- prior lock and waits for at most 1 ms.
 CREATE OR REPLACE FUNCTION leasehold.complete_successes(
   p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[],
   p_remote_id text[], p_result jsonb[], p_basis text[], p_evidence jsonb[]

@@ -4,10 +4,9 @@
 -- The caller locks the operation first, and reads the operation, its run and the clock in a later
 -- statement. The reconciler chooses its action with tools.Converge, but this has the last word.
 
--- send_fence returns null if p may be sent between p_at and p_until, and otherwise why not. The
--- first matching row counts. p_run_live is run_may_send and run_wants of its run. p_held_from is the earliest start
--- of its rows in operation_holds. p_required has the rules in force. The function reads no
--- table itself, so that it is inlined.
+-- send_fence returns null if p may be sent between p_at and p_until. Otherwise it returns the first reason that applies.
+-- p_run_live is whether both run_may_send and run_wants are true for p's run. p_held_from is the earliest start of p's rows in
+-- operation_holds. p_required has the rules in force. The function reads no table itself, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.send_fence(
   p leasehold.tool_operations, p_run_live boolean, p_held_from timestamptz, p_required jsonb, p_at timestamptz, p_until timestamptz
 ) RETURNS text
@@ -80,10 +79,11 @@ CREATE OR REPLACE FUNCTION leasehold.run_wants(p_run leasehold.agent_runs, p lea
 LANGUAGE sql STABLE AS
 $$ SELECT p_run.status IN ('pending','running') AND CASE p_run.workflow WHEN 'agent' THEN NOT leasehold.is_interrupted(p) ELSE true END $$;
 
--- resend_authorized returns null unless an operator has authorised a resend at this revision, and
--- otherwise whether they accepted a duplicate effect. A grant increments the revision, so it uses
--- the authorisation up. A hold that is journaled later ends the authorisation too, because the lost history may already have
--- made that resend. Under edition 2, so does a later cancellation of the run.
+-- resend_authorized returns null unless an operator has authorised a resend at this revision. Otherwise it returns whether the
+-- operator accepted a duplicate effect. Three things end an authorisation:
+--   - a grant, which increments the revision;
+--   - a hold that is journaled later, because the lost history may already have made that resend;
+--   - under edition 2, a later cancellation of the run.
 CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT (a.evidence ->> 'accept_duplicate')::boolean FROM (

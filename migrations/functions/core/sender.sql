@@ -6,8 +6,8 @@ CREATE OR REPLACE FUNCTION leasehold.query_differs(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
 $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND (s.differs OR s.query_differs)); END $$;
 
--- last_promises returns the capabilities that p's last reconciler had, or else those stored with p. Callers apply the
--- stricter of the two.
+-- last_promises returns the capabilities that p's last reconciler declared for the tool, or p.capabilities if none are recorded.
+-- Callers compare the result with p.capabilities, and use the stricter value.
 CREATE OR REPLACE FUNCTION leasehold.last_promises(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
 $$ BEGIN RETURN coalesce((SELECT s.promises FROM operation_senders s WHERE s.operation_id = p.operation_id), p.capabilities); END $$;
@@ -16,9 +16,10 @@ CREATE OR REPLACE FUNCTION leasehold.sender_differs(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
 $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND s.differs); END $$;
 
--- reliable_capabilities returns the capabilities that p's last reconciler may rely on. If its settings differ from those that
--- sent p, it may still query for the effect, but may not rely on deduplication, read_only or absence. Absence is also no proof
--- once the service has accepted a job, whose effect can appear at any later time.
+-- reliable_capabilities returns the capabilities that p's last reconciler may rely on. If the reconciler's settings differ from
+-- those that p was sent with, it may still query for the effect. But it may not rely on deduplication, read_only or
+-- absence_is_proof. absence_is_proof is also dropped once the service has accepted a job, whose effect can appear at any later
+-- time.
 CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE WHEN sender_differs(p.operation_id)

@@ -53,8 +53,8 @@ BEGIN
     ELSE false END;
 END $$;
 
--- rejection_covers_all reports whether rejections account for every attempt that may have been executed. p_by and
--- p_evidence describe a rejection that the reconciler is about to record. With nulls, only the journal counts.
+-- rejection_covers_all reports whether rejections rule out an effect of every attempt that may have been executed. p_by and
+-- p_evidence describe a rejection that the reconciler is about to record. If they are null, only journaled evidence is used.
 --
 -- A service can execute the first attempt, lose the response, and reject the resend before it looks up the key.
 -- So each attempt needs one of the reasons in the last CASE.
@@ -119,7 +119,8 @@ BEGIN
       -- key may have expired in between, so the stored rejection could be the second one's, and the first may have succeeded.
       WHEN p.attempts = 2 AND EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.replayed)
         THEN 'the only other attempt got a replay of its rejection'
-      -- A query that polls an accepted job reports on that job alone, so it cannot rule out an effect of the other attempts.
+      -- Accept a rejection that a query reports for the whole operation. A query that polls an accepted job does not qualify: it
+      -- reports on that job alone, and cannot rule out an effect of the other attempts.
       WHEN v_queried = 'rejected' AND p.capabilities @> '{"query":true}'
        AND NOT (p.capabilities @> '{"polls":true}' AND EXISTS (SELECT FROM delivered x WHERE x.accepted))
         THEN 'a query for the whole operation shows a rejection'
@@ -132,8 +133,8 @@ BEGIN
     END IS NULL));
 END $$;
 
--- late_verdict returns the late response or callback that decides an operation: a
--- success if there is one, or else a rejection once every attempt is covered.
+-- late_verdict returns the late response or callback that decides an operation. That is a success if there is one. Otherwise it
+-- is a rejection, but only if rejection_covers_all is true.
 CREATE OR REPLACE FUNCTION leasehold.late_verdict(p leasehold.tool_operations)
 RETURNS TABLE (to_status text, remote_id text, result jsonb, message text)
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -152,8 +153,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
 $$;
 
 -- absence_proven_at returns the time from which a query that finds nothing proves that p has no effect: send_window_end plus the
--- tool's settle time. It does not use in_flight_until, which can be earlier, because the reconciler checks this whole period for
--- jumps of the database's clock.
+-- tool's settle time. The reconciler checks this whole period for jumps of the database's clock. So the period must not be
+-- shortened by using in_flight_until, which can be earlier than send_window_end.
 CREATE OR REPLACE FUNCTION leasehold.absence_proven_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT send_window_end(p) + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(last_promises(p), 'settle_ms')) $$;

@@ -14,9 +14,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_recorded_request TO leasehold_worker;
 
--- read_live_writer_shape returns the JSON fields of the run's input type, as journaled by the worker that created the run by
--- continue-as-new. The calling worker, p_reader, may have older code that lacks some of them, and can then leave the run to that
--- worker. No row is returned if that worker has stopped, or is p_reader itself.
+-- read_live_writer_shape is for a run that was created by continue-as-new. It returns the JSON fields of the run's input type, as
+-- journaled by the worker that wrote the input. If the calling worker, p_reader, has older code that lacks some of those fields,
+-- it can leave the run to the writer. No row is returned if the writer has stopped, or is p_reader itself.
 CREATE OR REPLACE FUNCTION leasehold.read_live_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_reader text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

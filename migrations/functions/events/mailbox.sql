@@ -2,8 +2,8 @@
 -- functions here carry out that action in the transaction that writes the entry. Their caller, commit_runs or commit_entries, has
 -- locked the run and checked its lease.
 
--- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. Callers pass an entry that adopts a child
--- or cancels steps on its own, never in a batch.
+-- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. An entry that adopts a child or cancels steps
+-- must be the only entry in the call.
 CREATE OR REPLACE FUNCTION leasehold.apply_events(p_runs uuid[], p_payloads jsonb[], p_times timestamptz[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -35,8 +35,8 @@ BEGIN
   END IF;
 END $$;
 
--- read_events_v3 returns the oldest unreceived event of each name, under the run's live lease. For a
--- child, data is its result or its failure, and effects are those of its family unless it succeeded.
+-- read_events_v3 returns the oldest unreceived event of each name, if the caller holds the run's lease. For the end of a child,
+-- data is the child's result or failure. If the child did not succeed, effects lists the effects of its family.
 --
 -- Two events are computed instead of stored. 'compensated/<child>' exists while child_compensated is true, and has the
 -- child's status and effects_left. 'interrupt/' exists while has_interrupt is true.

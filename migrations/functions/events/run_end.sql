@@ -26,8 +26,9 @@ BEGIN
   CROSS JOIN LATERAL (
     SELECT c.task_id, 'ended', NULL::uuid FROM child_tasks c WHERE starts_with(r.task_id, 'child/') AND c.task_id = r.task_id
     UNION ALL
-    -- Cancel the live children. Also send a cancellation to a child whose end is not relayed yet: it may have succeeded after
-    -- compensate_runs read it, and its inherited undos must still start (undo/late_child.sql).
+    -- Queue a cancellation for each live child. Also queue one for a child with inherited undos whose 'ended' update is still
+    -- waiting. That child may have succeeded after compensate_runs read its status, and the cancellation makes its inherited
+    -- undos start (undo/late_child.sql).
     SELECT c.task_id, 'cancel', g.run_id FROM child_tasks c
     WHERE r.status <> 'succeeded' AND c.parent_run_id = ANY (ARRAY(SELECT a.run_id FROM run_ancestry(g.run_id) a))
       AND CASE WHEN task_is_live(c.task_id) THEN true

@@ -10,9 +10,9 @@ BEGIN
   RETURN coalesce(NEW, OLD);
 END $$;
 
--- refuse_unarchived allows a delete only in a purge, or if this transaction has archived an identical
--- row. An earlier copy may be stale, and a partial copy would lose data. A run or operation must be
--- final or settled. TG_ARGV[0] is the error message.
+-- refuse_unarchived allows a delete only in a purge, or if this transaction has archived an identical row. A copy from an earlier
+-- transaction may be stale, and a partial copy would lose data. A run can be deleted only if it has ended, and an operation only
+-- if it is final or settled. TG_ARGV[0] is the error message.
 CREATE OR REPLACE FUNCTION leasehold.refuse_unarchived() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$

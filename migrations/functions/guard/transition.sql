@@ -190,8 +190,9 @@ BEGIN
      OR (OLD.settled_at IS DISTINCT FROM NEW.settled_at AND (OLD.settled_at IS NOT NULL OR OLD.status <> 'unknown')) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'the record of sends, unknown outcomes, amendments and compensation cannot be reverted');
   END IF;
-  -- A call only moves between its usual and its throttled lane (order/tenant_rate.sql). Any update moves it back.
-  -- Otherwise a call that was held meanwhile would stay in a lane that no claim reads.
+  -- An operation's lane may change only between its usual and its throttled lane (order/tenant_rate.sql). Any update of a
+  -- throttled operation moves it back to the usual lane. Otherwise an operation that got a hold while it was throttled would stay
+  -- in a lane that no claim reads.
   IF NEW.lane <> OLD.lane OR leasehold.is_throttled(OLD.lane) THEN
     IF leasehold.usual_lane(NEW.lane) <> leasehold.usual_lane(OLD.lane) THEN
       PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'an operation''s priority and tenant never change');

@@ -1,6 +1,6 @@
--- Annotations of trusted MCP servers. Workers cannot contact a server, so dispatchers record what it
--- lists. A worker uses the list only for a tool that its own configuration trusts, and only when it
--- copies the tool's capabilities into a new operation.
+-- Annotations of trusted MCP servers. Workers cannot contact a server, so dispatchers record which tools the server marks as
+-- read-only. A worker reads that list when it copies a tool's capabilities into a new operation, and only if the worker's own
+-- configuration trusts the tool's annotations.
 
 -- record_read_only_tools replaces the list of one server.
 CREATE OR REPLACE FUNCTION leasehold.record_read_only_tools(p_pattern text, p_tools text[]) RETURNS void

@@ -53,8 +53,8 @@ BEGIN
     WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
     WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
     WHEN p_op.status = 'unknown' AND NOT none_executed(p_op.operation_id) THEN 'unknown'
-    -- No attempt was executed, so the call is pending while it can be resent. After its run has ended, that needs a
-    -- reconciler's live claim, on_cancel: complete or an operator's resend.
+    -- No attempt was executed, so the call is pending for as long as it can be resent. After its run has ended, it can be resent
+    -- only while a reconciler has reserved it, if the tool has on_cancel: complete, or if an operator has authorised a resend.
     WHEN p_op.status = 'unknown' AND (coalesce(p_run_status, 'running') IN ('pending','running') OR p_op.reconcile_until > now()
                                       OR outlives_run(p_op)) THEN 'pending'
     -- The run has yet to register its operation. If there is an earlier one, an operator has retried the task.
@@ -77,8 +77,8 @@ BEGIN
 END $$;
 
 -- is_conflict reports whether a request with an earlier call's intent is refused as a conflict, instead of getting that call's
--- outcome. p_request is the result of compare_requests for the two. If the earlier call is purged, 'unknown' is not a conflict,
--- because a retry of the same request would be refused.
+-- outcome. p_request is the result of compare_requests for the two. The result 'unknown' is a conflict, unless the earlier call
+-- is purged. Without that exception, even a retry of the purged call's own request would be refused.
 CREATE OR REPLACE FUNCTION leasehold.is_conflict(p_request text, p_purged boolean) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -152,8 +152,8 @@ BEGIN
       SELECT times_done(i) FROM operation_intents i WHERE i.operation_id = coalesce(v_turn.operation_id, v_run.follows))),
     'reason', CASE
       WHEN v_status = 'pending' AND v_op.status = 'succeeded' THEN 'its effect is being undone'
-      -- Give no reason for an ordinary task's operation. It may quote a hidden value, and that task's masking does not apply
-      -- here.
+      -- Omit the reason if the operation belongs to an ordinary task, and not to an MCP call. The reason may quote a hidden
+      -- value, and that task's masking does not apply here.
       WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
         THEN nullif(coalesce(operator_reason(v_id), rejection_reason(v_id)), '') END,
     'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
@@ -227,9 +227,10 @@ BEGIN
         AND i.operation_id < p_key.tenant_id || '/' || t.active_run_id || '0'));
 END $$;
 
--- find_call_v2 decides how to handle a request for a tool with once_within. If an earlier call answers the request,
--- it sets existing. Otherwise next_task is the task to create, follows is the operation that it deliberately repeats, and
--- approval says whether it needs an approval. All are null if p_receipt is not of this intent, or repeat is 'never'.
+-- find_call_v2 decides how to handle a request for a tool with once_within. If an earlier call answers the request, it sets
+-- existing. Otherwise it describes a new call: next_task is the task to create, follows is the operation that the call
+-- deliberately repeats, and approval says whether the call needs an approval. All four are null if the receipt p_receipt is
+-- refused. That happens if it names no operation with this intent, or if the tool has repeat: never.
 CREATE OR REPLACE FUNCTION leasehold.find_call_v2(
   p_tenant text, p_tool text, p_capabilities jsonb, p_body jsonb, p_digest text, p_receipt text,
   OUT existing jsonb, OUT next_task text, OUT follows text, OUT approval boolean
@@ -300,13 +301,13 @@ BEGIN
     RETURN;
   END IF;
 
-  -- If an operator has denied the call or marked it compensated within the last hour, return that call. The exception is a
-  -- refused deliberate repeat, if this request has no receipt and an operator has allowed a repeat.
+  -- If an operator has denied the call or marked it compensated within the last hour, return that call. Skip a call that was
+  -- itself a deliberate repeat, provided that this request has no receipt and an operator has allowed a repeat of the holder.
   existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
                WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
                  AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);
-  -- Within an hour of such a decision, a different request with the same intent needs approval. So does any request after a
-  -- denial, if a later call, such as a cancelled one, has since replaced the denied call as the newest.
+  -- Make a new call that needs approval in two cases. Either the call that was just found has another request than this one. Or
+  -- no such call was found and the intent has no holder, but an older call with this intent was denied within the last hour.
   v_key.created_at := now() - interval '1 hour';
   v_follows_refusal := (existing ->> 'request' <> 'same' OR (existing IS NULL AND v_holder.state IS NULL AND waited_for_denial(v_key))) IS TRUE;
   IF existing IS NOT NULL AND NOT v_follows_refusal THEN

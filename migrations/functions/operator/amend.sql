@@ -110,9 +110,9 @@ BEGIN
                     AND EXISTS (SELECT FROM amended_steps a WHERE a.run_id = f.run_id AND a.step_id = p.step_id OFFSET 0)));
 END $$;
 
--- undoes_amended reports whether the undo p may have outdated values because of an amendment. There are two cases. Either the
--- call that p undoes was amended, and p's request has a fixed value, which is not a reference to that call's result. Or an
--- operator has amended an earlier undo of the same call, which had another step id.
+-- undoes_amended reports whether the undo p may have outdated values because of an amendment. There are two cases:
+--   - The call that p undoes was amended, and p's request has a literal value instead of a reference to that call's result.
+--   - An operator has amended an earlier undo of the same call, and that undo had another step id than p.
 CREATE OR REPLACE FUNCTION leasehold.undoes_amended(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -164,8 +164,8 @@ BEGIN
   SELECT 1, operation_id_of(r.tenant_id, p.run_id, p.step_id, v.next), p.step_id, v.next, p.tool_name, p_digest, p_body, p.capabilities,
          CASE WHEN has_hold(p.operation_id, 'unwanted') THEN 'unwanted'
               WHEN has_hold(p.operation_id, 'approval') OR p.approved_until IS NOT NULL THEN 'approval' END, p.run_id,
-         -- Use the run's current epoch. The new operation must not have a lower one than calls that the run has sent since it
-         -- registered p.
+         -- Use the run's current epoch. The run may have sent other calls since it registered p, and the new operation's epoch
+         -- must not be lower than the epoch of those calls.
          greatest(l.epoch, p.registered_epoch), lane_of(r.priority, r.tenant_id)
   INTO v_new
   FROM agent_runs r JOIN worker_leases l USING (run_id),
