@@ -39,9 +39,9 @@ BEGIN
 
   IF p_approve THEN
     v_until := v_at + p_valid_ms * interval '1 millisecond';
-    -- After a loss of commits, an approver may be repeating an approval that was lost, and cannot know whether the call was
-    -- sent. So an approval lifts the hold 'failover' only from a call that has never needed an approval. holds_of leaves
-    -- out a hold that has not started, which the operator has not seen.
+    -- An approval lifts the hold 'failover' only from a call that has never needed an approval. For any other call, the approver
+    -- may just be repeating an approval that the failover lost, without knowing whether the call was then sent. holds_of omits a
+    -- hold whose start is in the future. The operator has not seen such a hold, so it stays.
     IF holds_of(p_id) && '{approval,intent}' OR v_op.approved_until IS NOT NULL THEN
       PERFORM lift_holds(p_id, '{approval,intent}', v_at);
     ELSIF 'failover' = ANY (holds_of(p_id)) THEN

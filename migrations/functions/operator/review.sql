@@ -59,8 +59,8 @@ BEGIN
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'authorize', 'unknown',
           jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
-  -- The operator has accepted a duplicate, so the hold 'failover' must not stop the send. Postpone it instead of deleting it:
-  -- its row still shows that the journal may lack an attempt, so that an empty query does not fail the call.
+  -- The operator has accepted a duplicate, so the hold 'failover' must not stop the send. Postpone the hold forever instead of deleting
+  -- it. Its row shows that the journal may lack an attempt. That keeps the call from being marked failed when a lookup finds nothing.
   UPDATE operation_holds h SET starts_at = 'infinity' WHERE p_accept_duplicate AND h.operation_id = p_id AND h.reason = 'failover';
   UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
   WHERE o.operation_id = p_id;
@@ -70,9 +70,13 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.authorize_resend TO leasehold_operator;
 
--- query_doubts makes unknown operations due for a query now: those in p_ids, or else those of p_tool (of all tools if it is
--- empty). It counts the operations made due (brought), reserved by a reconciler (in_hand), not unknown (not_in_doubt), whose tool
--- has no query (cannot_be_asked), and beyond p_limit (left).
+-- query_doubts makes unknown operations due for a lookup now. It selects p_ids, or else the operations of p_tool (of all tools if
+-- p_tool is empty). Each result column counts operations:
+--   brought          made due
+--   in_hand          already reserved by a reconciler
+--   not_in_doubt     their status is not 'unknown'
+--   cannot_be_asked  their tool has no query
+--   left             beyond p_limit
 CREATE OR REPLACE FUNCTION leasehold.query_doubts(
   p_ids text[], p_tool text, p_limit integer, p_actor text, p_reason text
 ) RETURNS TABLE (brought bigint, in_hand bigint, not_in_doubt bigint, cannot_be_asked bigint, "left" bigint)
@@ -155,8 +159,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_decision_limits TO leasehold_operator, leasehold_auditor;
 
--- decide_operation records an operator's verdict on an unknown operation, if the operation is still
--- at the revision that they saw. A prepared one that a lost history may have sent can be marked succeeded.
+-- decide_operation records an operator's verdict on an unknown operation, if the operation is still at the revision that the
+-- operator saw. It can also mark a prepared operation succeeded, if that operation may have been sent in the lost history.
 -- outcome: ok | missing | terminal | conflict | not_allowed | proposed | same_person
 --        | behind (another operation has its intent or its resource).
 CREATE OR REPLACE FUNCTION leasehold.decide_operation(

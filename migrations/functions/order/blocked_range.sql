@@ -6,8 +6,8 @@
 -- it is. An operation that took over a second to commit may be inside a range, so ranges expire after a minute.
 
 -- note_freed_resource is called by the trigger tool_operations_transition when the unknown operation p ends. It records the
--- oldest operation that waits for p's resource, and skip_blocked later cuts the ranges off there. Updating the ranges here
--- would wait for claims, and miss a range that is not yet committed.
+-- updated_at of the oldest operation that waits for p's resource. skip_blocked later shortens the tool's blocked_ranges to end at
+-- that time. An update of blocked_ranges here would have to wait for claims, and would miss a range that is not yet committed.
 CREATE OR REPLACE FUNCTION leasehold.note_freed_resource(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off SET enable_sort = off AS $$
 BEGIN

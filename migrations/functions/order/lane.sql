@@ -21,9 +21,9 @@ BEGIN
     WHERE b.tool_name = p_tool AND b.resource_key = p_resource AND b.status IN ('dispatching','unknown'));
 END $$;
 
--- next_open_lane returns the first lane after p_after that has work. The result's head is the updated_at of its oldest operation,
--- from which the dispatcher derives its next p_since. The function takes no lock, and so skips no locked row. Otherwise p_since
--- could pass an operation that is still prepared.
+-- next_open_lane returns the first lane after p_after that has work. The result's field head is the updated_at of the lane's
+-- oldest operation. The dispatcher derives its next p_since from head. The function must not skip locked rows, or p_since could
+-- advance past an operation that is still prepared. So it takes no lock.
 CREATE OR REPLACE FUNCTION leasehold.next_open_lane(p_tool text, p_after text, p_lanes text[], p_since timestamptz[])
 RETURNS leasehold.open_lane
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -51,7 +51,8 @@ END $$;
 
 -- next_on_resource returns the oldest operation that waits for a resource.
 --
--- With sorting allowed, a plan made on a small table reads the tool's whole queue for each resource.
+-- enable_sort is off. Otherwise a query plan that was cached while the table was small would read the tool's whole queue for each
+-- resource.
 CREATE OR REPLACE FUNCTION leasehold.next_on_resource(p_tool text, p_resource text, OUT id text, OUT throttled boolean)
 LANGUAGE plpgsql VOLATILE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_sort = off AS $$
 BEGIN
@@ -77,9 +78,8 @@ BEGIN
   RETURN (SELECT o.operation_id FROM tool_operations o WHERE o.operation_id = v_next.id AND NOT v_next.throttled FOR NO KEY UPDATE SKIP LOCKED);
 END $$;
 
--- lock_by_resource locks up to p_limit operations that are not in p_locked, at most one for each
--- resource. p_seen lists the resources that this claim has tried. Further operations on them do not
--- count against the limit.
+-- lock_by_resource locks up to p_limit operations that are not in p_locked, at most one for each resource. p_seen lists the
+-- resources that this claim has already tried. Other operations on those resources are skipped, and do not count against p_limit.
 CREATE OR REPLACE FUNCTION leasehold.lock_by_resource(
   p_tool text, p_lane leasehold.open_lane, p_limit integer, p_locked text[], INOUT p_seen text[], OUT ids text[]
 )

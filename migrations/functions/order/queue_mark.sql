@@ -1,19 +1,21 @@
 -- While an old snapshot is open, vacuum cannot clean run_queue, so each poll reads a dead index entry for every run acquired since.
 -- A mark is a JSON cursor that lets a worker read only what has changed since its last poll. This affects delay and cost, never safety.
 --
---   next     the first transaction that its snapshot could not see
---   open     earlier transactions that were in progress, or whose work was still waiting
---   at       when it was made
---   queues   the unpaused queues that it is for
+--   next     the first transaction id that the poll's snapshot could not see
+--   open     earlier transactions that were still in progress, or that wrote a row which was still waiting
+--   at       when the mark was made
+--   queues   the unpaused queues that the mark covers
 --   swept    when the queue was last read from its head
 --
--- Invariant: each ready run that the worker could take, and each timer, slot update and pending signal, meets one of three
--- conditions. Its writer's transaction id is at least "next", or is in "open", or the row is due after "at". So a mark hides no row,
--- whatever its priority and however late it commits. A mark expires ten seconds after "swept", because a failover can reuse
--- transaction ids.
+-- Invariant: each ready run that the worker could take, and each timer, slot update and pending signal, meets one of these conditions:
+--   - the id of the transaction that wrote the row is at least "next";
+--   - that id is in "open";
+--   - the row is due after "at".
+-- A poll with a mark reads all such rows. So it misses no row, whatever the row's priority and however late it commits. A mark
+-- expires ten seconds after "swept", because a failover can reuse transaction ids.
 --
 -- Without dead entries, reading the queue from its head is cheaper than using a mark. So a worker gets a mark only after a poll
--- has read far more buffers than its runs needed (acquire_runs_v4). It loses the mark when 100 rows are waiting.
+-- has read far more buffers than its runs needed (acquire_runs_v4). The worker loses the mark when 100 rows are waiting.
 
 -- queue_buffers counts this session's recent reads of the tables that a poll searches. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.queue_buffers() RETURNS bigint

@@ -1,10 +1,10 @@
 -- Under edition 2, the tenants that have ready runs of one priority are served round robin, in the order of their names.
 -- A worker passes the tenant that it served last at each priority. This affects order, never safety.
 --
--- Queries order by tenant_id even for one tenant, which keeps the planner from run_queue_order_idx.
+-- Queries order by tenant_id even when they select one tenant. That keeps the planner from choosing run_queue_order_idx.
 
--- interleave_tenants takes the first ready runs, p_runs, and returns as many runs, chosen round robin between tenants.
--- It replaces only those of the least urgent priority in p_runs, because p_runs already has every run of the more urgent ones.
+-- interleave_tenants takes the first ready runs, p_runs, and returns the same number of runs, chosen round robin between tenants. Only
+-- the runs of the least urgent priority in p_runs are chosen anew. For the more urgent priorities, p_runs already has every ready run.
 CREATE OR REPLACE FUNCTION leasehold.interleave_tenants(p_runs uuid[], p_workflows text[], p_queues text[], p_last_served jsonb, p_skip_large boolean)
 RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -14,8 +14,8 @@ DECLARE
   v_room     integer;
   v_tenants  text[];
 BEGIN
-  -- Check whether any other tenant has a ready run at that priority. Searching the names below and above the last run's
-  -- tenant separately avoids that tenant's dead index entries.
+  -- Take the priority and tenant of the last run in p_runs, and check whether another tenant has a ready run at that priority.
+  -- Two searches, below and above the tenant's name, avoid reading the tenant's own dead index entries.
   SELECT l.priority INTO v_priority FROM run_queue l
   WHERE l.run_id = p_runs[cardinality(p_runs)] AND EXISTS (
     SELECT FROM unnest(p_workflows) AS w(name), unnest(p_queues) AS u(name) WHERE coalesce(

@@ -27,11 +27,11 @@ BEGIN
           FROM agent_runs r, worker_leases l WHERE r.run_id = p_run AND l.run_id = p_run) IS TRUE;
 END $$;
 
--- next_suspect returns the suspect among p_runs that a worker may take, or null while it tries another. The one
--- with the fewest attempts goes first, so that the culprit does not hold up the others.
+-- next_suspect returns the suspect among p_runs that a worker may take. It returns null while the worker is trying another
+-- suspect. The suspect with the fewest attempts goes first, so that the run that causes the crashes does not delay the others.
 --
--- A worker is trying a suspect until that run makes progress, parks or returns an error. So that one long step does not hold up
--- the other suspects, the trial also ends after 15 seconds. That limit is four times as long with each further attempt.
+-- A worker counts as trying a suspect until that run makes progress, parks or returns an error, but for at most 15 seconds. The
+-- limit keeps one long step from delaying the other suspects. It is multiplied by four with each further attempt of the run.
 CREATE OR REPLACE FUNCTION leasehold.next_suspect(p_runs uuid[], p_worker text, p_format integer) RETURNS uuid
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -25,8 +25,8 @@ DECLARE
 BEGIN
   SELECT * INTO v FROM tenant_usage u WHERE u.tool_name = p_tool AND u.tenant_id = p_tenant;
   RETURN ROW(p_tool, p_tenant, refilled_tokens(v.tokens, v_at - v.counted_at, p_rate, p_burst), v_at,
-             -- Keep a token's reservation for a resend until it expires. Drop it if counted_at is in the future: the clock was
-             -- set back.
+             -- reserved_until reserves a token for a resend. Keep the reservation until it expires. Drop it if counted_at is in
+             -- the future, which means that the clock was set back.
              CASE WHEN v_at BETWEEN v.counted_at AND v.reserved_until THEN v.reserved_until END,
              coalesce(v.due_at, v_at + interval '1 minute'))::tenant_usage;
 END $$;
@@ -49,8 +49,8 @@ CREATE OR REPLACE FUNCTION leasehold.tenant_due_at(p leasehold.tenant_usage, p_r
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.counted_at + interval '1 second' * CASE WHEN p.tokens < 1 THEN (1 - p.tokens) / p_rate ELSE least(1 / p_rate, 1) END $$;
 
--- spend_tenant_tokens returns the calls of a batch whose tenants have tokens, and spends those. It throttles the waiting
--- calls of a tenant that has none left, but only 200 in all, so that a large backlog does not hold up the claim.
+-- spend_tenant_tokens returns the calls of a batch whose tenants have tokens, and spends a token for each. If a tenant has no token
+-- left, its waiting calls move to throttled lanes. At most 200 calls move in all, so that a large backlog does not delay the claim.
 CREATE OR REPLACE FUNCTION leasehold.spend_tenant_tokens(p_tool text, p_batch leasehold.claim_batch, p_rate double precision, p_burst integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
@@ -120,8 +120,9 @@ BEGIN
   RETURN cardinality(v_ids);
 END $$;
 
--- unthrottle_due_tenants moves back as many calls as the due tenants have tokens, up to 200. It takes the tool's lock only
--- if a tenant is due, and does not wait for it. A p_rate of 0 means that the setting was removed, so all tenants are due.
+-- unthrottle_due_tenants moves throttled calls back to their usual lanes, for the tenants whose due_at has passed. It moves one
+-- call for each token, and at most 200. It takes the tool's lock only if a tenant is due, and does not wait for the lock. A
+-- p_rate of 0 means that the setting was removed, so all tenants are due.
 CREATE OR REPLACE FUNCTION leasehold.unthrottle_due_tenants(p_tool text, p_rate double precision, p_burst integer) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
 DECLARE

@@ -8,8 +8,8 @@ CREATE OR REPLACE FUNCTION leasehold.fleet_lock_key(p_tool text) RETURNS bigint
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT hashtextextended('leasehold fleet/' || p_tool, 0) $$;
 
--- refilled_tokens refills a bucket. Null tokens mean a full one. With abs, a clock that was set back costs at most one
--- extra burst, and does not stop the tool until it has caught up.
+-- refilled_tokens returns the tokens in a bucket after p_elapsed. A null p_tokens means a full bucket. p_elapsed is negative if the clock
+-- was set back. abs then allows at most one extra burst. Without abs, the tool would get no tokens until the clock had caught up.
 CREATE OR REPLACE FUNCTION leasehold.refilled_tokens(p_tokens double precision, p_elapsed interval, p_rate double precision, p_burst integer)
 RETURNS double precision
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -93,9 +93,9 @@ BEGIN
   ON CONFLICT (tool_name) DO UPDATE SET tokens = refilled_tokens(u.tokens, v_at - u.counted_at, p_rate, p_burst) - p_calls, counted_at = v_at;
 END $$;
 
--- grant_limited_resend_v2 is grant_resend within the tool's fleet-wide limits. The additional
--- outcome 'limited' reserves room for the resend. Otherwise dispatchers with a backlog would
--- take each slot and token first, until the remote has forgotten the key.
+-- grant_limited_resend_v2 is grant_resend within the tool's fleet-wide limits. If a limit is reached, it returns the outcome
+-- 'limited' and reserves the next slot or token for the resend. Without that reservation, dispatchers with a backlog could delay
+-- the resend until the service has forgotten the idempotency key.
 CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend_v2(
   p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint,
   p_slots integer, p_rate double precision, p_burst integer, p_tenant_rate double precision, p_tenant_burst integer
@@ -108,8 +108,8 @@ DECLARE
   v_fleet  record;
   v_bucket tenant_usage;
 BEGIN
-  -- Lock the operation before the tool, so that this transaction never waits for a row while it holds the tool's lock. No row is
-  -- found if this request is a retry of a granted one, or the reservation has ended. grant_resend then grants nothing new.
+  -- Lock the operation before the tool, so that this transaction never waits for a row while it holds the tool's lock. No row is found if
+  -- the resend was already granted, or if p_owner no longer has the operation reserved. grant_resend then grants nothing new.
   SELECT o.tool_name INTO v_tool FROM tool_operations o
   WHERE o.operation_id = p_id AND o.revision = p_revision AND o.reconcile_owner = p_owner FOR NO KEY UPDATE;
   IF v_tool IS NOT NULL THEN

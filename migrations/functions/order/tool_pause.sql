@@ -72,8 +72,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
 
--- hasten_refused ends the delay of the unexecuted calls and authorized resends of a tool or pattern.
--- The send fence still decides on each.
+-- hasten_refused makes some unknown operations of a tool or pattern due at once: those whose last attempt was not sent or not
+-- executed, and those with an authorized resend. send_fence still checks each resend.
 CREATE OR REPLACE FUNCTION leasehold.hasten_refused(p_tool text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
 DECLARE

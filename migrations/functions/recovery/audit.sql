@@ -1,5 +1,5 @@
--- What "failover audit" needs to look up held calls, and to show what it cannot find out.
--- A call stays prepared while it is looked up. What is found goes to apply_effect (audit_effect.sql).
+-- Functions for "failover audit". They help it look up the calls that have the hold 'failover', and list the lost events that it cannot
+-- check. A call stays prepared while it is looked up. The audit passes each effect that it finds to apply_effect (audit_effect.sql).
 
 -- looks_elsewhere reports whether p_sender's call or query settings differ from those before the loss. Its query could then
 -- miss a call of the lost history.
@@ -19,8 +19,8 @@ BEGIN
       AND NOT EXISTS (SELECT FROM lost_effects e WHERE e.operation_id = p_id AND e.recorded_as = p_id));
 END $$;
 
--- undoes_uncertain_id reports whether p undoes a call for which recorded_without_id is true. An undo's id is derived from
--- its call's, so a query for p would miss the lost undo.
+-- undoes_uncertain_id reports whether p undoes a call for which recorded_without_id is true. An undo's id is derived from the id
+-- of the call that it undoes. So the lost history may have sent this undo under another id, which a lookup of p would miss.
 CREATE OR REPLACE FUNCTION leasehold.undoes_uncertain_id(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -69,10 +69,10 @@ CREATE OR REPLACE FUNCTION leasehold.awaited_signals(p_run uuid) RETURNS SETOF t
 LANGUAGE sql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT a.name FROM run_waits w, unnest(w.operations) AS a(name) WHERE w.run_id = p_run AND strpos(a.name, '/') = 0 $$;
 
--- possible_events lists what the lost history may have done to a task without making one of its held calls:
---   undo     it undid the operation's effect with the tool in subject. The column undo has what a query for that undo
---            needs, or is null if no reliable query is possible.
---   signal   it received the signal subject
+-- possible_events lists what may have happened to a task in the lost history, apart from the sending of its held calls. kind is one of:
+--   undo     the effect of operation_id was undone, by the tool that the column subject names. The column undo has the data
+--            for a lookup of that undo, or is null if no reliable lookup is possible.
+--   signal   the task received the signal that the column subject names
 --   success  the task succeeded, although a timeout, race or failed step has made it fail now
 -- p_senders describes the caller's tools.
 CREATE OR REPLACE FUNCTION leasehold.possible_events(p_senders jsonb)

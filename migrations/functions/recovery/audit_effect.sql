@@ -1,7 +1,7 @@
 -- How "failover audit" records an effect that it has found. lost_effect.sql says what follows.
 
--- listed_effect turns an entry of a tool's list into a row of lost_effects. p_entry has the members of store.ListedEffect.
--- p_op is the operation with the entry's id, or null.
+-- listed_effect builds a row of lost_effects from p_entry, one of the effects that a tool's service has listed for an audit.
+-- p_entry has the fields of store.ListedEffect. p_op is the operation with the entry's id, or null.
 CREATE OR REPLACE FUNCTION leasehold.listed_effect(p_entry jsonb, p_result jsonb, p_op leasehold.tool_operations)
 RETURNS leasehold.lost_effects
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -83,10 +83,10 @@ END $$;
 -- judge_effect says what apply_effect would do with p_entry, an effect that a tool's service has listed. It changes nothing.
 -- While the gate is closed, it assumes that the loss has been acknowledged.
 --
---   same_call        the effect is proven to be that of the operation with its id
---   keeps            it is stored in lost_effects, because its family may have survived
---   records          its operation is marked succeeded
---   restores_intent  it stops repeats under once_within again
+--   same_call        the effect is proven to belong to the operation that has the same operation id
+--   keeps            the effect would be stored in lost_effects, because its family may have survived
+--   records          the operation would be marked succeeded
+--   restores_intent  the effect's intent would be restored, so that once_within stops repeats of the effect
 CREATE OR REPLACE FUNCTION leasehold.judge_effect(
   p_entry jsonb, p_result jsonb,
   OUT effect leasehold.lost_effects, OUT same_call boolean, OUT records boolean, OUT keeps boolean, OUT restores_intent boolean
@@ -176,8 +176,8 @@ BEGIN
   IF NOT FOUND THEN
     RAISE EXCEPTION 'no failover with a possible loss has been acknowledged' USING ERRCODE = 'LH003';
   END IF;
-  -- Refuse if the caller's intent_key is not the one in force. The restored intent would match no new call, and so stop no
-  -- repeat.
+  -- Refuse if the caller's intent_key is not the one in force. An intent computed with another intent_key would match no new
+  -- call, so once_within would not stop a repeat of the effect.
   PERFORM require_field('tools.' || r.tool_name,
     p_entry -> 'capabilities' ? 'once_within_ms' AND p_entry #> '{capabilities,intent_key}' IS NOT DISTINCT FROM r.required -> 'intent_key',
     'needs the once_within and intent_key that are in force: see leasehold tool list, and use that configuration or dismiss its report')

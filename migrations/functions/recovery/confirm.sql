@@ -106,7 +106,8 @@ DECLARE
   v_tasks text[];
 BEGIN
   UPDATE lost_history SET confirmed_at = clock_timestamp(), defers_success = false;
-  -- Handle tasks that wait for a concurrency key last. is_idle is false for them until the key's holder has left the recovery.
+  -- Handle tasks that wait for a concurrency key last. is_idle is false for such a task until the task that has the key has left the
+  -- recovery.
   FOR v_root IN
     SELECT family_root(t.task_id) FROM failover_tasks f JOIN agent_tasks t USING (task_id) LEFT JOIN run_slots s ON s.run_id = t.active_run_id
     GROUP BY 1 ORDER BY bool_or(s.state = 'waiting') IS TRUE

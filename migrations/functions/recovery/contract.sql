@@ -17,9 +17,9 @@ BEGIN
     SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
            CASE WHEN NOT pg_is_in_recovery() THEN standby_problem() END, commits_blocked(),
            g.system_identifier, g.timeline, g.postmaster_start,
-           -- Callers trust WAL positions and synchronous commits to rule out a loss only if this system identifier equals the
-           -- one in the witness. Neither shows what a restored dump contains, so a dump restored on the same server gets
-           -- another identifier.
+           -- Report another system identifier for a dump that was restored on the same server. WAL positions and synchronous
+           -- commits say nothing about what a dump contains. Callers use them to rule out a loss only if the identifier equals
+           -- the one in the witness.
            live_system() || CASE WHEN is_restored_copy() AND g.system_identifier = live_system() THEN '-copy' ELSE '' END,
            CASE WHEN NOT pg_is_in_recovery() THEN live_timeline() END,
            pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,

@@ -26,9 +26,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.writers_before TO leasehold_operator;
 
--- mark_drained records that every transaction that could write before the gate closed has ended. It returns false if one is
--- still open, or if the gate has been reopened. A failover after that is trusted to have lost nothing, so the function raises
--- an error on a server that may already have lost commits.
+-- mark_drained records that every transaction that could write before the gate closed has ended. It returns false if one is still
+-- open, or if the gate has been reopened. Once this is recorded, a failover is assumed to lose nothing. So the function raises an
+-- error on a server that may already have lost commits.
 CREATE OR REPLACE FUNCTION leasehold.mark_drained(p_xid xid8) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

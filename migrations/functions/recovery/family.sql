@@ -50,7 +50,7 @@ END $$;
 --   asked       the call has the hold 'failover', and waits for an operator's answer (question.sql)
 --   unapproved  the call has that hold, and has waited for an approval since before the loss
 --   stopped     the call has that hold, and an operator has answered that the lost history did not make it
---   behind      the call or run cannot move now, but the lost history may have got past it
+--   behind      the call or run cannot progress now, but the family may have made later calls in the lost history
 --   waiting     the call or run waits for a signal, a child, an approval or a timer
 CREATE OR REPLACE FUNCTION leasehold.family_states(p_tasks text[]) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -122,8 +122,8 @@ BEGIN
 END $$;
 
 -- advance_family takes a finished family out of the recovery. It also releases a family's held calls once an operator has
--- answered 'stopped' (the lost history did not make the call) for all of them. If one were released earlier, its run would
--- register the next call, which would be held and need another answer.
+-- answered 'stopped' (the call was not made in the lost history) for all of them. The calls are released together. If one went
+-- first, its run would register a further call, which would be held and need another answer.
 CREATE OR REPLACE FUNCTION leasehold.advance_family(p_root text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

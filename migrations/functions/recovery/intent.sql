@@ -23,11 +23,12 @@ BEGIN
                      e.recorded_as, (SELECT o.operation_id FROM find_operation(e.operation_id) o WHERE o.settled_at IS NOT NULL))) = p.intent);
 END $$;
 
--- lost_successor returns the row of operation_intents that should be the intent's holder instead of p, or null. Suppose that
--- task A made a call in the lost period, and task B, which is lost entirely, repeated it on purpose. The audit adds a row for
--- each effect. A then registers its call again as p, which gets the highest turn although its effect is the older one. If p
--- were the holder, a client that resubmitted B as a deliberate repeat of A's call would cause a third effect. So this returns
--- B's row.
+-- lost_successor returns the row of operation_intents that should be the intent's holder instead of p, or null. For example:
+--   1. In the lost period, task A made a call, and task B repeated it on purpose. B's task is lost entirely.
+--   2. The audit adds a row for each of the two effects.
+--   3. A registers its call again, as p. p gets the highest turn, although A's effect is the older one.
+-- The function then returns B's row. If p were the holder, a client could resubmit B as a deliberate repeat of A's call, and
+-- cause a third effect.
 CREATE OR REPLACE FUNCTION leasehold.lost_successor(p leasehold.operation_intents) RETURNS leasehold.operation_intents
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

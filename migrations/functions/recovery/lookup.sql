@@ -114,7 +114,8 @@ BEGIN
     RETURN;
   ELSIF v_op.status NOT IN ('prepared','unknown') OR v_op.settled_at IS NOT NULL THEN
     NULL;
-  -- A call can be recorded only while its resource is free. Otherwise its lookup is repeated a few times, as a failed one is.
+  -- The lookup has found the effect. A prepared call can be marked succeeded only while its resource is free. If the resource is
+  -- busy, a later branch schedules the lookup again, up to v_max_failures times.
   ELSIF p_kind = 'succeeded' AND (v_op.status = 'unknown' OR v_op.resource_key IS NULL OR v_failures >= v_max_failures
                                   OR try_resource(v_op.tool_name, v_op.resource_key)) THEN
     PERFORM return_to_recovery(v_op);
@@ -126,8 +127,8 @@ BEGIN
     PERFORM return_to_recovery(v_op) WHERE p_kind IN ('succeeded','in_progress');
     INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
     SELECT p_id, v_op.revision, nextval('operation_evidence_seq'), 'query', v_op.status, p_evidence, clock_timestamp() WHERE v_failures = v_max_failures;
-    -- Schedule the next lookup, even once the operator is being asked about the call. If the service comes back, no answer is
-    -- needed.
+    -- Schedule the next lookup, even if an operator is already being asked about the call. If the service recovers, a lookup can
+    -- resolve the call without the operator.
     UPDATE operation_holds h SET failures = v_failures, due_at = clock_timestamp() + 2 ^ least(v_failures - 1, 5) * interval '1 second'
     WHERE h.operation_id = p_id AND h.reason = 'lookup';
     PERFORM hold_for_finding(p_id, CASE p_kind WHEN 'in_progress' THEN 'in progress' ELSE 'lookup failed' END)

@@ -1,8 +1,8 @@
 -- Effects that an audit or a lookup has found at a remote service, and that the ledger has lost.
 --
--- If the effect's family has survived, the effect is kept in lost_effects. Its operation is marked succeeded, at once or
--- when the run registers the operation again. Until then the family's other writes are held. An effect of a tool with
--- once_within also stops repeats (intent.sql), even if its task is lost.
+-- If the effect's family has survived, the effect is kept in lost_effects. Its operation is marked succeeded, at once or when the
+-- run registers the operation again. Until then the family's other calls are held, unless they are read-only. An effect of a tool
+-- with once_within also stops repeats (intent.sql), even if its task is lost.
 
 -- id_names_request reports whether p's step id is derived from its whole request, as TOOL:DIGEST:COUNT. A Python call
 -- without an id of its own has such an id (internal/python/apphost/naming.go). An effect under that id is then the effect
@@ -74,8 +74,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p) OR id_names_request(p))
 $$;
 
--- precedes_lost_undo reports whether e is the only unrecorded effect of its run, and the lost history has compensated that
--- run's task or an ancestor that is live again. Recording e could let the run succeed, although its effects are undone.
+-- precedes_lost_undo reports whether marking e's operation succeeded could let a run succeed whose effects were undone in the
+-- lost history. It is true if both of these hold:
+--   - e is the only effect of its run that is not yet linked to an operation;
+--   - an undo was found for the run's task or an ancestor, and that task is live again since the loss.
 CREATE OR REPLACE FUNCTION leasehold.precedes_lost_undo(e leasehold.lost_effects) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -2,11 +2,11 @@
 -- stored. A question has a subject: a call, a task, a tool, or the lost inputs (confirm.sql). It also has a finding, which is a
 -- label for what is known about the subject, such as 'not found'. internal/control/recovery_text.go explains the findings.
 --
--- The answers about a call are:
---   happened  it succeeds
---   refused   it fails, so that its workflow goes on as it did after a rejection
---   send      it is sent with its idempotency key, and its family stays in recovery
---   stopped   the lost history has not reached it, so its family is released (family.sql)
+-- An operator can give these answers about a call:
+--   happened  mark the call succeeded
+--   refused   mark the call failed, so that its workflow handles the rejection as it did in the lost history
+--   send      send the call with its idempotency key, and keep its family in recovery
+--   stopped   the call was not made in the lost history, so release its family (family.sql)
 
 -- key_covers_call reports whether the lost history, if it made the call p, must have used the same idempotency key as p has
 -- now.
@@ -48,9 +48,9 @@ DECLARE
   h       operation_holds := (SELECT x FROM operation_holds x WHERE x.operation_id = p.operation_id AND x.reason = 'failover');
   v_found lost_effects := found_effect(p);
   v_held  boolean := (h.starts_at <= now() OR p.hold = 'failover') IS TRUE;
-  -- v_keyed is true for a call that is not held, because its idempotency key makes a resend safe. But if the service refused
-  -- the call in the lost history, it may not have stored the key, and would execute it now. So the call is listed until the
-  -- gate opens, and the operator can answer 'refused'.
+  -- A call whose idempotency key makes a resend safe is not held. v_keyed is true if the operator is asked about such a call
+  -- anyway. The service may have refused the call in the lost history without storing the key, and would then execute it now. So
+  -- the question is listed until the gate opens, and the operator can answer 'refused'.
   v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
   v_lag   text;
 BEGIN
@@ -254,8 +254,10 @@ BEGIN
     PERFORM show_hold(p.operation_id, v_at);
   ELSIF NOT lost_in_failover(p.run_id) OR (p.status = 'unknown' AND NOT awaits_resend(p))
      OR (NOT inputs_are_confirmed() AND gate_state() = 'open') THEN
-    -- Release this call now, without waiting for the rest of its family. Either the family has already left the recovery, or
-    -- the call has an attempt from before the loss whose outcome is unknown, or the operator may still resend a lost input.
+    -- Release this call now, without waiting for the rest of its family, in three cases:
+    --   - the family has already left the recovery;
+    --   - the call has an attempt from before the loss whose outcome is unknown;
+    --   - the gate is open, but the operator has not yet confirmed the lost inputs.
     PERFORM release_operation(p, v_by, v_at);
     PERFORM query_doubts(ARRAY[p.operation_id], '', 1, p_actor, p_reason) WHERE p.status = 'unknown';
   ELSIF inputs_are_confirmed() THEN

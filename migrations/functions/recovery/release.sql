@@ -25,9 +25,9 @@ BEGIN
 END $$;
 
 -- raced_since_loss reports whether timing, such as a select or a timeout, has decided a step in a task's family since the loss.
--- The step may have gone the other way in the lost history, because a recovery records calls first and gets signals later. For
--- example, a child that a signal had cancelled can now finish first. pkg/workflow/record.go and note.go define the payload's
--- keys.
+-- The step may have had another outcome in the lost history. A recovery changes the order of events: it records the results of
+-- calls first, and the lost signals are sent again later. For example, a child that a signal had cancelled can now finish before
+-- that signal arrives. pkg/workflow/record.go and note.go define the payload's keys.
 CREATE OR REPLACE FUNCTION leasehold.raced_since_loss(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -39,9 +39,9 @@ BEGIN
       AND (j.payload ? 'select' OR j.payload -> 'cancel' ? 'steps' OR j.payload -> 'note' ?| '{expired,overdue,empty}'));
 END $$;
 
--- step_failed_since_loss reports whether a step other than a tool call or a child has failed in a task's family since the loss.
--- The same step may have worked in the lost history, for example a read that now meets an outage. The journal has an error that
--- the code handled in a note, and an error that it returned in the failed_steps of a 'fail' or 'retry' entry.
+-- step_failed_since_loss reports whether a step other than a tool call or a child has failed in a task's family since the loss. The same
+-- step may have worked in the lost history, for example a read from a service that is now down. If the workflow handled the error, the
+-- journal has it in a note. If the workflow returned the error, the step is listed under failed_steps in a 'fail' or 'retry' entry.
 CREATE OR REPLACE FUNCTION leasehold.step_failed_since_loss(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -57,9 +57,10 @@ BEGIN
       EXCEPT SELECT j.step_id FROM all_run_journal j WHERE j.run_id = f.run_id AND j.payload ? 'child') s);
 END $$;
 
--- may_have_succeeded reports whether a run that has failed since the loss may have succeeded in the lost history. Its undos
--- would then reverse a result that its caller already has. For a plan, which has only one path, this needs a timeout. Other
--- workflows may also have taken another path after a race or a failed step, and so have avoided the call that failed them now.
+-- may_have_succeeded reports whether a run that has failed since the loss may have succeeded in the lost history. Its undos would
+-- then reverse a result that its caller already has. It is true for any run that has timed out. It is also true after a race or a
+-- failed step, which may have led the workflow to a failing call that it did not make before. That second case excludes the
+-- built-in workflow 'plan', whose steps are fixed.
 CREATE OR REPLACE FUNCTION leasehold.may_have_succeeded(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -85,9 +86,10 @@ BEGIN
       SELECT count(DISTINCT o.step_id) FROM tool_operations o WHERE o.run_id = ANY (v_runs) AND o.created_at > v_reply.created_at)) IS TRUE;
 END $$;
 
--- call_lag returns a reason why the lost history may have got past the open call p and made later calls, or null. p_tool is the
--- tool that the operator releases, or '' for all. A held call of that tool normally has no reason, because the release states
--- that the call was not sent. keeps_holds is true if the family's held calls must stay held too, and not only its future calls.
+-- call_lag returns a reason why the family of the open call p may have made later calls in the lost history, or null. p_tool is
+-- the tool that the operator releases, or '' for all. For a held call of that tool the reason is normally null: by releasing it,
+-- the operator states that it was not sent. If keeps_holds is true, the family's calls that are already held must stay held.
+-- Otherwise only its future calls are held.
 CREATE OR REPLACE FUNCTION leasehold.call_lag(p leasehold.tool_operations, p_tool text, OUT reason text, OUT keeps_holds boolean)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -107,8 +109,9 @@ BEGIN
       WHEN undo_was_found(p.run_id) THEN 'undone'
       WHEN has_lost_effects(p.run_id) OR key_is_used(p) OR turn_is_overtaken(p.operation_id) THEN 'found'
       WHEN p_tool NOT IN ('', p.tool_name) AND p_tool IS DISTINCT FROM tool_pattern(p.tool_name) THEN 'other_tool'
-      -- An operator may release a call that its tool deduplicates without checking whether it was sent, so later calls may have
-      -- been made too. This reason is limited to plans and compensations: other workflows may make such calls forever.
+      -- Keep the family in recovery. If the tool deduplicates, an operator may release the call without checking whether it was
+      -- sent. The lost history may then include later calls too. Do this only for plans and compensations: other workflows may
+      -- make such calls forever, and would never leave the recovery.
       WHEN v_task.workflow IN ('plan','compensation') AND NOT may_duplicate(p.capabilities) THEN 'keyed'
       WHEN v_task.workflow = 'agent' AND has_unseen_calls(p.run_id) THEN 'ordered' END
     WHEN p.attention IS NOT NULL THEN 'unknown'
@@ -134,8 +137,8 @@ BEGIN
     WHEN (SELECT e.payload ? 'deferred_success' FROM last_entry(p.run_id) e) THEN NULL
     -- The run waits for a signal, and has changed since the last audit. That signal may have been lost.
     WHEN p.updated_at > v_loss.audited_at AND EXISTS (SELECT FROM awaited_signals(p.run_id)) THEN 'unaudited'
-    -- The run has started a timer since the loss. If that is shorter than the lost period, the lost history may have
-    -- seen it end, and made the calls that follow.
+    -- The run has started a timer since the loss. If the timer is shorter than the lost period, it may have fired in the lost
+    -- history, and the run may have made the calls that follow it.
     WHEN p.updated_at >= v_loss.acknowledged_at AND v_loss.since + (v_due - now()) < greatest(v_loss.acknowledged_at, v_loss.last_acknowledged_at)
       THEN 'timer' END;
 END $$;
@@ -290,8 +293,9 @@ BEGIN
   END IF;
 END $$;
 
--- hold_after_rejection puts a family back into recovery when one of its released calls is rejected. The lost history may
--- have had the same rejection, which no list or query shows, and then have made undos or other calls.
+-- hold_after_rejection puts a family back into recovery when a call is rejected after an operator has lifted its hold 'failover'.
+-- The call may also have been rejected in the lost history, and no audit or lookup can detect that. The workflow may then have
+-- reacted with undos or other calls, so its next calls must be held.
 CREATE OR REPLACE FUNCTION leasehold.hold_after_rejection() RETURNS trigger
 LANGUAGE plpgsql SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

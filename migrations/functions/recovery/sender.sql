@@ -19,8 +19,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     OR EXISTS (SELECT FROM jsonb_array_elements(for_tool(l.paths, p_tool)) AS x(paths) WHERE x.paths -> p_part <> p_sender #> ARRAY['paths', p_part]))
 $$;
 
--- hold_start returns when hold h starts for the calling sender. A hold that is deferred until the idempotency key expires
--- starts at once if the lost history may have used different settings.
+-- hold_start returns when the hold h of operation p starts, for the sender that p_senders describes. The hold 'failover' may be
+-- deferred until p's idempotency key expires. It starts at once instead if the lost history may have sent p with other settings.
 CREATE OR REPLACE FUNCTION leasehold.hold_start(h leasehold.operation_holds, p leasehold.tool_operations, p_senders jsonb) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT CASE WHEN lost_sender_differs(p, for_tool(p_senders, p.tool_name)) THEN '-infinity' ELSE h.starts_at END $$;

@@ -139,8 +139,9 @@ BEGIN
   END IF;
 
   v_later := later_call(v_holder.operation_id, p.created_at);
-  -- Admit the operation if the intent is free, the repeat is deliberate, or a later call has changed the state that it sets. Also
-  -- admit it if the holder may be this same call, as sent in the lost history. It then waits with the hold 'failover'.
+  -- Admit the operation if the intent is free, or the repeat is deliberate. For a tool with sets_state, admit it if a later call
+  -- may have overwritten the holder's effect. Also admit it if the holder may be this same call, as sent in the lost history. In
+  -- that last case, the hold 'failover' still keeps the operation from being sent.
   IF v_holder.state IS NULL OR v_holder.repeat_allowed OR v_holder.operation_id = p.follows OR may_have_held(p_op, v_holder.operation_id)
      OR (v_later IS NOT NULL AND v_rules.sets_state) THEN
     IF waited_for_denial(p) THEN

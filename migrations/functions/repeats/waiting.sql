@@ -1,6 +1,6 @@
--- Scheduling of the repeats that wait for a decision by decide_repeats. Thousands can wait for days, so it does not read them
--- all. It reads those that are due (awaits = ''), and a sweep goes through the others a few at a time. Each tenant gets an equal
--- share of both. The schedule affects delay and cost, but never whether a repeat is sent.
+-- Scheduling of the repeats that wait for a decision by decide_repeats. Thousands can wait for days, so decide_repeats does not
+-- read them all. It reads the repeats that are due (awaits = ''), and a few of the others in rotation (a sweep). Each tenant gets
+-- an equal share of the due repeats and of the sweep. The schedule affects delay and cost, but never whether a repeat is sent.
 --
 --   awaits   meaning                                 read again
 --   ''       it is new, or its intent has changed    at once
@@ -17,10 +17,10 @@ $$;
 
 -- note_intent_change is called by the trigger tool_operations_transition when p ends or is settled.
 --
--- It adds a row to intent_changes, so that the repeats of p's intent are decided again. It skips the row in the usual case: a
--- response ends p, and no repeat waits. It then holds the intent's lock, so that a repeat that arrives before the commit is
--- decided only afterwards. If p ends in another way, it writes the row and takes no lock, because one cancellation may end
--- thousands of operations.
+-- It adds a row to intent_changes, so that the repeats of p's intent are decided again. In the usual case, a response ends p and
+-- no repeat waits. The function then skips the row, and holds the intent's lock instead. The lock delays the decision on a new
+-- repeat until this transaction commits. If p ends in another way, the function always writes the row. It takes no lock then,
+-- because one cancellation may end thousands of operations.
 CREATE OR REPLACE FUNCTION leasehold.note_intent_change(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE

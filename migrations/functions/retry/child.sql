@@ -1,7 +1,7 @@
 -- What a retry does with the children of the run that it resumes.
 
--- adopt_child moves a child to p_parent from a run that p_parent resumes. Only the live run of the
--- parent's task can move it, and the caller has locked that run.
+-- adopt_child makes the run p_parent the parent of the child p_task. The child must have been started by an earlier run that
+-- p_parent resumes. p_parent must be the live run of its task, and the caller has locked it.
 CREATE OR REPLACE FUNCTION leasehold.adopt_child(p_parent uuid, p_task text, p_resume boolean, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

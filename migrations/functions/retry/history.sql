@@ -52,8 +52,8 @@ BEGIN
     )
     -- An operator's amendment creates an operation without a journal entry. So use the position of the step's earlier operation.
     SELECT DISTINCT ON (r.step_id) r.step_id, r.operation_id, r.tool_name, r.status, max(r.place) OVER step,
-           -- Compute went_on. Calls that the code starts together are journaled 100 to an entry. After a full entry, the next one
-           -- might hold only the rest of those calls, so it does not prove that the code continued.
+           -- Compute went_on. Calls that the code starts together are journaled in entries of up to 100 calls. The entry after a
+           -- full one may only hold more calls of the same group. So went_on is false for the calls of a full entry.
            max(r.run_end) OVER step > max(r.place) OVER step AND r.together < 100
     FROM registration r WINDOW step AS (PARTITION BY r.run_id, r.step_id)
     ORDER BY r.step_id, r.status = 'succeeded' DESC, max(r.place) OVER step DESC, r.effect_version DESC;
@@ -66,8 +66,8 @@ END $$;
 --   cancel           the code cancelled the step
 --   compensate       the code asked to undo the step
 --   retry, restart   a note has withdrawn the step's failure or cancellation, so that a replay runs the step again
---   returned         the last note of p_run marks it to be repeated by a retry, because the code returned its failure
---   unclear          the last note of p_run says that an operator must choose whether a retry repeats it
+--   returned         the code returned the step's failure, so the last note of p_run marks the step to be repeated by a retry
+--   unclear          the last note of p_run says that an operator must choose whether a retry repeats the step
 CREATE OR REPLACE FUNCTION leasehold.step_facts(p_run uuid) RETURNS TABLE (place bigint, step_id text, fact text, child text)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

@@ -12,8 +12,8 @@ BEGIN
     WHERE c.parent_run_id = ANY (v_line) AND split_part(c.task_id, '/', 2) <> ALL (v_line::text[]) ORDER BY c.task_id;
 END $$;
 
--- adopt_inherited moves the inherited children of p_old to its retry, p_new. A replay would not adopt them, because no
--- journal entry starts them.
+-- adopt_inherited moves the children that p_old got through continue-as-new to its retry, p_new. A replay would not adopt them,
+-- because no journal entry of p_old's line starts them.
 CREATE OR REPLACE FUNCTION leasehold.adopt_inherited(p_old uuid, p_new uuid, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

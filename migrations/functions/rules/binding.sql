@@ -4,8 +4,8 @@
 -- The rules can change between any two statements. So a decision reads them in one statement, and passes them on.
 
 -- bound_capabilities adds the rules in force, p_required, to the capabilities p of the request p_body. If the request lacks a
--- field that intent_key or resource_key names, it adds only the other rules, and sets waits. The operation then gets the hold
--- 'rule', because refusing it would fail its run in the middle of a rollout.
+-- field that intent_key or resource_key names, it leaves out the rules that use those keys, and sets waits. The caller then gives
+-- the operation the hold 'rule'. Refusing the operation instead would fail its run in the middle of a rollout.
 CREATE OR REPLACE FUNCTION leasehold.bound_capabilities(
   p jsonb, p_required jsonb, p_body jsonb, p_new boolean, OUT capabilities jsonb, OUT waits boolean
 )
@@ -143,9 +143,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
 $$;
 
--- begin_relaxation returns the new tool_rules.relaxed_at for a transaction that shortens or removes a once_within. Only calls
--- registered before that time switch to the new window (relaxed_capabilities). So a later call must not read the old window
--- before this transaction commits, or it would keep it. The lock makes registrations wait for the commit (await_relaxation).
+-- begin_relaxation returns the new tool_rules.relaxed_at for a transaction that shortens or removes a once_within window. Calls
+-- registered before that time switch to the new window (relaxed_capabilities). A call registered later keeps the window that it
+-- reads, so it must not read the old one. The lock makes such registrations wait until this transaction commits (await_relaxation).
 CREATE OR REPLACE FUNCTION leasehold.begin_relaxation() RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -190,9 +190,9 @@ BEGIN
 END $$;
 
 -- apply_repeat_rules stores the relaxed_capabilities of a locked, waiting repeat, and returns them with the other rules that
--- decide_repeat needs. It uses one statement, and so one snapshot. Otherwise an operator could dismiss the report with the
--- longer window between two reads. The caller would see the old window with no shortest_window, and stop a call that must be
--- sent.
+-- decide_repeat needs. It reads them all in one statement, so that they come from one snapshot. With two reads, an operator could
+-- shorten the once_within window in between, by dismissing a process's report. decide_repeat would then get the old window and a
+-- null shortest_window, and would stop a call that must be sent.
 CREATE OR REPLACE FUNCTION leasehold.apply_repeat_rules(
   p leasehold.tool_operations, OUT capabilities jsonb, OUT shortest_window jsonb, OUT sets_state boolean
 )

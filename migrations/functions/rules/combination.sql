@@ -14,8 +14,8 @@ BEGIN
     WHERE r.subject IN (p_tool, tool_pattern(p_tool)) ORDER BY r.process_id, r.subject = p_tool DESC;
 END $$;
 
--- combined_rules returns the strictest combination of a tool's reports. Two values of intent_key or resource_key have no
--- strictest one, so the value in p_stored stays for as long as any report has it.
+-- combined_rules returns the strictest combination of a tool's reports. Values of intent_key or resource_key cannot be ranked by
+-- strictness. For these, the value in p_stored, the rules in force so far, stays for as long as any report has it.
 CREATE OR REPLACE FUNCTION leasehold.combined_rules(p_tool text, p_stored jsonb) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -70,8 +70,8 @@ BEGIN
             FROM rule_reports r JOIN process_reports p USING (process_id) WHERE r.subject <> '(retention)') d GROUP BY 1
     )
     SELECT tool_name, s.basis FROM subject s FULL JOIN tool_rules t USING (tool_name)
-    -- A tool with an entry of its own, such as 'crm.find', is combined with the reports of 'crm.*'. Its digest in basis does
-    -- not cover those reports, so it is always combined again.
+    -- Combine the reports of a tool such as 'crm.find' every time, if the pattern 'crm.*' also has reports or rules. The
+    -- pattern's reports apply to the tool, but the tool's digest in basis does not cover them, so it would not show a change.
     WHERE s.basis IS NULL OR s.basis IS DISTINCT FROM t.basis
        OR tool_pattern(tool_name) IN (SELECT x.tool_name FROM subject x UNION SELECT x.tool_name FROM tool_rules x)
     ORDER BY 1 DESC
@@ -110,8 +110,8 @@ BEGIN
     ON CONFLICT (tool_name) DO UPDATE
     SET rules = excluded.rules, required = excluded.required, basis = p_basis, disputed = excluded.disputed, schemas = excluded.schemas,
       intent_changed_at = CASE WHEN t.rules ? 'once_within_ms' AND NOT same_intents(t.rules, v_new.rules) THEN p_at ELSE t.intent_changed_at END,
-      -- Also update the time if intent_key or resource_key was disputed until now. A task that was created during the dispute
-      -- may have been written for either setting.
+      -- Also update keys_changed_at if processes disagreed on intent_key or resource_key until now (t.disputed). A task that was
+      -- created during the disagreement may have been written for either setting.
       keys_changed_at = CASE WHEN (differing_members(t.rules, v_new.rules) || t.disputed) && v_keys
                                OR (v_new.rules ? 'once_within_ms' AND NOT t.rules ? 'once_within_ms') THEN p_at ELSE t.keys_changed_at END,
       schemas_changed_at = CASE WHEN t.schemas <> v_new.schemas OR 'checks_input' = ANY (t.disputed) THEN p_at ELSE t.schemas_changed_at END,

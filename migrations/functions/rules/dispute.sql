@@ -22,11 +22,12 @@ BEGIN
     ORDER BY 1);
 END $$;
 
--- awaits_leading_sender reports whether a sender must take no work of a tool, because it differs from the leader of its
--- role. The leader is the sender that most others agree with, or in a tie the oldest.
---
--- A misconfigured sender would fail runs: it could hide a result field that later steps need, or use a path that the
--- service rejects. A different host is allowed, because it may be intended, as with a proxy in each zone.
+-- awaits_leading_sender reports whether a sender must take no work of a tool, because processes disagree on the tool's settings.
+-- It uses the leader of the sender's role: the live sender that most others agree with, or in a tie the oldest. It is true in two
+-- cases, in which sending could fail runs:
+--   - The rules in force protect a result field that the leader does not protect. Later steps may need that field.
+--   - The sender is a dispatcher with the leader's contract, but with other URL paths. The service may reject those paths.
+-- A different host is allowed, because it may be intended, as with a proxy in each zone.
 CREATE OR REPLACE FUNCTION leasehold.awaits_leading_sender(p leasehold.tool_rules, p_role text, p_sender jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -99,9 +100,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.differing_reports TO leasehold_operator, leasehold_auditor;
 
--- rule_sources returns a rules.Source for each disputed rule of a tool, and for each rule in p_also. It names the oldest
--- process that reports the rule, and prefers live ones. For a disputed data rule, it names a process that protects a field
--- which another process does not.
+-- rule_sources returns a rules.Source for each rule of a tool on which processes disagree, and for each rule in p_also. Each row
+-- names the oldest process that reports the rule, and prefers live ones. If processes disagree on the protected fields, the row
+-- names a process that protects a field which another process does not.
 CREATE OR REPLACE FUNCTION leasehold.rule_sources(p_tool text, p_also text[])
 RETURNS TABLE (tool text, setting text, role text, process text, stopped boolean, others bigint, disputed boolean)
 LANGUAGE plpgsql STABLE STRICT ROWS 2 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

@@ -9,7 +9,8 @@ BEGIN
 END $$;
 
 -- lineage_is_plain reports whether no hidden value can have reached the runs whose ids have the same timestamp as p_run's
--- (lineage_of). None of them has hidden fields, had any before a purge, or got another call's result as a stopped repeat.
+-- (lineage_of). It is false if one of those runs has hidden fields, or had them before a purge. It is also false if once_within
+-- has stopped a call of such a run, because the run may have got the earlier call's result.
 CREATE OR REPLACE FUNCTION leasehold.lineage_is_plain(p_tenant text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -1,5 +1,5 @@
--- Reported input schemas. Workers check requests, because SQL cannot. A request that fits no schema (a misfit) waits with
--- the hold 'rule' if the schemas are newer than its task, or while they are disputed.
+-- Reported input schemas. Workers check requests against the schemas, because SQL cannot. A request that fits no schema is called
+-- a misfit. It waits with the hold 'rule' if the schemas are newer than its task, or while only some processes have a schema.
 
 CREATE OR REPLACE FUNCTION leasehold.text_digest(p_text text) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
@@ -29,9 +29,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.schemas_in_force TO leasehold_worker, leasehold_reconciler, leasehold_operator;
 
--- reported_values returns the distinct values of the JSON key p_member in a tool's reports. It raises an error if only some
--- processes have an input schema. On that error, a worker of protocol 4 parks the run. Given the schema, it would instead fail
--- a run whose request does not fit.
+-- reported_values returns the distinct values of the JSON key p_member in a tool's reports. For 'input_schema', it raises an
+-- error if only some processes have a schema. The error makes a worker of protocol 4 park the run. If that worker got the schema,
+-- it would fail any run whose request does not fit.
 CREATE OR REPLACE FUNCTION leasehold.reported_values(p_tool text, p_member text) RETURNS text[]
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

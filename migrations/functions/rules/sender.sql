@@ -2,9 +2,9 @@
 -- those of the first send. These settings are the sender's contract, and the first claim journals their digests. p_sender has
 -- the fields of rules.Sender. It is null for a process that reports nothing: that process and its calls are not checked.
 
--- compare_senders records in operation_senders whether a reconciler's settings differ from those that sent its locked
--- operations. If they differ, the reconciler must not resend, or take absence as proof. If no attempt was executed, the
--- reconciler's contract replaces the first sender's.
+-- compare_senders records in operation_senders whether a reconciler's settings differ from those with which the locked operations
+-- p_ids were sent. If they differ, the reconciler must not resend the call, or conclude from an empty lookup that it had no
+-- effect. If no attempt was executed, the reconciler's contract replaces the first sender's.
 CREATE OR REPLACE FUNCTION leasehold.compare_senders(p_ids text[], p_senders jsonb) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

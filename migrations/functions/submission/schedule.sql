@@ -18,8 +18,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE (e.timing ->> 'until')::timestamptz > p.handled_until
 $$;
 
--- overlapping_task returns the schedule's unfinished task, if the overlap policy forbids a second one.
--- It is one statement, because a task can replace its active run. An archived or purged run has finished.
+-- overlapping_task returns the schedule's unfinished task, if the overlap policy forbids a second one. It reads the task and its
+-- run in one statement, because the task's active run can change at any time. A run that is missing from agent_runs was archived
+-- or purged, and so has finished.
 CREATE OR REPLACE FUNCTION leasehold.overlapping_task(p leasehold.schedules) RETURNS text
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT t.task_id FROM agent_tasks t CROSS JOIN LATERAL (SELECT x.status FROM agent_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
@@ -141,8 +142,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.next_schedule_due TO leasehold_reconciler;
 
--- due_schedules lists up to 100 schedules that are due. If an update has replaced an expression that still has due ticks,
--- the row has that old expression, and at is the time of the update.
+-- due_schedules lists up to 100 schedules that are due. The column at is normally the current time. If an update has replaced a
+-- cron expression that still has due ticks, the row has the old expression, and at is the time of that update.
 CREATE OR REPLACE FUNCTION leasehold.due_schedules() RETURNS TABLE (
   schedule_id uuid, name text, cron text, time_zone text, catch_up text, handled_until timestamptz, at timestamptz
 )
@@ -187,8 +188,8 @@ BEGIN
   END IF;
 
   v_task := scheduled_task_id(v.name, p_to);
-  -- With catch_up 'none', a tick that is over a minute late is dropped. For a replaced expression, the caller has measured
-  -- that delay only up to v_until, so check it again against the present time.
+  -- With catch_up 'none', a tick that is over a minute late is dropped. If an update has replaced the tick's cron expression,
+  -- v_until is the time of that update. The caller has then measured the delay only up to v_until, so measure it again up to now.
   IF NOT p_fire OR (v_until IS NOT NULL AND v.catch_up = 'none' AND p_to < v_at - interval '1 minute') THEN
     v_outcome := 'advanced';
   ELSIF overlapping_task(v) IS NOT NULL THEN

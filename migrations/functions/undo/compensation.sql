@@ -39,8 +39,8 @@ END $$;
 -- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants whose declared undo is
 -- in no compensation task. The run's own effects should never be among them.
 --
--- standing is true for an effect of a descendant, or of a run before a continue-as-new. But it is false once a retry has resumed
--- p_run, or if the undo is about to start (late_child.sql).
+-- standing is true if the undo is not going to run. That applies to an effect of a descendant, or of a run before a
+-- continue-as-new, with two exceptions: a retry has resumed p_run, or the undo is about to start (late_child.sql).
 CREATE OR REPLACE FUNCTION leasehold.uncompensated_effects(p_run uuid)
 RETURNS TABLE (task_id text, operation_id text, tool text, status text, standing boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -153,13 +153,13 @@ CREATE OR REPLACE FUNCTION leasehold.compensate_runs(p_runs uuid[], p_at timesta
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN PERFORM start_compensations(p_runs, NULL, p_at); END $$;
 
--- start_compensations creates the compensation runs of ended runs. p_runs includes a run that has succeeded only if its parent
--- has asked to undo it, and all its undos are then sent. p_ended_parent is set if the parent had already failed or been
--- cancelled (late_child.sql). Only the undos that are marked inherited are sent then.
+-- start_compensations creates the compensation runs of the ended runs p_runs. For a run that has succeeded, there are two cases:
+--   - p_ended_parent is null: the parent has asked to undo the run, and all its undos are sent.
+--   - p_ended_parent is set: that parent has failed or was cancelled (late_child.sql), and only inherited undos are sent.
 --
--- The caller holds the locks of the runs, so no run is compensated twice. It has also cancelled their prepared
--- operations. No operation is locked: the new run polls each operation until it is final, so it misses no result.
--- A compensation run is not compensated.
+-- The caller holds the locks of the runs, so no run is compensated twice. The caller has also cancelled the runs' prepared
+-- operations. No operation needs a lock: the new run polls each operation until it is final, so it misses no result. A
+-- compensation run is never compensated itself.
 CREATE OR REPLACE FUNCTION leasehold.start_compensations(p_runs uuid[], p_ended_parent uuid, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

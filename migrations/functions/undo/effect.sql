@@ -225,8 +225,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.unsent_calls TO leasehold_operator, leasehold_auditor;
 
--- task_effects returns the members of store.TaskEffects, or no row if there is no such task. For a compensation task,
--- it returns the effects of the task that is undone. Of over 1,000 effects, it prefers those that need attention, and then the newest.
+-- task_effects returns the fields of store.TaskEffects, or no row if there is no such task. For a compensation task, it returns
+-- the effects of the task that is being undone. It returns at most 1,000 effects. It drops standing and undone effects first, and
+-- older ones before newer ones.
 CREATE OR REPLACE FUNCTION leasehold.task_effects(p_task text) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

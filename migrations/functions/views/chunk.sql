@@ -34,15 +34,16 @@ BEGIN
     SELECT ROW(q.*)::run_chunks
     FROM unnest(p_run, p_start, p_owner, p_step, p_epoch, p_revision, p_data) AS q(run_id, start, owner, step_id, epoch, revision, data)
     WHERE chunk_is_current(q.run_id, q.owner, q.epoch, q.revision));
-  -- Drop the first chunk of a task that has hidden fields, because the reply may quote them. Later chunks need no check: a reply
-  -- can quote only values from before its request. One call for the whole batch reads each family once.
+  -- Drop the first chunk of a reply if its task has hidden fields, because the reply may quote them. Later chunks need no check:
+  -- a reply can quote only values that existed before it began. tasks_with_hidden_fields is called once for the whole batch, so
+  -- that each family is read only once.
   IF 0 >= ANY (p_start) THEN
     v_hidden := ARRAY(SELECT tasks_with_hidden_fields(ARRAY(SELECT run_task(n.run_id) FROM unnest(v_chunks) n WHERE n.start <= 0)));
     v_chunks := ARRAY(SELECT n FROM unnest(v_chunks) n WHERE v_hidden = '{}' OR n.start > 0 OR run_task(n.run_id) <> ALL (v_hidden));
   END IF;
   PERFORM drop_chunks(p_ended || ARRAY(SELECT n.run_id FROM unnest(v_chunks) n WHERE n.start = 0));
-  -- When a reply starts, delete the chunks of other steps at the same revision. A step that returns an error writes no journal
-  -- entry, so the revision stays the same, and drop_chunks would take its chunks for current.
+  -- When a reply starts, delete the chunks of other steps at the same revision. They come from a step that returned an error.
+  -- Such a step writes no journal entry and leaves the revision unchanged, so drop_chunks does not see that they are outdated.
   DELETE FROM run_chunks c USING unnest(v_chunks) n
   WHERE n.start = 0 AND c.run_id = ANY (ARRAY[n.run_id]) AND c.owner = n.owner AND c.revision = n.revision
     AND (c.step_id <> n.step_id OR n.run_id = ANY (p_ended));
