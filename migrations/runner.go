@@ -86,8 +86,8 @@ func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, e
 	if err != nil {
 		return Report{}, err
 	}
-	// Refuse a Without that differs from the installed one. On a current database the caller may leave it empty,
-	// because nothing will be installed.
+	// Refuse the call if opts.Without disables other features than the installed database does. An empty opts.Without is
+	// accepted if the database is already current, because nothing will be installed.
 	if !opts.Repair && !opts.Detect && !before.Newer() && (!before.Current() || opts.Without != Without{}) {
 		if err := opts.Without.refuseChange(ctx, conn); err != nil {
 			return Report{}, err

@@ -36,7 +36,7 @@ type taskTemplate struct {
 }
 
 // CreateSchedule creates a schedule, or with n.Replace updates an existing one. It is idempotent
-// and retries by itself. The server applies its data policy to a plan.
+// and retries by itself. If the task's workflow is the built-in "plan", the server applies its data policy to the input.
 // See [store.Store.CreateSchedule].
 func (c *Client) CreateSchedule(ctx context.Context, n store.NewSchedule, by store.Actor) error {
 	if err := n.Validate(); err != nil {

@@ -53,8 +53,8 @@ func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
 type claimFunc = func(context.Context, store.ClaimRequest) ([]store.ClaimedOperation, error)
 
 // claim claims up to offer[name] operations of each tool, and returns their number by tool. A tool with a long timeout needs a
-// longer claim, so there is one database call for each claim duration. The first call uses the parameter first, which may also
-// store results. The others use ClaimOperations.
+// longer claim, so there is one database call for each claim duration. The first of these calls goes through the function first,
+// which may store results in the same transaction. The later calls use ClaimOperations.
 func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, calls *sending.CallGroup, first claimFunc) (map[string]int, error) {
 	byLength := map[time.Duration]map[string]int{}
 	for name, slots := range offer {
@@ -77,10 +77,10 @@ func (d *Dispatcher) claim(ctx context.Context, offer map[string]int, calls *sen
 	return got, nil
 }
 
-// claimFor claims operations for length, and starts a send for each one that the database has confirmed.
-// first makes the first try, and a lost response is recovered with ClaimOperations.
+// claimFor claims operations for the duration length, and starts a send for each claim that the database has confirmed.
+// It calls the function first to claim them. If the response is lost, it repeats the request with ClaimOperations.
 //
-// A call in progress ignores the end of ctx. Abandoning a claim that may have committed would leave
+// A database call in progress ignores the end of ctx. Abandoning a claim that may have committed would leave
 // its operations unsent until the claim expires.
 func (d *Dispatcher) claimFor(
 	ctx context.Context, length time.Duration, offer map[string]int, calls *sending.CallGroup, first claimFunc,

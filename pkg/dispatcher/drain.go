@@ -7,9 +7,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 )
 
-// drain waits for the calls in flight and stores their results. It takes at most DrainTimeout, or until
-// the deadline of a long call, and then DrainGrace, FlushTimeout and one database call. If the process
-// is killed earlier, its claims expire.
+// drain waits for the calls in flight and stores their results. It lets calls run for DrainTimeout. A call whose claim was
+// lengthened for its tool's timeout may run until its own deadline. After that, drain takes at most DrainGrace, FlushTimeout and
+// one database call. If the process is killed during the drain, its claims expire.
 func (d *Dispatcher) drain(ctx context.Context, calls *sending.CallGroup) error {
 	d.log.InfoContext(ctx, "dispatcher is draining")
 	running := calls.Drain(d.cfg.DrainTimeout, d.cfg.DrainGrace)

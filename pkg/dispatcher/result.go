@@ -61,9 +61,9 @@ func (d *Dispatcher) write(ctx context.Context, items []result) ([]error, error)
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {
 		errs[i] = o.Err
-		// The result has freed a resource or a fleet slot, so wake the claim loop for its tool. Skip that if the exchange has
-		// already claimed operations of the tool. If it claimed none, there may still be some: another dispatcher may have held
-		// the resource's lock.
+		// The result has freed a resource or a fleet slot, so wake the claim loop for its tool. That is unnecessary if d.exchange
+		// has just claimed operations of the tool. An exchange that claimed none does not prove that none are waiting: another
+		// dispatcher may have held the resource's lock.
 		if r := items[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
 			d.slots.Release(r.tool)
 		}
@@ -71,9 +71,9 @@ func (d *Dispatcher) write(ctx context.Context, items []result) ([]error, error)
 	return errs, nil
 }
 
-// settled handles the database's final response to a result. A refused result is never dropped. If
-// its claim was lost, the database has stored it as evidence. Otherwise settled stores it as
-// evidence or in reduced form.
+// settled handles the database's final response to a result. A refused result is never dropped. If the claim was lost, the
+// database has already stored the result as evidence. If the result's content was refused, settled retries without that content
+// (see reduce). After any other refusal, it stores the result as evidence.
 func (d *Dispatcher) settled(ctx context.Context, r result, err error) {
 	if d.backlogged.Swap(false) {
 		d.wake()

@@ -22,8 +22,8 @@ func CheckSize(size, limit int) error {
 	return nil
 }
 
-// MaxInputValues limits the keys and values in a task's input. Parsing takes far
-// more memory for each than the two bytes that it can have in the text.
+// MaxInputValues limits the number of keys and values in a task's input. A size limit
+// is not enough: a value can take only two bytes as text, but far more memory once parsed.
 const MaxInputValues = 2_000_000
 
 // CheckValueCount returns an error that wraps ErrInvalid if raw has more than

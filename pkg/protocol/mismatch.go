@@ -3,8 +3,9 @@ package protocol
 // Mismatch describes workflow code that no longer fits a run's journal. It holds no request data.
 type Mismatch struct {
 	Reason string `json:"reason"`
-	// Recorded is the step in the journal, and Requested the one that the code asked for. If the code of a Python
-	// app breaks a rule, Recorded is empty and only other code can continue the run.
+	// Recorded is the step in the journal, and Requested the one that the code asked for. Recorded is empty if the code is at
+	// fault regardless of any recorded step, for example if it has a bug. An operator cannot let such a run continue: it needs
+	// corrected code.
 	Recorded  string `json:"recorded"`
 	Requested string `json:"requested"`
 }

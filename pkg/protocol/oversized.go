@@ -10,8 +10,8 @@ func OversizedResult(limit int) []byte {
 	return fmt.Appendf(nil, `{"limit":%d,"oversized":true}`, limit)
 }
 
-// oversizedResult matches the placeholder, also with the spaces that jsonb adds. Data policies do not encrypt a
-// placeholder, so the number has at most ten digits, to keep real data from passing as one.
+// oversizedResult matches the placeholder, also with the spaces that jsonb adds. Data policies do not encrypt a placeholder.
+// The pattern allows at most ten digits in the limit, so that real data cannot pass as a placeholder and stay unencrypted.
 var oversizedResult = regexp.MustCompile(`^\{"limit": ?(\d{1,10}), ?"oversized": ?true\}$`)
 
 // CheckResultSize returns an error if result is the placeholder for a response that was too large

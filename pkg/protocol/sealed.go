@@ -95,8 +95,8 @@ func digestForm(canonical []byte) []byte {
 	return canonicalBox.ReplaceAll(canonical, []byte("$1$2"))
 }
 
-// Sealing records how a request was encrypted at registration, so that replay
-// computes the same digest after the policy or primary key changes.
+// Intent lists the entries of Fields that are part of a once_within intent. Such a field has the
+// same digest in every operation, so that repeats can be recognized.
 type Sealing struct {
 	// Fields are JSON Pointers into the request.
 	Fields []string `json:"fields"`

@@ -20,8 +20,8 @@ const (
 
 // applyRetention makes one pass of purging and one of archiving. A restarted pass just finds less to do.
 func (r *Reconciler) applyRetention(ctx context.Context) (more bool, err error) {
-	// Purge first, so that a task that is due for both is not archived just before it is deleted. Purge even without
-	// retention rules, to expire the records that remain of tasks that an operator has purged.
+	// Purge before archiving, so that a task that is due for both is not archived just before it is deleted. Purge even without
+	// retention rules: a task that an operator has purged leaves a record, and this step deletes such records when they expire.
 	if r.store.purger != nil {
 		err = errors.Join(r.store.purger.SampleStorage(ctx), r.purge(ctx))
 	}

@@ -37,9 +37,12 @@ func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Ste
 	}
 }
 
-// awaitFix replaces the decision to fail a write with a wait for an operator. It does so if a query has proven the effect absent,
-// the last attempt hit a bug in the tool, and failing the call could start an undo. The call is not resent automatically, because
-// the function may have done half its work. Queries go on, so the call still fails once its run has ended.
+// awaitFix makes a call with effects wait for an operator instead of failing. It does so if a query has proven the effect absent,
+// the last attempt hit a bug in the tool, and failing the call could start an undo. Otherwise it returns step unchanged, unless
+// the last attempt cannot be read; the call then waits for the next round.
+//
+// The call is not resent automatically, because the tool may have done half its work. Rounds continue during the wait, and the
+// first one after the run has ended fails the call.
 func (r *Reconciler) awaitFix(ctx context.Context, rd round, f tools.Facts, step tools.Step) tools.Step {
 	if step.Do != tools.ActionConcludeFailed || f.Asked != tools.Absent || f.Basis == tools.Rejected || !f.RunLive || r.store.db == nil {
 		return step

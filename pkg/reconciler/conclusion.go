@@ -119,9 +119,9 @@ func (rd round) notGranted(what string, err error, left time.Duration) conclusio
 	return c
 }
 
-// asUnknown replaces a conclusion that the database did not accept with one that leaves the
-// operation unknown. Its next round is after left. With attention and a left of 0, it waits for an
-// operator.
+// asUnknown replaces a conclusion that the database did not accept with one that leaves the operation
+// unknown. left is the delay until the next round. attention, if not empty, is the reason for manual review.
+// If attention is set and left is 0, no round is scheduled, and the operation waits for an operator.
 func (c conclusion) asUnknown(reason string, err error, attention string, left time.Duration) conclusion {
 	c.Call = protocol.NewCallID()
 	c.Status = protocol.OperationUnknown

@@ -16,8 +16,9 @@ import (
 // database reserves capacity for the resend for one second, so the delay must be well below that.
 const fleetRetry = 100 * time.Millisecond
 
-// grantResend requests a resend within the tool's fleet-wide limits. While they leave no room, it retries for a short
-// time. The send deadline counts from *granted, so each refusal moves that to the start of the refused request.
+// grantResend requests a grant for a resend within the tool's fleet-wide limits. If a limit refuses the request, it retries for a
+// short time. The send deadline counts from *granted. So that the retries do not use up the time for sending, each retry first
+// sets *granted to the time at which the refused request began.
 func (r *Reconciler) grantResend(ctx context.Context, rd round, granted *protocol.Instant) (protocol.Claim, *refusal) {
 	const what = "sending again"
 	limits, limited := r.fleet[rd.op.Tool]
@@ -29,8 +30,8 @@ func (r *Reconciler) grantResend(ctx context.Context, rd round, granted *protoco
 	if limits.TenantPerSecond == 0 {
 		return r.grant(ctx, rd, what, r.limitedGrant(limits, retryFor, granted))
 	}
-	// A resend keeps its slot while it waits. So that other tenants find free slots, only a few of one tenant
-	// wait, and the rest back off.
+	// A resend occupies a reconciler slot while it waits for its tenant's rate limit. To leave slots for other tenants,
+	// one tenant's resends may wait in only a quarter of the tool's slots. Further ones try once, and back off if refused.
 	parts, _ := protocol.ParseOperationID(rd.op.Claim.OperationID) // the ledger has no invalid ids
 	queue := tenantQueue{rd.op.Tool, parts.Tenant}
 	if !r.waiting.enter(queue, max(1, rd.tool.Slots/4)) {

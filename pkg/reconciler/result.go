@@ -91,8 +91,8 @@ func (r *Reconciler) afterRefusal(ctx context.Context, log *slog.Logger, c concl
 		log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
 		return open
 	}
-	// The tool rejected a resend, but an earlier attempt whose response was lost may have taken effect. The database's refusal
-	// is expected then. Keep the rejection as evidence for the operator.
+	// The tool rejected a resend, but an earlier attempt whose response was lost may have taken effect. So it is normal
+	// that the database refuses to fail the operation. Keep the tool's rejection as evidence for the operator.
 	log.InfoContext(ctx, "rejection does not cover every attempt")
 	open.Evidence = c.Evidence
 	return open

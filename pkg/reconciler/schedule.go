@@ -18,8 +18,8 @@ const (
 	tickLifetime = time.Minute
 )
 
-// fireSchedules handles one tick of each due schedule. It never reports more work: it wakes the
-// watch instead, which reads when the next schedule is due.
+// fireSchedules handles one tick of each due schedule. It always returns false for more. If a schedule has changed, it
+// wakes Reconciler.watch instead, which reads when the next schedule is due.
 func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
 	st := r.store.schedules
 	if st == nil {
@@ -46,8 +46,8 @@ func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
 	return false, nil
 }
 
-// fire handles one schedule. A schedule that fails or times out is postponed. Otherwise it would stay the longest due,
-// and delay the others in every pass.
+// fire handles one schedule, and postpones it if that fails or times out. Without the postponement, the schedule would stay the
+// most overdue one, come first in every pass, and delay the other schedules.
 func (r *Reconciler) fire(ctx context.Context, st ScheduleStore, d store.DueSchedule) (store.ScheduleOutcome, error) {
 	call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()

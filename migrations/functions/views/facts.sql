@@ -1,5 +1,5 @@
--- The facts from which internal/control/causes works out why a run is stuck. These functions only read. They are here
--- because a reconciler, which reports the causes, may read no table.
+-- These functions return the facts from which internal/control/causes works out why a run is stuck. They only read.
+-- A reconciler reports those causes, and needs the functions because its role has no privilege to read tables.
 
 -- run_matches is the filter of sample_live_runs. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.run_matches(p_tenant text, p_workflow text, p_queue text, p_tenants text[], p_only_workflow text, p_only_queue text)

@@ -91,11 +91,12 @@ BEGIN
             AND s.overlap_since >= (SELECT t.created_at FROM agent_tasks t WHERE t.task_id = p_task));
 END $$;
 
--- calls_before_undo returns the calls of other runs that the compensation p_task waits for. The compensation polls them through
--- read_compensated_v2, so run_waits does not have them.
+-- calls_before_undo returns the ids of the calls in other runs that the compensation task p_task waits for. run_waits does not
+-- list these calls, because the compensation polls them through read_compensated_v2.
 --
--- A compensation waits at the first effect whose call, or whose undo by the workflow's own code, is still open. Under
--- edition 2 it also waits for the compensations of descendants, and so for whatever those wait for.
+-- A compensation cannot undo an effect while the call that causes it is still open. It also waits for an open call with which the
+-- workflow's own code undoes that effect. It stops at the first such effect. Under edition 2, it also waits for the compensations
+-- of descendant tasks, so the result includes the calls that those compensations wait for.
 CREATE OR REPLACE FUNCTION leasehold.calls_before_undo(p_task text) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -131,8 +132,8 @@ BEGIN
       FROM tool_operations x)
     SELECT jsonb_agg(jsonb_build_object(
       'operation_id', o.operation_id, 'tool', o.tool_name, 'status', o.status, 'hold', o.hold, 'attention', o.attention,
-      -- For a queued call, count from the start of the tool's pause, or from its end once it is over. Otherwise a call that
-      -- has queued for an hour would make a new pause look an hour old.
+      -- For a queued call, 'since' is no earlier than the start of its tool's pause, or than the end of a pause that is over.
+      -- Otherwise a call that has queued for an hour would make a new pause look an hour old.
       'since', greatest(o.since, CASE WHEN o.status = 'prepared' AND o.hold IS NULL AND NOT o.needs_approval THEN
                  CASE WHEN p.resumed OR p.until + interval '5 seconds' < now() THEN p.until ELSE p.since END END),
       'lookup_due_at', (SELECT h.due_at FROM operation_holds h WHERE o.hold = 'lookup' AND h.operation_id = o.operation_id AND h.reason = 'lookup'),

@@ -33,9 +33,12 @@ BEGIN
     ORDER BY j.revision DESC LIMIT 1);
 END $$;
 
--- old_reply returns the journal entry with the reply to a request, or null. A request is a signal whose reply_to names the
--- value, p_name, that the workflow publishes as its reply. A busy task can continue as new many times before the client polls.
--- So this searches 20 runs, starting at the one that got the request. It finds nothing once that run is archived.
+-- old_reply returns the journal entry with the reply to a request, or null. A request is a signal with a member reply_to. The
+-- workflow replies by publishing a value under that name, which is p_name.
+--
+-- A busy task can continue-as-new many times before the client polls, so the reply may be far behind the active run. The search
+-- therefore starts at the run that received the request, and goes forward through 20 runs. It finds nothing once the receiving
+-- run is archived.
 CREATE OR REPLACE FUNCTION leasehold.old_reply(p_task text, p_name text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -76,8 +76,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.waiting_calls TO leasehold_worker;
 
--- ready_runs counts the runs that a worker may take now, by workflow and queue. It reports at
--- most 200 pairs and stops each part at 10,000 runs, so that a backlog stays cheap to measure.
+-- ready_runs counts the runs that a worker may take now, by workflow and queue, for at most 200 such pairs. So that a backlog
+-- stays cheap to measure, it reads at most 10,000 ready runs for each pair, and 10,000 runs that are due but not marked ready.
 CREATE OR REPLACE FUNCTION leasehold.ready_runs() RETURNS TABLE (workflow text, queue text, runs bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   WITH RECURSIVE pair(workflow, queue) AS (

@@ -60,8 +60,8 @@ BEGIN
     LIMIT batch_size(10000);
 END $$;
 
--- is_under_way reports whether a notification from before p_since is still being delivered, and waits for no operator.
--- A notification on another queue does not count, because the route's queue may have been corrected since.
+-- is_under_way reports whether the notification run p_run was created by p_since, has not finished, and does not wait for an
+-- operator. A run on a queue other than p_queue does not count: it may be stuck on a wrong queue that the route no longer uses.
 CREATE OR REPLACE FUNCTION leasehold.is_under_way(p_run uuid, p_queue text, p_since timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -74,8 +74,9 @@ CREATE OR REPLACE FUNCTION leasehold.sent_this_minute(p leasehold.notification_r
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT CASE WHEN p.window_start BETWEEN now() - interval '1 minute' AND now() THEN p.sent ELSE 0 END $$;
 
--- quotable_response returns the latest evidence of an unknown operation, or null. The operation must be of p_run, whose task
--- the caller has checked for hidden fields. A query's response is left out, because it may list unrelated records.
+-- quotable_response returns the evidence of an unknown operation that a notification may quote, or null. It omits a query's
+-- response, which may list unrelated records. The caller has checked that p_run's task has no fields that a data policy hides.
+-- That check covers no other run, so the result is null for another run's operation.
 CREATE OR REPLACE FUNCTION leasehold.quotable_response(p_run uuid, p_id text) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -84,13 +85,14 @@ BEGIN
           WHERE o.run_id = p_run AND o.status = 'unknown' AND l.body ? 'call' AND l.body::text !~ '[$](sealed|masked)');
 END $$;
 
--- due_events returns what a route should announce now, or null. A route gets at most ten single notifications a
--- minute. Further events are summarized every ten seconds. While an earlier notification is under way, events wait,
--- so that an outage ends in one summary. Without events, it returns an empty list once a minute, so that the reconciler
--- calls announce_events, which also cleans up.
+-- due_events returns the events that a route should announce now, or null if there is nothing to do.
 --
--- The result's member "quoted" says how many of the first events may appear in messages. Only those have a detail and a
--- response, and not even they do if p_brief is set or their task has hidden fields.
+-- A route gets at most ten single-event notifications a minute. Further events go into one summary every ten seconds. The result
+-- is null while a notification has been under way for over ten seconds, so the events of an outage collect into one summary.
+-- If there are no events, the result is an empty list once a minute. That makes the reconciler call announce_events to clean up.
+--
+-- Messages may quote only the first few events; the result's member "quoted" is their number. Only these events get the members
+-- "detail" and "response". An event gets neither if p_brief is set, or if a data policy hides fields of its task.
 CREATE OR REPLACE FUNCTION leasehold.due_events(p_tool text, p_events text[], p_queue text, p_console text, p_brief boolean, p_stuck jsonb)
 RETURNS jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -170,8 +172,8 @@ BEGIN
     v_run := insert_notification(p_tool, p_queue, CASE WHEN v_summary IS NULL THEN v_events[i:i] ELSE v_events END,
                                  (p_due ->> 'quoted')::integer, v_summary, p_texts[i]);
   END LOOP;
-  -- Keep last_run_id until that notification is delivered. due_events detects an outage by its age, and a steady flow of
-  -- newer notifications would otherwise keep resetting that age.
+  -- Do not replace last_run_id while its notification is still under way. due_events detects an outage by the age of that run.
+  -- If each new notification replaced it, a steady flow of notifications would hide the outage.
   IF v_run IS NOT NULL AND NOT is_under_way(v.last_run_id, p_queue, clock_timestamp()) THEN
     v.last_run_id := v_run;
   END IF;

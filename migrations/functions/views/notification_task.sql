@@ -28,9 +28,9 @@ BEGIN
     '{notification}', '{-1000}', '{10}', '{NULL}', '{NULL}', '{NULL}', 'notify', NULL, NULL, NULL) c);
 END $$;
 
--- record_deliveries notes the outcomes of a route's notifications, and returns the number of events that were refused.
--- Those are due again after a delay that doubles up to about an hour. A notification that may have arrived, or that an
--- operator has cancelled, is not repeated. The caller has locked the route.
+-- record_deliveries records the outcomes of a route's finished notifications. It returns the number of events whose notification
+-- certainly failed ("refused"). Such an event is due again after a delay that doubles up to about an hour. A notification that may
+-- have arrived, or that an operator has cancelled, is not repeated. The caller has locked the route.
 CREATE OR REPLACE FUNCTION leasehold.record_deliveries(p_tool text) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -1,5 +1,5 @@
--- has_one_source reports whether p_run is the only run from which a hidden value could have reached its task (value_sources).
--- hidden_tasks is then cheap. This function only predicts that cost, and decides nothing about masking.
+-- has_one_source predicts whether hidden_tasks is cheap for p_task. It is cheap if p_run is the only run that could have passed the
+-- task a value that a data policy hides (see value_sources). This function does not decide whether anything is masked.
 CREATE OR REPLACE FUNCTION leasehold.has_one_source(p_task text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -28,19 +28,21 @@ BEGIN
   RETURN CASE WHEN NOT EXISTS (SELECT FROM hidden_tasks(ARRAY[p_task], p_tools)) THEN v_text END;
 END $$;
 
--- watch_tasks_v2 tells a console which of its waiting clients have something to read. It returns one row for
--- each id, in order, and nothing that must be masked. The kind of an id says what its client waits for:
+-- watch_tasks_v2 tells a console which of its waiting clients have something to read. It returns one row for each task id in
+-- p_ids, in order, and nothing that must be masked. p_kinds says what the client of each id waits for:
 --
---   result    the end of a task
---   stream    any event of a task. The column version then changes, and never returns to an earlier value.
---   progress  the same, or a change of a step. The column progress changes with the steps, but not with streamed text.
+--   result    the end of the task
+--   stream    any event of the task. The column version then changes, and never returns to an earlier value.
+--   progress  any event, or a change of a step. The column progress changes with the steps, but not with streamed text.
 --   value     a published value. The column progress then changes.
 --   call      the end of an MCP call (read_call). The column status is that of the call.
 --
--- The status is empty if there is no such task or call. The columns call and result save the client a query of its own,
--- and are empty if it must still make one. call is from read_call. result is the plain_result of a succeeded task, or of
--- a call's own unamended operation, and is filled only for the first 100 ids. p_tools is passed to hidden_tasks. If it is
--- null, no results are returned.
+-- status is empty if there is no such task or call.
+--
+-- The columns call and result save the console a second query. If they are empty, it must make that query. call is the output of
+-- read_call. result is the plain_result of a succeeded task, or of a succeeded MCP call's operation. That operation must belong to
+-- the task's active run and must not have been amended. result is filled only for the first 100 ids, and never if p_tools is
+-- null. p_tools is passed to hidden_tasks.
 CREATE OR REPLACE FUNCTION leasehold.watch_tasks_v2(p_ids text[], p_kinds text[], p_tools text[])
 RETURNS TABLE (run_id uuid, tenant text, workflow text, status text, version text, progress text, executing boolean, call text, result text)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

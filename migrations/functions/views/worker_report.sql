@@ -30,12 +30,13 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.withdraw_worker TO leasehold_worker;
 
--- live_workers returns the current reports, and whether there may be further workers.
+-- live_workers returns the workers' unexpired reports. incomplete is true if there may be workers that the list lacks.
 --
--- A worker that sends no report is detected in two ways. Its connections have a program name that no report has, or it
--- holds a lease under a name that no report has. A pooler keeps connections after their client has gone, so only recently
--- active ones count. last_active is null if the server hides it. fleet_sessions lists every connection whose login has the worker
--- role, even if the program is not a worker, so the component in the program name is checked too.
+-- A worker that sends no report is detected in either of two ways:
+--   - It holds a lease under a worker name that no report has.
+--   - It has a connection whose program name no report has. Only recently active connections count, because a pooler keeps
+--     connections after their client has gone. If the server hides last_active, the connection counts. Connections of other
+--     Leasehold components do not count, although their login may have the worker role too.
 CREATE OR REPLACE FUNCTION leasehold.live_workers(OUT reports jsonb, OUT incomplete boolean)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   WITH live AS MATERIALIZED (

@@ -19,9 +19,8 @@ type Policy struct {
 	// MaxCalls, if set, also limits the linger to this many average call durations.
 	MaxCalls int
 
-	// MaxBackoff limits the linger after repeated empty calls, which doubles with each one. When
-	// several processes receive the same notifications, those that keep finding nothing back off,
-	// and the others get larger batches.
+	// MaxBackoff limits the linger after repeated empty calls. That linger doubles with each empty call. When several processes
+	// receive the same notifications, those that keep finding nothing back off, and the others get larger batches.
 	MaxBackoff time.Duration
 }
 

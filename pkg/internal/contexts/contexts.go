@@ -1,7 +1,7 @@
 // Package contexts reads the private fields of the standard library's contexts.
 //
-// Package context shows only the earliest of nested deadlines, and keeps the cause of a timeout secret
-// until its timer fires. A replay needs both. Go does not promise that layout, so call [Check] first.
+// A replay needs each of a context's nested deadlines, and the cause of a timeout before its timer fires. Package context
+// exposes neither. Go may change the layout of the private fields, so call [Check] first.
 package contexts
 
 import (

@@ -136,8 +136,8 @@ func (e *Election) receive(names []string) {
 	}
 	sender, leader := names[1], names[2]
 	e.peers = append(e.peers, sender)
-	// The sender polled before it took the lead, so this replica can cancel its own takeover. If this replica is
-	// missing from peers, the takeover goes ahead, because its announcement puts it back in every replica's list.
+	// A sender that names itself the leader has already polled, so this replica can cancel its own takeover. The exception is
+	// a replica that is missing from peers. It keeps its takeover, whose announcement adds it to every replica's peers again.
 	if sender == leader && e.takeover != nil && slices.Contains(e.peers, e.self) {
 		e.takeover.Stop()
 		e.takeover = nil

@@ -79,8 +79,8 @@ func (w *Writer[T]) handleCallError(ctx context.Context, entries []*entry[T], er
 	w.limit = max(1, len(entries)/2)
 	switch {
 	case !isFinal(err) && !isDataError(err):
-		// Usually the database is unavailable. But one item can also keep causing a
-		// timeout or a serialization failure, so it must not stay at the front.
+		// Usually the database is unavailable. But a single item can also cause a timeout or a serialization failure
+		// every time. So retry an item that failed alone later, and let the other items go first.
 		if len(entries) == 1 {
 			w.retryLater(entries[0], true)
 		}

@@ -47,8 +47,8 @@ func As[E error](err error) (found E, ok bool) {
 	return found, ok
 }
 
-// misfit is the result of a call whose request did not fit a function tool's input type. The member $misfit
-// tells it from the function's own rejections. It is a string, because workflows decode the result as a map of strings.
+// misfit is the result of a call whose request did not fit a function tool's input type. The member $misfit distinguishes this
+// result from the function's own rejections. Its value must be a string, because workflows decode the result as a map of strings.
 type misfit struct {
 	Error string `json:"error"`
 	Part  string `json:"$misfit"`

@@ -24,8 +24,8 @@ var ErrDrain = errors.New("the process is stopping")
 // the adapter, and the verdict is NotSent and Local.
 func Call(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	tool.Guard = toolcall.GuardFor(tool, req)
-	// Brief evidence omits the copy of the result. A data policy (Guard) may mask part of the result, and the evidence
-	// is then the only place that has it.
+	// Brief evidence does not repeat the result. Do not allow it under a data policy (Guard): the policy may mask part of the
+	// result, and only the full evidence would then still have that part.
 	req.BriefEvidence = req.Attempt == 1 && tool.Guard == nil
 	return invoke(ctx, log, tool, req, d, forCall, usercall.Traced(tool, log))
 }
@@ -126,8 +126,8 @@ func callAdapter(
 		if p == nil {
 			return
 		}
-		// The stack and the panic value go only to the log. The stack is for the adapter's author,
-		// and the value may hold a secret that must not reach the ledger. A data policy withholds it.
+		// Log the stack and the panic value, but keep both out of the ledger. The stack is only for the adapter's author, and the
+		// value may hold a secret. If the tool has a data policy, protect keeps the value out of the log too.
 		log.ErrorContext(ctx, "adapter panicked",
 			"tool", tool.Name, "operation_id", req.OperationID, "run_id", req.RunID,
 			"panic", protect(tools.Outcome{Detail: secret.Tracked(ctx).Text(fmt.Sprint(p))}).Detail, "stack", string(debug.Stack()))

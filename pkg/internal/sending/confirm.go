@@ -13,8 +13,8 @@ import (
 // Confirm calls acquire to get a claim or grant. If the reply is lost, it calls
 // acquire with repeat set until the database responds, ttl has passed or ctx ends.
 //
-// A committed claim counts as an attempt. If its holder abandoned it, a request
-// that was never sent could need manual review.
+// It retries because the claim may have committed, and would then count as an attempt.
+// Giving up could put a request that was never sent into manual review.
 func Confirm[T any](ctx context.Context, ttl time.Duration, acquire func(repeat bool) (T, error)) (T, error) {
 	began := protocol.Now()
 	got, err := acquire(false)

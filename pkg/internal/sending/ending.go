@@ -18,9 +18,9 @@ type attemptFacts struct {
 	Busy     bool `json:"busy,omitempty"`
 }
 
-// window says how long an attempt can still take effect, for a tool whose long timeout has lengthened its claim.
-// Otherwise a resend would wait for the whole claim and then max_request: twenty minutes for a call with a timeout of
-// ten, even if it failed at once. The SQL function send_window_end reads the window.
+// window says how long an attempt that has ended can still take effect. It is recorded only if the claim was lengthened for the
+// tool's long timeout. Without it, a resend would wait for the whole claim and then for max_request. With a ten-minute timeout
+// that is twenty minutes, even if the call failed at once. The SQL function send_window_end reads the window.
 type window struct {
 	// LeftMS counts from when the result is stored.
 	LeftMS int64 `json:"left_ms"`

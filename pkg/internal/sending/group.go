@@ -18,8 +18,9 @@ func Patterns(reg *tools.Registry) []string {
 	return slices.DeleteFunc(reg.Names(), func(name string) bool { return !protocol.IsToolPattern(name) })
 }
 
-// ClaimGroups serves an offer that may contain patterns. The database claims only by exact name, so
-// find returns the tools that have work, and a pattern's share goes to those that it matches.
+// ClaimGroups claims up to offer[name] operations for each name, which may be a tool or a pattern. The database claims only by
+// exact tool name. So ClaimGroups calls find to list the tools that have work, and divides a pattern's count among the listed
+// tools that match it. It returns the number claimed for each name in offer.
 func ClaimGroups(
 	ctx context.Context, reg *tools.Registry, offer map[string]int, find func(context.Context) ([]string, error), claim ClaimFunc,
 ) (map[string]int, error) {

@@ -97,9 +97,9 @@ func (in Intake) Run(ctx context.Context) {
 
 // awaitWork blocks until the next pass is due. It reports whether idle tools may have new work.
 //
-// After a claim there may be more work, or tools that the offer left out, so it does not block.
-// It still passes through the select. Otherwise one busy tool would keep the loop from the polls
-// and notifications that reactivate idle tools.
+// If claimed is set, it does not block: more work may be waiting, also for tools that the last claim did not ask for.
+// It runs the select even then. Otherwise, while one tool stays busy, the loop would never receive the poll timer or the
+// notifications that reactivate idle tools.
 func (in Intake) awaitWork(ctx context.Context, poll *time.Timer, claimed bool) (refill bool) {
 	var retry <-chan time.Time
 	if claimed {
@@ -136,9 +136,9 @@ func (in Intake) refill(ctx context.Context) error {
 	return err
 }
 
-// TryWith makes one pass with claim in place of Claim, unless another pass is in progress. released names the tools for
-// which claim frees a resource or fleet slot, by storing results in the same transaction. TryWith discards errors; Run
-// reports those of its own passes.
+// TryWith makes one pass with claim in place of in.Claim, unless another pass is in progress. claim may store results in the
+// same transaction. released names the tools for which those results free a resource or a fleet slot. TryWith discards errors;
+// Run reports only the errors of its own passes.
 func (in Intake) TryWith(ctx context.Context, released []string, claim ClaimFunc) {
 	if in.ClaimMu.TryLock() {
 		defer in.ClaimMu.Unlock()

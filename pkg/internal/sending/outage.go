@@ -40,15 +40,15 @@ func pauseReason(v Verdict, o tools.Outcome) string {
 // strands reports whether an attempt with an unknown outcome counts towards a pause of its tool.
 func strands(c tools.Capabilities, attempt int) bool {
 	if c.Attempts > 0 {
-		// An outage would use up the attempts of every call. Resends do not count: they are the
-		// requests that failed before, so a few bad ones would keep a healthy tool paused.
+		// The tool's attempts are limited, and an outage would use them up for every call, so count a first attempt.
+		// Do not count a resend. A few bad requests that fail on every resend would keep a healthy tool paused.
 		return attempt <= 1
 	}
 	return !resendsByItself(c)
 }
 
-// resendsByItself reports whether the reconciler would resend an unknown call of a live run after finding nothing.
-// An outage then costs its calls only time.
+// resendsByItself reports whether the reconciler would resend an unknown call without an operator. It assumes that the run is
+// live and that any query finds no effect. If it is true, an outage of the tool only delays calls, and does not fail them.
 func resendsByItself(c tools.Capabilities) bool {
 	f := tools.Facts{Basis: tools.Unknown, RunLive: true, RetentionLeft: time.Duration(c.RetentionMS)*time.Millisecond - c.MaxRequest()}
 	if tools.Converge(c, f).Do == tools.ActionQuery {
@@ -76,7 +76,7 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 	case http.StatusUnauthorized, http.StatusProxyAuthRequired, http.StatusTooManyRequests, http.StatusServiceUnavailable:
 		return false
 	}
-	// Resends are the requests that failed before, so a few bad ones would keep a
-	// healthy tool paused. First attempts detect a fault of the whole tool.
+	// For any other status, a first attempt pauses the tool, and a resend backs off alone. Otherwise a few bad
+	// requests that fail on every resend would keep a healthy tool paused.
 	return attempt > 1
 }

@@ -13,8 +13,8 @@ import (
 )
 
 // Pauser stops new calls to tools that are unreachable, have requested a delay, or keep leaving outcomes unknown (see
-// [Verdict.Stranded]). An operation that was claimed then would only become unknown. One that stays prepared can still
-// be cancelled, and a dispatcher sends it when the tool recovers.
+// [Verdict.Stranded]). Claiming an operation of such a tool would only make that operation unknown. The pause keeps it
+// prepared instead, so it can still be cancelled, and a dispatcher sends it when the tool recovers.
 type Pauser struct {
 	cfg PauserConfig
 
@@ -36,8 +36,8 @@ type PauserConfig struct {
 	Share func(ctx context.Context, tool string, d time.Duration, reason string) error
 	// Tenants does that for one tenant. If it is nil, only whole tools are paused.
 	Tenants TenantPauser
-	// Suspects, if not nil, records that a pause was caused by unknown outcomes. The oldest calls may then be bad
-	// requests, so the database also picks the newest call as a probe.
+	// Suspects, if not nil, is the database in which to record that unknown outcomes caused a pause. The fault may then lie in
+	// the oldest queued requests and not in the tool, so the database also picks the newest call as a probe.
 	Suspects dbquery.Database
 	// Paused is called for each pause that this process starts or extends.
 	Paused func(tool string, d time.Duration)

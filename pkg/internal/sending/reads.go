@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// RejectExhaustedRead fails a read-only call for good once the tool has answered all its allowed attempts with an error. It
-// returns a rejection with the last error as the result. Otherwise, and during an outage of the tool, the outcome stays unknown
+// RejectExhaustedRead fails a read-only call for good once the tool has answered all its allowed attempts with an error. It then
+// returns a rejection with the last error as the result. If attempts remain, or the tool has an outage, the outcome stays unknown
 // and the read is resent.
 //
-// Call it after [Pauser.Observe], because this error may be the one that starts an outage. db may be nil.
+// Call it after [Pauser.Observe], which may take the error in v as the start of an outage. db may be nil.
 func RejectExhaustedRead(ctx context.Context, db dbquery.Database, timeout time.Duration, tool tools.Tool, id protocol.OperationID, v Verdict) Verdict {
 	if v.lastError == nil || db == nil {
 		return v

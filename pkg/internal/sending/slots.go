@@ -27,8 +27,9 @@ type Slots struct {
 	size  map[string]int
 	// active holds the tools that may have work. The others are idle.
 	active map[string]bool
-	// woken is merged into active at the next offer, so that a claim in progress cannot undo a wake-up. The value is true if
-	// Release woke the tool. That also removes the tool from deferred, if it was waiting for fleet slots.
+	// woken holds the tools that were woken since the last offer. The next offer adds them to active. They are kept apart until
+	// then, so that a claim in progress cannot mark them idle again. The value is true if Release woke the tool. The next offer
+	// then also ends the tool's wait for fleet slots in deferred.
 	woken    map[string]bool
 	deferred map[string]deferral
 	// alarms has the time at which a throttled tenant of each tool can be served.

@@ -76,7 +76,7 @@ type Verdict struct {
 
 // requestKind determines which outcomes are valid. Only a query can report Absent. Only a call can
 // report NotSent or NotExecuted, because an unsent query says nothing about the operation. A
-// cancellation counts as a query in this.
+// cancellation has the same valid outcomes as a query.
 type requestKind int
 
 const (

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// InterruptEvent is the name of a pseudo-signal. A wait for it ends while the user of a conversation has sent an interrupt that
-// the run has not read. The workflow never consumes it.
+// InterruptEvent is the name of a pseudo-signal. It counts as present whenever the user of a conversation has sent an interrupt
+// that the run has not read yet, so a wait for it then returns. The workflow never consumes the pseudo-signal.
 const InterruptEvent = "interrupt/"
 
 // InterruptPoint is a place where an agent checks whether its user has sent an interrupt. The check is journaled only if it
@@ -17,8 +17,8 @@ type InterruptPoint struct {
 	// Step is the id under which an interrupt is journaled.
 	Step protocol.StepID
 	// Before is the step that follows if there is no interrupt. If the journal has that step, an earlier execution
-	// found no interrupt here, so a replay must not look for one. A point that waits for futures can leave it empty,
-	// because it stops looking once they are ready.
+	// found no interrupt here, so a replay must not check for one. Before can be empty for a point that waits for futures:
+	// such a point does not check for an interrupt once the futures are ready.
 	Before protocol.StepID
 }
 

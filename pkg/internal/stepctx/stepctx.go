@@ -71,8 +71,8 @@ func RoleOf(ctx context.Context) Role {
 	return role
 }
 
-// Retry names the steps that run again after a backoff, and their attempt. It is zero for a model call, whose attempts
-// are shown separately.
+// Retry names the steps that run again after a backoff, and gives their attempt number. The backoff of a model call has a
+// zero Retry, because a model's attempts are displayed separately.
 type Retry struct {
 	Steps   []protocol.StepID `json:"steps,omitempty"`
 	Attempt int               `json:"attempt,omitempty"`
