@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// silentSlack is added to the wait until an unresponsive database client reaches StuckAfter. A check that came slightly too
-// early would have to be repeated.
+// silentSlack makes terminateStuck schedule the next poll slightly after an unresponsive database client reaches
+// StuckAfter. A poll that came just before that moment would have to be repeated.
 const silentSlack = 20 * time.Millisecond
 
 // watch polls for all kinds of work with one query, and sets the triggers of the loops that have
@@ -51,8 +51,8 @@ func (r *Reconciler) poll(ctx context.Context) (next time.Duration, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("look for work: %w", err)
 	}
-	// Read the clock even while no operation is unknown, so that the next one need not wait for
-	// proof that the clock is steady.
+	// Sample the database's clock on every poll, even if there is no unknown operation. A query's "not found" counts as
+	// proof only after the clock has run for a while without a jump (see clockWait). Earlier samples shorten that wait.
 	r.clock.read(found.At, before, protocol.Now())
 	if by := r.clock.takeJump(); by != 0 {
 		r.clockJumped.set()
@@ -78,9 +78,9 @@ func (r *Reconciler) poll(ctx context.Context) (next time.Duration, err error) {
 	return r.terminateStuck(ctx, found.Silent, next)
 }
 
-// terminateStuck disconnects clients that have held locks in silence for StuckAfter. silent is the
-// longest such time, or negative if there is none. It returns next, shortened so that a poll
-// follows as soon as a client reaches the limit.
+// terminateStuck disconnects database clients that have held locks and sent nothing for StuckAfter. silent is the longest
+// such time of any client, or negative if there is no such client. next is the delay until the next poll. The result is
+// next, shortened if a client will reach StuckAfter sooner.
 func (r *Reconciler) terminateStuck(ctx context.Context, silent, next time.Duration) (time.Duration, error) {
 	if silent < 0 {
 		return next, nil

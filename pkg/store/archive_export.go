@@ -60,9 +60,11 @@ type ExportedEntry struct {
 	Purged bool
 }
 
-// t.kept is true if the exported task or run still exists. If the archive lacks it, the database was restored to a time
-// before it was archived, so the entry does not count as purged. A task created after the entry is a different one,
-// which has reused the id of a purged task.
+// findExportedSQL returns, for each exported entry, its time and digest in the archive, and whether it was purged.
+//
+// t.kept is true if the task or run still exists. Such an entry never counts as purged, even if the archive lacks it: the
+// database was then restored to a time before the entry was archived. t.kept ignores a task that was created after the
+// entry's time. That is a different task, which has reused the id of a purged one.
 const findExportedSQL = `SELECT coalesce(f.archived_at, '0001-01-01Z'), coalesce(f.digest, ''),
     f.digest IS NULL AND NOT t.kept AND (e.at <= (SELECT s.purged_through FROM leasehold.retention_state s)) IS TRUE
   FROM unnest($1::text[], $2::uuid[], $3::timestamptz[]) WITH ORDINALITY AS e(task_id, run_id, at, n)

@@ -182,16 +182,16 @@ func (p *purgePass) expireRecords(ctx context.Context) error {
 type Erased struct {
 	Purged
 
-	// CopiedTo lists up to 100 other tasks that still have a copy of a result of the erased family. They got it when
-	// once_within stopped their calls as repeats.
+	// CopiedTo lists up to 100 other tasks that still have a copy of a result of the erased family. A task gets such a
+	// copy when once_within stops its call as a repeat of one of the family's calls.
 	CopiedTo []protocol.TaskID `json:"copied_to,omitempty"`
 }
 
 const eraseTaskSQL = `SELECT outcome, coalesce(detail, ''), tasks, runs, copied_to FROM leasehold.erase_task($1, $2, $3, $4)`
 
-// EraseTask purges a finished task with its descendants and compensations in one transaction,
-// whatever its age. by.Reason is required unless dryRun is set. Repeating the call deletes the late
-// responses that have arrived since.
+// EraseTask purges a finished task with its descendants and compensations in one transaction, whatever its age. by.Reason
+// is required unless dryRun is set. For a task that is already purged, EraseTask deletes the tool responses that have
+// arrived since the purge.
 //
 // The error wraps ErrNotFound, or ErrNotAllowed if the task is not the root of its family or the
 // family has open work.

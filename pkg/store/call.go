@@ -23,8 +23,9 @@ const (
 // call is one statement and the rules for running it. Build it with retried or once.
 type call dbcall.Call
 
-// retried returns a call that is safe to repeat after a lost reply. Use it for a read, an idempotent write, or a write whose
-// repeat the database detects by a unique id in it: a call id, or a newly generated lease or claim owner.
+// retried returns a call that is repeated after a lost reply. Use it for a read, for an idempotent write, or for a write
+// that carries a unique id by which the database detects the repeat. Such an id is a call id, or the newly generated owner
+// of a lease or claim.
 func retried(verb, sql string, args ...any) call {
 	return call(dbcall.Retried(verb, sql, args...))
 }

@@ -24,8 +24,8 @@ const (
 	// DurabilitySynchronous also requires a synchronous standby. Nothing is claimed while no
 	// standby confirms commits.
 	DurabilitySynchronous Durability = "synchronous"
-	// DurabilityPlatform trusts the database's provider to keep every acknowledged commit through its
-	// own restarts and failovers. Nothing is claimed while no reconciler commits heartbeats.
+	// DurabilityPlatform trusts the database's provider to keep every acknowledged commit through its own restarts and
+	// failovers. Dispatchers can claim operations only while a reconciler commits heartbeats.
 	DurabilityPlatform Durability = "platform"
 )
 
@@ -63,9 +63,9 @@ type Contract struct {
 	At      time.Time     `json:"at"`
 }
 
-// ServerIdentity distinguishes servers, and the restarts and promotions of one server. Restoring a dump into the server that it
-// came from changes none of these values. So Contract.Live.System then has the suffix "-copy", until an operator acknowledges
-// the restore.
+// ServerIdentity distinguishes servers, and the restarts and promotions of one server. Restoring a dump into the server
+// that it came from would change none of these values. To make such a restore visible, Contract.Live.System has the suffix
+// "-copy" until an operator acknowledges the restore.
 type ServerIdentity struct {
 	System   string    `json:"system_identifier"`
 	Timeline string    `json:"timeline,omitempty"`

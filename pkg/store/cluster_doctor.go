@@ -89,8 +89,8 @@ type DoctorOptions struct {
 type DoctorWindow struct {
 	// From is the oldest run. Zero means no bound.
 	From protocol.RunID `json:"from,omitzero"`
-	// Before is the From of the previous window. It is zero in the first window, which alone runs the
-	// checks that do not read the history.
+	// Before is the From of the previous window, or zero in the first window. Checks that do not read the history of runs
+	// are made only in the first window.
 	Before protocol.RunID `json:"before,omitzero"`
 	// OpenWork adds the older runs that are live, or have an open operation or a live child.
 	OpenWork bool `json:"open_work"`

@@ -25,8 +25,8 @@ type ListedEffect struct {
 	// Request has at least the value at the tool's intent_key, encrypted as a worker would. Digest is its digest.
 	Request json.RawMessage `json:"request,omitempty"`
 	Digest  string          `json:"digest,omitempty"`
-	// Protects lists the data rules that were applied to Result, as a dispatcher reports them. Without
-	// the rules that are in force for the tool, Result is not stored.
+	// Protects lists the data policy rules that were applied to Result, in the format in which a dispatcher reports its
+	// rules. Result is not stored if the list lacks a rule that is in force for the tool.
 	Protects json.RawMessage `json:"protects,omitempty"`
 }
 
@@ -40,8 +40,8 @@ type EffectVerdict struct {
 	SameCall bool
 	// Records reports whether the audit marks the operation with the effect's id as succeeded.
 	Records bool
-	// Keeps reports whether the audit stores the effect in the table lost_effects. The task's family then sends no call that
-	// writes, until the effect has been matched to one of the ledger's operations.
+	// Keeps reports whether the audit stores the effect in the table lost_effects. Until a stored effect has been matched
+	// to one of the ledger's operations, the task's family sends only read-only calls.
 	Keeps bool
 	// RestoresIntent reports whether the effect's intent is recorded again, so that once_within stops repeats of the effect.
 	RestoresIntent bool
@@ -54,9 +54,9 @@ const judgeEffectSQL = effectVerdictColumns + ` FROM leasehold.judge_effect($1, 
 
 const applyEffectSQL = effectVerdictColumns + ` FROM leasehold.apply_effect($1, $2, $3, $4) v`
 
-// AuditEffect compares an effect with the ledger after a possible loss of history. If applyAs is nil,
-// it changes nothing. Otherwise it applies the verdict, which can be repeated, and the error wraps
-// ErrInvalid unless such a loss has been acknowledged.
+// AuditEffect compares an effect with the ledger after a failover or restore that may have lost commits. If applyAs is
+// nil, it only returns the verdict. Otherwise it also applies the verdict, which is safe to repeat. Applying fails with
+// ErrInvalid unless such a failover or restore has been acknowledged.
 func (s *Store) AuditEffect(ctx context.Context, e ListedEffect, applyAs *Actor) (EffectVerdict, error) {
 	verb := fmt.Sprintf("audit the effect of operation %s", e.OperationID)
 	entry, err := json.Marshal(e)

@@ -114,9 +114,9 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 
 const releaseHoldsSQL = `SELECT leasehold.release_failover_holds_v2($1, $2, $3, $4)`
 
-// ReleaseFailoverHolds lifts the holds that a lost history puts on a tool's present and future operations, or on those
-// of all tools if tool is "". Other holds remain, and so do those that [Store.AuditEffect] has caused. It returns the
-// number of operations whose hold it has lifted.
+// ReleaseFailoverHolds lifts the holds that a lost history puts on a tool's present and future operations. If tool is "",
+// it does so for all tools. It does not lift holds that [Store.AuditEffect] has caused, or holds of other kinds. It
+// returns the number of operations whose hold it has lifted.
 //
 // Unlike "leasehold failover release", it also covers the tasks that are still catching up: those that are runnable, or
 // have a call that is in progress or newer than the last audit.
@@ -150,8 +150,9 @@ type FailoverView struct {
 	Unknown int64 `json:"unknown"` // unknown operations
 }
 
-// Each count matches a partial index. The third finds evidence about operations that the ledger does not have. Evidence
-// records its operation's status in from_status, so that column is null for those.
+// failoverViewSQL's counts each use a partial index. The third counts the operations that have evidence but are missing
+// from the ledger. Evidence stores its operation's status in from_status, which is therefore null if the operation was
+// missing.
 const failoverViewSQL = `SELECT
   (SELECT count(*) FROM leasehold.held_by_lost_history()),
   (SELECT count(*) FROM leasehold.failover_tasks),

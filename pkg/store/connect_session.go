@@ -11,8 +11,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The WHERE clause skips the setting behind a pooler, which reports its own process id ($1) instead of the server's.
-// There the setting would reach only some of the server's sessions, so the login's default applies.
+// setIsolationSQL does nothing behind a pooler, where the setting would reach only some of the server's sessions. The
+// login's default isolation level applies there. $1 is the process id that the client was given when it connected. A
+// pooler gives its own id, which differs from pg_backend_pid().
 const setIsolationSQL = `SELECT set_config('default_transaction_isolation', 'read committed', false)
   WHERE pg_backend_pid() = $1::bigint`
 

@@ -89,8 +89,8 @@ func newNotifier(s *Store) *notifier {
 	})}
 }
 
-// send queues a notification about the given operations, or about any subject if there are none.
-// It never blocks and never fails.
+// send queues a notification about the given operations. Without ids, the notification tells listeners that anything may
+// have changed. send never blocks and never fails.
 func (n *notifier) send(channel string, ids ...protocol.OperationID) {
 	n.batcher.Add(notification{channel, mapSlice(ids, HintName), max(1, len(ids))})
 }
@@ -158,8 +158,9 @@ func (s *Store) flushNotifications(ctx context.Context, list []notification) {
 	batch.Linger(ctx, pacing(list[0].channel).Linger(count), nil, nil)
 }
 
-// mergeNotifications returns one payload for each channel. A payload is empty if any subject may
-// be affected, or if the names do not fit.
+// mergeNotifications returns one payload for each channel, which lists the names in that channel's notifications. The
+// payload is empty if a notification has no names, or if the names do not fit. An empty payload means that anything may
+// have changed.
 func mergeNotifications(list []notification) (channels, payloads []string, count int) {
 	names, unnamed := map[string][]string{}, map[string]bool{}
 	for _, n := range list {

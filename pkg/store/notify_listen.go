@@ -156,8 +156,9 @@ func (s *Store) listen(ctx context.Context, channels []string) error {
 	}
 }
 
-// sharesBackends reports whether c leads to a pooler in transaction mode, where a LISTEN would stay
-// on a backend of other clients. If the detection fails, echo decides.
+// sharesBackends reports whether c leads to a pooler in transaction mode, where a LISTEN would stay on a backend that
+// other clients use. It returns false if the detection fails. The test in echo then still shows whether notifications
+// arrive.
 func (s *Store) sharesBackends(ctx context.Context, c *pgx.Conn) bool {
 	ctx, stop := context.WithTimeout(ctx, echoLimit)
 	defer stop()
@@ -167,8 +168,8 @@ func (s *Store) sharesBackends(ctx context.Context, c *pgx.Conn) bool {
 
 const echoSQL = `SELECT pg_notify($1, '')`
 
-// echo notifies c from another connection, and waits while c is idle. A pooler in transaction mode
-// drops notifications for an idle client.
+// echo tests whether c receives notifications. It sends one from another connection, and waits for it while c is idle. The
+// test fails behind a pooler in transaction mode, which drops notifications for an idle client.
 func (s *Store) echo(ctx context.Context, c *pgx.Conn) error {
 	own := "leasehold_echo_" + rand.Text()
 	if _, err := c.Exec(ctx, "LISTEN "+channelIdentifier(own)); err != nil {

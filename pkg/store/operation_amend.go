@@ -9,9 +9,9 @@ import (
 
 const amendOperationSQL = `SELECT outcome, status, operation_id FROM leasehold.amend_operation($1, $2, $3, $4, $5, $6)`
 
-// AmendOperation replaces a prepared operation with one that has a new request and the next effect
-// version. It returns the new operation's id. A run that waited for the old operation now waits for
-// the new one. An unknown call of a Python tool can be amended too, if no attempt was executed.
+// AmendOperation replaces a prepared operation with one that has a new request and the next effect version. It returns the
+// new operation's id. A run that waited for the old operation now waits for the new one. An unknown call of a Go or Python
+// function tool can be amended too, if no attempt was executed.
 //
 // The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the digest does
 // not match), ErrNotAllowed (the operation is dispatching, or any other unknown one) or ErrInvalid.

@@ -14,8 +14,8 @@ import (
 // CompleteAndClaim is [Store.CompleteOperations] followed by [Store.ClaimOperations], in one round
 // trip and transaction. The claim can use the resources and fleet slots that the results free.
 //
-// It is tried once. If it returns no outcomes, offer the results again with the same call ids.
-// After ErrOutcomeUnknown, also recover the claim as after ClaimOperations.
+// The call is not retried. If it returns no outcomes, pass the results to a later call, with the same call ids. After
+// ErrOutcomeUnknown, also repeat the claim request with Recover set, as [Store.ClaimOperations] describes.
 func (s *Store) CompleteAndClaim(ctx context.Context, results []OperationResult, r ClaimRequest) ([]OperationOutcome, []ClaimedOperation, error) {
 	var (
 		batch     pgx.Batch

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// laneMarks remembers the lanes (see order/lane.sql) that each tool was last served from.
-// This serves tenants round robin across claims, and lets a claim skip dead index entries.
+// laneMarks remembers, for each tool, the lanes (see order/lane.sql) that claims have recently taken operations from. With
+// it, successive claims serve tenants round robin and skip dead index entries.
 //
-// For each lane, a claim reads only the operations from a lower time bound on. An operation whose commit was slow can
-// appear behind that position. So the bound is set back by slack, and periodically a claim sets it back further or uses
-// none (see sweeps). An operation whose commit took longer than slack waits for that claim.
+// A claim does not read a lane from its start. It starts at the time laneMark.head, minus slack. An operation whose commit
+// took longer than slack can have an earlier time, so an ordinary claim misses it. To find such operations, a claim
+// periodically starts further back or reads the whole lane (see sweeps).
 type laneMarks struct {
 	mu     sync.Mutex // guards tools and serial
 	tools  map[string]*toolMarks

@@ -151,10 +151,12 @@ func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]Opera
 const decideOperationSQL = `SELECT outcome, status, revision
   FROM leasehold.decide_operation($1, $2, $3, $4, $5, $6, $7)`
 
-// DecideOperation stores an operator's decision about an unknown operation. The error wraps
-// ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the revision has changed),
-// ErrNotAllowed (the operation is not unknown, or a sender may still be alive), ErrSecondPerson (a
-// second operator must confirm) or ErrInvalid.
+// DecideOperation stores an operator's decision about an unknown operation. It can also mark a prepared operation as
+// succeeded, if that may have been sent in a lost history.
+//
+// The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the revision has changed), ErrNotAllowed
+// (the status allows no such decision, or a request may still be in flight), ErrSecondPerson (a second operator must
+// confirm) or ErrInvalid.
 func (s *Store) DecideOperation(ctx context.Context, d Decision) (protocol.Revision, error) {
 	verb := fmt.Sprintf("decide operation %s", d.OperationID)
 	r, err := s.act(ctx, verb, decideOperationSQL,

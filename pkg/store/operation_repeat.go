@@ -11,9 +11,9 @@ import (
 
 const decideRepeatsSQL = `SELECT operation_id, tool_name, outcome FROM leasehold.decide_repeats()`
 
-// DecideRepeats goes through the operations that wait for another one with their intent. It releases
-// those that may be sent now, and stops those that would repeat an effect. It returns the number of
-// stopped operations by tool, also with an error.
+// DecideRepeats examines the operations that wait for another operation with the same intent. It releases those that may
+// be sent now, and stops those that would repeat an effect. It returns the number of stopped operations by tool, even if
+// it also returns an error.
 func (s *Store) DecideRepeats(ctx context.Context) (map[string]int, error) {
 	type row struct {
 		ID            protocol.OperationID
@@ -40,8 +40,9 @@ func (s *Store) DecideRepeats(ctx context.Context) (map[string]int, error) {
 
 const allowRepeatSQL = `SELECT outcome, status, revision, why FROM leasehold.allow_repeat($1, $2, $3)`
 
-// AllowRepeat lets the next operation with the intent of a succeeded one be sent. id is that operation,
-// or a repeat that it has stopped. The error wraps ErrNotFound, ErrNotAllowed, ErrSecondPerson or ErrInvalid.
+// AllowRepeat lets one more operation with the intent of a succeeded operation pass once_within. id names either the
+// succeeded operation, or an operation that was stopped as its repeat. The error wraps ErrNotFound, ErrNotAllowed,
+// ErrSecondPerson or ErrInvalid.
 func (s *Store) AllowRepeat(ctx context.Context, id protocol.OperationID, by Actor) error {
 	return s.operatorAction(ctx, fmt.Sprintf("allow a repeat of operation %s", id), allowRepeatSQL, string(id), by.Name, by.Reason)
 }

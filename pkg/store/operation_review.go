@@ -11,9 +11,9 @@ import (
 
 const authorizeResendSQL = `SELECT outcome, status, revision, why FROM leasehold.authorize_resend($1, $2, $3, $4, $5)`
 
-// AuthorizeResend records an operator's permission to send an unknown operation once more, under
-// the same id. acceptDuplicate accepts a second effect from a tool that does not deduplicate. A
-// reconciler sends the operation once no earlier sender can be alive.
+// AuthorizeResend records an operator's permission to send an unknown operation once more, under the same id.
+// acceptDuplicate accepts a second effect from a tool that does not deduplicate. A reconciler makes the resend when no
+// earlier attempt can still be in flight.
 //
 // The error wraps ErrNotFound, ErrTerminal, ErrConflict (the revision has changed), ErrNotAllowed
 // (the message says why), ErrSecondPerson (a second operator must confirm) or ErrInvalid.
@@ -26,9 +26,9 @@ func (s *Store) AuthorizeResend(
 
 const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation_v2($1, $2, $3, $4, $5, $6, $7)`
 
-// SettleOperation records that an effect has been undone in another way, or that its undo is given up. The operation
-// must be unknown or succeeded, and keeps its status. A succeeded one must have a compensation, or belong to a failed
-// or cancelled task. If a compensation run has failed to undo this effect, it continues with the remaining ones. The
+// SettleOperation records that an effect has been undone in another way, or that it will not be undone. The operation must
+// be unknown or succeeded, and keeps its status. A succeeded operation must have a compensation, or belong to a failed or
+// cancelled task. A compensation run that has failed to undo this effect then continues with its remaining effects. The
 // errors are those of [Store.AuthorizeResend].
 func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
 	return s.operatorAction(ctx, fmt.Sprintf("settle operation %s", q.OperationID), settleOperationSQL,

@@ -46,9 +46,9 @@ type Operation struct {
 	ToolError string
 	// Settled reports that the call has succeeded, and that an operator had undone its effect before that was known.
 	Settled bool
-	// Comparison and ChangedBy are set if once_within has stopped this operation as a repeat. Comparison says whether its
-	// request equals that of the operation Repeats. ChangedBy is a call that may have changed the same resource after Repeats,
-	// if any.
+	// Comparison and ChangedBy are set if once_within has stopped this operation as a repeat of the earlier operation that
+	// the field Repeats names. Comparison says whether the two requests are equal. ChangedBy is a call that may have
+	// changed the same resource since the earlier operation, if there is such a call.
 	Comparison protocol.Comparison
 	ChangedBy  protocol.OperationID
 }
@@ -147,8 +147,9 @@ type Doubt struct {
 	Authorized bool
 	// Late is a trusted, definite response that arrived outside a live claim.
 	Late *LateAnswer
-	// Rounds counts how often a reconciler has claimed the operation, except for queries that
-	// found no outcome while the effect could still appear. A poll that finds it in progress restarts the count.
+	// Rounds counts how often a reconciler has claimed the operation. A round does not count if its query found no outcome
+	// while the effect could still appear. The count restarts when a poll finds the operation in progress. During the
+	// operation's first 20 minutes as unknown, it also restarts when the service reports a busy resource.
 	Rounds int
 }
 

@@ -18,8 +18,8 @@ var ErrResponseLimit = errors.New("the run's tool responses together exceed the 
 // ResponseBudget limits the total size of the responses that are read for one run. A read stops
 // at the first response beyond the limit. A nil budget is unlimited. It is safe for concurrent use.
 //
-// It suits only workflows that fail on any rejection: the responses of rejections in earlier runs
-// of the task are dropped, so that they cannot fail a retry.
+// Use a budget only for workflows that fail whenever a tool rejects a call. A read with a budget drops the response of
+// each call that was rejected in an earlier run of the task. Those responses could otherwise use up the budget of a retry.
 type ResponseBudget struct {
 	run   protocol.RunID
 	limit int

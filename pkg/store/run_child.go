@@ -15,9 +15,9 @@ const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[] FROM leaseho
 // relayPasses limits how often RelayChildUpdates retries skipped updates.
 const relayPasses = 6
 
-// RelayChildUpdates tells parents that their children have ended, and passes cancellation down to
-// children. An update whose run stays locked is left to a later call. A parent that has a new event
-// is named on ChannelResults, by the HintName of its run id.
+// RelayChildUpdates tells parents that their children have ended, and passes cancellation down to children. An update
+// whose run stays locked is left to a later call. For each parent that gets a new event, it sends a notification on
+// ChannelResults with the HintName of the parent's run id.
 func (s *Store) RelayChildUpdates(ctx context.Context) error {
 	for pass := 1; ; pass++ {
 		skipped, err := s.relayOnce(ctx)

@@ -22,10 +22,11 @@ type Chunk struct {
 
 const writeChunksSQL = `SELECT unnest(leasehold.write_chunks($1, $2, $3, $4, $5, $6, $7, $8))`
 
-// WriteChunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. It
-// refuses a chunk if its lease or revision is not current, or if its task has hidden fields. A chunk
-// may be sent again. WriteChunks also deletes the outdated chunks of the ended runs. A chunk with Start 0
-// for one of those runs replaces all its text.
+// WriteChunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. It refuses a chunk if
+// the chunk's lease or revision is not current, or if the task has hidden fields. Sending a chunk twice is harmless.
+//
+// For each run in ended, WriteChunks also deletes the stored chunks whose lease or revision is no longer current. If such
+// a run has a new chunk with Start 0, that chunk replaces all of the run's stored text.
 func (s *Store) WriteChunks(ctx context.Context, chunks []Chunk, ended []protocol.RunID) ([]protocol.RunID, error) {
 	accepted, err := query(ctx, s, once("write chunks", writeChunksSQL,
 		mapSlice(chunks, func(c Chunk) string { return c.Lease.RunID.String() }),

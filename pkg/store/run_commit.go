@@ -67,8 +67,8 @@ func (s *Store) flushWrites(ctx context.Context, pending []*pendingWrite) {
 	var unconfirmed bool
 	rows, err := s.commitAndNotify(ctx, mapSlice(pending, func(p *pendingWrite) *Write { return &p.Write }), 0, &unconfirmed)
 	for _, p := range pending {
-		// One write can make the database refuse the whole call, for example with a number that
-		// jsonb cannot hold. It must not fail the others.
+		// One write can make the database refuse the whole call, for example with a number that jsonb cannot hold. So
+		// after a refusal, each write is retried alone, and only the faulty one fails.
 		p.err, p.unconfirmed, p.retryAlone = err, unconfirmed, err != nil && len(pending) > 1 && !isUnknown(err)
 	}
 	for _, r := range rows {

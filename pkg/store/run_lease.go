@@ -17,9 +17,13 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// journalFormat is the newest journal format that this release replays. Format 2 adds notes,
-// format 3 calls to tools with once_within, and format 4 edition 2. Formats 5 and 6 add an agent's ordered
-// calls, interrupts and bounds to editions 1 and 2.
+// journalFormat is the newest journal format that this release replays.
+//
+//   - Format 2 adds notes.
+//   - Format 3 adds calls to tools with once_within.
+//   - Format 4 marks a run of edition 2.
+//   - Format 5 marks an agent of edition 1 that uses newer features, such as interrupts, bind or approve_unless.
+//   - Format 6 marks such an agent of edition 2.
 const journalFormat = "6"
 
 const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, queue, status, revision, attempts,
@@ -230,12 +234,12 @@ func renewError(outcome string) error {
 
 const requeueExpiredSQL = `SELECT run_id, owner, epoch, since_expiry_ms FROM leasehold.requeue_expired($1, $2)`
 
-// RequeueExpired requeues up to limit runs with expired leases and returns them. It returns fewer
-// only if no other unlocked ones exist, or after a timeout. After a full batch, the next call on this
-// Store continues behind it, so the leases of a failed fleet are scanned once in total.
+// RequeueExpired requeues up to limit runs with expired leases and returns them. It returns fewer only after a timeout, or
+// if all other such runs are locked. After a full batch, the next call on this Store continues after the batch's last run.
+// So even if many leases expire at once, each is scanned only once.
 //
-// The last call of a sweep also relays the child updates that a crash has left, and delivers the
-// signals of applications.
+// A call that returns fewer than limit runs also does two other jobs. It calls [Store.RelayChildUpdates], for updates that
+// a crashed process did not relay. It also delivers the signals that applications have committed.
 func (s *Store) RequeueExpired(ctx context.Context, limit int) ([]RequeueOutcome, error) {
 	after := s.swept.position()
 	out, err := s.requeueAfter(ctx, after, limit)

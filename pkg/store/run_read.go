@@ -44,12 +44,12 @@ func (s *Store) ReadRun(ctx context.Context, lease protocol.Lease) (RunState, er
 // ReadRuns reads the state that is needed to execute runs, without taking locks. It omits runs
 // whose lease is no longer held.
 //
-// It makes at most one round trip. Most runs are read only once, while they are fresh. A fresh run
-// has no operations and only its start in the journal, so neither is read. If its input is small,
-// it came with the lease and the run needs no query.
+// It makes at most one round trip. Most runs are read only once, while [Acquired.Fresh] is true. Such a run has no
+// operations and only its start in the journal, so neither is read. If its input is small, the input came with the lease
+// and the run needs no query.
 //
-// The parts of a state are read one after another, so use Journal, not Revision, to decide what has
-// been done. The whole read fails if a run exceeds its Budget.
+// Separate queries read the parts of a RunState, so its Revision and its Journal may disagree. Use Journal to decide what
+// has been done. The whole read fails if a run exceeds its Budget.
 func (s *Store) ReadRuns(ctx context.Context, runs []Acquired) (map[protocol.RunID]*RunState, error) {
 	ctx, stop := context.WithTimeout(ctx, callTimeout)
 	defer stop()
@@ -218,8 +218,8 @@ func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (stri
 const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, updated_at, reason, first_send_at, detail
   FROM leasehold.finished_operations_v3($1, $2, $3, $4)`
 
-// ReadOperations returns the final operations among ids that belong to runs with the given live
-// leases. One call serves all sessions of a worker that wait in memory.
+// ReadOperations returns the final operations among ids that belong to runs with the given live leases. A worker makes one
+// call for all of its runs that are waiting for operations and are not parked.
 func (s *Store) ReadOperations(
 	ctx context.Context, leases []protocol.Lease, ids []protocol.OperationID,
 ) ([]Operation, error) {

@@ -27,8 +27,8 @@ type Signal struct {
 	Key string
 	// Question, if set, is the step that the signal answers. It must be an open question.
 	Question protocol.StepID
-	// Start, if set, is created in the same transaction unless it exists. The signal goes to this
-	// task, so TaskID may be empty. A task that has ended is not started again.
+	// Start, if set, is a task to create in the same transaction, unless that task exists. The signal goes to that task,
+	// so TaskID may be empty. A task that has ended is not started again.
 	Start *NewTask
 	// FromSubmitter says that the sender may not answer questions. Only [Store.SendSignal] reads it:
 	// elsewhere the role of the login or token decides.
@@ -42,8 +42,9 @@ type SentSignal struct {
 	Duplicate bool `json:"duplicate"`
 	// Purged reports that the run that received the earlier signal has been purged. SignalTask does not set it.
 	Purged bool `json:"purged,omitempty"`
-	// WaitsFor is "question", "approval" or "review" if a new message that is not an interrupt
-	// found its agent waiting for an operator. The CLI and the API set it. The store does not.
+	// WaitsFor says what an operator must resolve before the agent reads this message: "question", "approval" or "review".
+	// It is empty for an interrupt, a duplicate, or a signal that is not a message to an agent. The CLI and the API set
+	// it. The store does not.
 	WaitsFor CauseKind `json:"waits_for,omitempty"`
 }
 
@@ -203,8 +204,9 @@ const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at, 
 
 // ReadEvents returns the oldest unreceived event of each name. Without the live lease there are none.
 //
-// The name "compensated/" + the task id of a child has an event, with ID 0, once the child has ended
-// and the compensations of its family have succeeded. That event is never received.
+// The event "compensated/<child task id>" is computed, not stored. It exists once the child has ended and the
+// compensations of its family have succeeded. It has ID 0 and is never marked as received, so every later read returns it
+// again.
 func (s *Store) ReadEvents(ctx context.Context, lease protocol.Lease, names []string) ([]protocol.Event, error) {
 	if err := s.deliverSignalsTo(ctx, lease.RunID, names); err != nil {
 		return nil, err

@@ -30,8 +30,9 @@ func (s *Store) deliverSignals(ctx context.Context) error {
 
 const deliverSignalsToSQL = `SELECT leasehold.deliver_signals_to($1)`
 
-// deliverSignalsTo precedes a read of the named events. Without it, a wait could time out
-// although an application committed its signal before the deadline.
+// deliverSignalsTo turns the signals that applications have committed for run into events. Call it before reading the
+// events with these names. Otherwise a wait could time out although its signal was committed before the deadline. It does
+// nothing if all names are ids of child tasks.
 func (s *Store) deliverSignalsTo(ctx context.Context, run protocol.RunID, names []string) error {
 	if !slices.ContainsFunc(names, func(name string) bool { return !protocol.TaskID(name).IsChild() }) {
 		return nil

@@ -54,8 +54,10 @@ type RetryTask struct {
 	// effects that were not undone. If there are any, RepeatEffects and Actor.Reason must be
 	// set.
 	Fresh bool
-	// RepeatEffects also allows three retries that are otherwise refused: of a child whose parent has acted on its outcome or still
-	// may, of a task that the MCP endpoint created, and of a run whose code undid an effect after the failure.
+	// RepeatEffects also allows these retries, which are otherwise refused:
+	//   - of a child whose parent has acted on the child's outcome, or may still do so;
+	//   - of a task that the MCP endpoint created;
+	//   - of a run whose code undid an effect after the failure.
 	RepeatEffects bool
 	Actor         Actor
 	// KeepSignals moves the old run's unreceived signals to the new run.
@@ -100,8 +102,8 @@ type Acquired struct {
 	Takeover bool
 	// SinceExpiry is how long ago that lease expired, by the database clock.
 	SinceExpiry time.Duration
-	// Exhausted reports that the attempts or the deadline were used up. The call has failed the run
-	// under this lease, and there is nothing to execute.
+	// Exhausted reports that the run has used up its attempts or passed its deadline. The acquisition has already marked
+	// the run as failed, so there is nothing to execute.
 	Exhausted bool
 	// Fresh reports that the journal holds only the run's start, and that the run resumes no other.
 	Fresh bool
@@ -177,9 +179,9 @@ type Write struct {
 	// KeepExpiry leaves the lease's expiry unchanged. If the lease was just renewed, this saves one
 	// row update per step.
 	KeepExpiry bool
-	// Following has up to 99 more entries, which are written in the same transaction, all or none.
-	// Only their Kind, StepID, Payload and Operations are used. Each entry, the first included, must
-	// start a child, receive an event, or register new steps of tools without intent_key or once_within.
+	// Following has up to 99 more journal entries, which are written in the same transaction, all or none. Only their
+	// Kind, StepID, Payload and Operations are used. If Following is set, this Write and each entry must start a child,
+	// receive an event, or register new tool calls. The tools must have neither intent_key nor once_within.
 	Following []Write
 }
 
@@ -267,8 +269,8 @@ type RequeueOutcome struct {
 
 // WorkDue is the result of [Store.LookForWork].
 type WorkDue struct {
-	// Claims and Leases report that expired ones exist. Doubts reports that an unknown operation is
-	// due. Leases is also set for the other work of [Store.RequeueExpired].
+	// Claims reports that an expired claim exists. Leases reports that [Store.RequeueExpired] has work, such as an expired
+	// lease or a signal to deliver. Doubts reports that an unknown operation is due.
 	Claims, Leases, Doubts bool
 	// Silent is the age of the oldest transaction that waits for its client. It is negative if
 	// there is none.

@@ -40,9 +40,9 @@ func (u ScheduleUpdate) Validate() error {
 
 const updateScheduleSQL = `SELECT leasehold.update_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
-// UpdateSchedule changes a schedule and keeps its pause, counters and due ticks. Due ticks get the
-// new template and policies. A new expression or zone applies to the time after the update.
-// It does not check or encrypt a plan. The error wraps ErrInvalid or ErrNotFound.
+// UpdateSchedule changes a schedule. It keeps the schedule's pause and counters. Ticks that are already due still fire,
+// with the new template and policies. A new expression or time zone applies only to the time after the update. If the
+// task's input is a plan, the caller must validate and encrypt it first. The error wraps ErrInvalid or ErrNotFound.
 func (s *Store) UpdateSchedule(ctx context.Context, u ScheduleUpdate, by Actor) error {
 	verb := fmt.Sprintf("change schedule %q", u.Name)
 	var (

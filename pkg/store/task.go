@@ -58,8 +58,9 @@ func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]C
 	return out, nil
 }
 
-// taskRow is a valid task with its encoded values. A batch may still use it after CreateTasks has returned, when the caller is
-// free to change NewTask.Input and NewTask.Labels. So read only the copies, input and labels.
+// taskRow is a valid task with its encoded values. Read the copies in input and labels, never NewTask.Input or
+// NewTask.Labels. A batch may still use the row after CreateTasks has returned, and by then the caller may have changed
+// the originals.
 type taskRow struct {
 	NewTask
 

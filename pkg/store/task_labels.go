@@ -22,8 +22,8 @@ func labelsJSON(labels protocol.Labels) *string {
 // maxRareLabel is the number of tasks up to which a label counts as rare.
 const maxRareLabel = 1000
 
-// tasksWithRareLabels returns all tasks that have the labels, unless there are too many. The index of
-// labels has no order, so it cannot serve one page of a common label.
+// tasksWithRareLabels returns all tasks that have the labels. If there are more than maxRareLabel, rare is false and ids
+// is incomplete. The index of labels is unordered, so sorting its matches into a page is cheap only if there are few.
 func (s *Store) tasksWithRareLabels(ctx context.Context, labels *string) (ids []string, rare bool, err error) {
 	ids, err = query(ctx, s, retried("find labelled tasks", dbquery.LabelledSQL, labels, maxRareLabel+1).byKey(), pgx.RowTo[string])
 	return ids, err == nil && len(ids) <= maxRareLabel, err

@@ -11,14 +11,12 @@ import (
 
 const retryTaskSQL = `SELECT outcome, run_id, effects FROM leasehold.retry_task_v3($1, $2, $3, $4, $5, $6, $7)`
 
-// RetryTask gives a task a new run and returns its id. The error is an *EffectsExistError, or wraps
-// one of these:
+// RetryTask gives a task a new run and returns its id. The error is an *EffectsExistError, or wraps one of these:
 //   - ErrNotFound.
 //   - ErrRunLive: the task is running, or a descendant has yet to be cancelled.
-//   - ErrOpenOperations: the message lists them.
-//   - ErrNotAllowed: the task is archived or purged; it would build on effects that are undone; its parent or
-//     caller may have acted on its outcome, or its code undid an effect after the failure, and RepeatEffects
-//     is not set; or Steps must choose among unclear steps.
+//   - ErrOpenOperations: the message lists the open operations.
+//   - ErrNotAllowed: the task is archived or purged; the new run would reuse results whose effects have been undone; the
+//     retry needs [RetryTask.RepeatEffects]; or there are unclear steps, and Steps must say which to repeat.
 //   - ErrInvalid: Steps names a step that has not failed.
 func (s *Store) RetryTask(ctx context.Context, r RetryTask) (protocol.RunID, error) {
 	_ = s.RelayChildUpdates(ctx) // passes pending cancellations to the children; an error is ignored, because the retry is then refused
@@ -54,7 +52,8 @@ type RetryPlan struct {
 	// Refusal is empty if the retry would start. Otherwise it is a code, such as "compensated", that Message explains.
 	Refusal string `json:"refusal,omitempty"`
 	Message string `json:"message,omitempty"`
-	// Command is a retry to run instead of a refused one, or empty. It repeats no effect that Repeats does not list.
+	// Command is a command line to run instead if this retry is refused, or empty. That command repeats only effects that
+	// are listed in Repeats.
 	Command string `json:"command,omitempty"`
 	// Repeats has up to 1,000 of the TotalRepeats effects that a retry with [RetryTask.Fresh] may repeat: those of the task and
 	// its descendants that were not undone. An item without an operation stands for a descendant whose effects cannot be listed,

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// EffectsExistError lists up to 100 effects that were not undone, and that a fresh retry would repeat.
-// A descendant that is live or has lost records is listed by its task id.
+// EffectsExistError lists up to 100 effects that were not undone, and that a fresh retry would repeat. If a descendant is
+// still running or its records are gone, Effects has the descendant's task id in place of its operations.
 type EffectsExistError struct {
 	TaskID  protocol.TaskID
 	Effects []protocol.OperationID

@@ -53,8 +53,8 @@ func (s *Store) PauseTool(ctx context.Context, tool string, d time.Duration, rea
 
 const pauseTenantSQL = `SELECT leasehold.pause_tenant($1, $2, $3, $4)`
 
-// PauseTenant is [Store.PauseTool] for the calls of one tenant. After d, they are claimed one at a time until
-// the tool has responded.
+// PauseTenant is [Store.PauseTool] for the calls of one tenant. After d, dispatchers claim the tenant's calls one at a
+// time, until the tool has responded to one.
 func (s *Store) PauseTenant(ctx context.Context, tool, tenant string, d time.Duration, reason string) error {
 	ms := min(max(d, time.Millisecond), time.Hour).Milliseconds()
 	return s.exec(ctx, retried("pause tool "+tool+" for tenant "+tenant, pauseTenantSQL, tool, tenant, ms, reason))

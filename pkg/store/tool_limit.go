@@ -37,8 +37,8 @@ const (
 	LimitTenantRate ToolLimit = "fleet.tenant_rate"
 )
 
-// ErrFleetLimit means that a fleet-wide limit refused a resend. Nothing may be sent. The database reserves capacity for the
-// resend for one second, so that dispatchers do not take it first. Ask again within that time.
+// ErrFleetLimit means that a fleet-wide limit refused a resend. Nothing may be sent. For one second, the database reserves
+// capacity for the resend, which dispatchers cannot use. Request the grant again within that second.
 var ErrFleetLimit = errors.New("fleet-wide limit reached")
 
 const grantLimitedResendSQL = `SELECT outcome, revision, why

@@ -70,8 +70,8 @@ type HiddenValues struct {
 
 // CallView is the state of a call of the MCP endpoint.
 type CallView struct {
-	// ID is the id of the task that was created for the call. If an operation of another task already has the call's intent, it
-	// is that operation's id.
+	// ID is the id of the task that was created for the call. If another task's operation already has the same intent, ID
+	// is the id of that operation instead.
 	ID     string `json:"call"`
 	Tenant string `json:"tenant"`
 	Tool   string `json:"tool"`
@@ -111,8 +111,8 @@ type FoundCall struct {
 	NextTask protocol.TaskID
 	// Follows is the operation of the call that [CallQuery.Receipt] names.
 	Follows protocol.OperationID
-	// Approval reports that the new call needs an operator's approval. One reason is that an operator may have amended the same
-	// request in an earlier call, which is now purged.
+	// Approval reports that the new call needs an operator's approval. For example, it is set if an earlier call with the
+	// same request has been purged, and an operator may have amended that call.
 	Approval bool
 }
 
@@ -267,9 +267,10 @@ func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes 
 	return convertRows(list, func(v dbquery.StepOutput) StepOutput { return StepOutput(v) }), err
 }
 
-// StreamRecords returns, from one snapshot and unmasked, what a task's stream needs of a run after a
-// revision. If the task has no such run, it reads the task's oldest run from its start. The chunks of
-// the attempt (epoch, step) begin at offset. The kinds and payloads are not a stable format.
+// StreamRecords returns the records of a run from which its task's event stream is built, starting after the revision
+// after. They come from one snapshot and are not masked. If the task has no such run, it reads the task's oldest run from
+// its start. For the execution of a step that epoch and step identify, streamed text starts at byte offset. The kinds and
+// payloads are not a stable format.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) StreamRecords(
@@ -308,7 +309,8 @@ func (s *Store) CountQuestions(ctx context.Context) (int, error) {
 	return dbquery.CountQuestions(ctx, s.pool, nil)
 }
 
-// Bottlenecks returns the current reports about patterns, and about tools that have prepared operations.
+// Bottlenecks returns the limits that currently hold back tools' calls, as dispatchers have reported them. It omits a tool
+// that has no prepared operations, unless the tool's name is a pattern.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {

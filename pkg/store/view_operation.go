@@ -35,8 +35,9 @@ type OperationFilter struct {
 	UndoFailed bool
 }
 
-// statuses returns the open and final statuses whose indexes hold every match. It returns none if
-// the filter names its operations in another way.
+// statuses returns the open and final statuses that a matching operation can have, so that a list reads only the indexes
+// of those statuses. It returns none if RunID, Contradicted, Settled or UndoFailed is set: such a list does not search by
+// status.
 func (f OperationFilter) statuses() (open, final []string) {
 	if !f.RunID.IsZero() || f.Contradicted || f.Settled || f.UndoFailed {
 		return nil, nil

@@ -33,9 +33,9 @@ type StepView struct {
 	// Number is the position among all steps of the run, from 1.
 	Number int             `json:"number"`
 	StepID protocol.StepID `json:"step_id,omitempty"`
-	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. An attempt stands
-	// for consecutive executions of the workflow that returned an error. The last two have no
-	// StepID, and a signal of an older release may have none until it is received.
+	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. An attempt stands for consecutive
+	// executions of the workflow that returned an error. The kinds continue_as_new and attempt have no StepID. A signal
+	// step that an older release recorded may have no StepID until the signal is received.
 	Kind string `json:"kind" enum:"do,call,sleep,signal,child,select,continue_as_new,attempt"`
 	// Target is the tool of a call, the name of a signal or the workflow of a child.
 	Target string     `json:"target,omitempty"`
@@ -116,8 +116,8 @@ type TurnView struct {
 
 // TurnCallView is a call that a model requested.
 type TurnCallView struct {
-	// StepID names the step that has the result. A refused call has no step. If another call
-	// has none, its step is not known and its status has no meaning.
+	// StepID names the step that has the result. It is empty if the call was refused. It is also empty if the call's step
+	// is not known, and Status then has no meaning.
 	StepID protocol.StepID `json:"step_id,omitempty"`
 	// Name is the tool or sub-agent.
 	Name      string          `json:"name"`

@@ -13,14 +13,14 @@ type TaskEvent struct {
 	ID string `json:"id"`
 	// Type is one of these. Later releases may add types.
 	//
-	//	text     a piece of a reply that is not stored yet
-	//	discard  the text of this attempt belongs to no reply
-	//	turn     a stored model call, which replaces the text of its step
+	//	text     a piece of a model's reply that is not stored yet
+	//	discard  drop the text that was streamed for this StepID and Epoch; it will not become a reply
+	//	turn     a stored model call, which replaces the streamed text of its step
 	//	message  a user's message that a conversation has received
 	//	run      the first run, or the next one after continue-as-new or a retry
 	//	value    the workflow has published a value
 	//	step     a step has a new status; only in a stream with progress
-	//	cause    the task is held up, or without a cause no longer is; only in a stream with progress
+	//	cause    the task is stuck, or is moving again if the event has no cause; only in a stream with progress
 	//	end      the task has ended
 	Type  string         `json:"type" enum:"text,discard,turn,message,run,value,step,cause,end"`
 	RunID protocol.RunID `json:"run_id"`

@@ -36,8 +36,8 @@ type Request struct {
 	// and whatever repeats the result. It is set for the first call of an operation,
 	// unless the tool has a [Guard].
 	BriefEvidence bool
-	// AnnotatedReadOnly reports that the operation was registered as read-only because of its
-	// server's annotation. If that no longer holds, the adapter must reject it unsent.
+	// AnnotatedReadOnly reports that the operation was registered as read-only because the MCP server annotated its tool
+	// so. If the server no longer does, the adapter must reject the call without sending it.
 	AnnotatedReadOnly bool
 	// Signature is the digest of a function tool's signature as the operation's caller knew it, or empty.
 	Signature string
@@ -112,15 +112,15 @@ type Effect struct {
 	// Result is the result of the call, as JSON. Set it only if the call has succeeded. An audit can
 	// then record the success without an operator.
 	Result string
-	// Intent is the request's value at the tool's intent_key, or without one the whole request, as
-	// JSON. It is empty if not reported, and must be for an effect of another tool.
+	// Intent is the request's value at the tool's intent_key, as JSON. If the tool has no intent_key, it is the whole
+	// request. It is empty if the service does not report it. It must be empty for an effect of another tool than the one
+	// passed to List.
 	Intent string
 }
 
-// Bounded is implemented by adapters whose calls and queries have a timeout. It is
-// recommended: claims and drains then last long enough for a call, and calls do
-// not start without enough time left. Otherwise such calls are interrupted and
-// become unknown.
+// Bounded is implemented by adapters whose calls and queries have a timeout. Implementing it is recommended. Leasehold
+// then makes claims and the wait at shutdown long enough for a call, and starts no call without enough time left. Without
+// Bounded, a call that runs out of time is interrupted, and its operation becomes unknown.
 type Bounded interface {
 	// RequestTimeout returns the timeout, which must be positive and constant.
 	RequestTimeout() time.Duration
@@ -142,10 +142,9 @@ const (
 	ClassNone Class = "none"
 )
 
-// Capabilities declares how a tool behaves. Each operation stores a snapshot when
-// it is planned. The database enforces that snapshot, so configuration changes
-// cannot widen what an existing operation may do. The exception is OnceWithinMS: a
-// call that waits as a repeat is sent if all processes drop or shorten that setting.
+// Capabilities declares how a tool behaves. Each operation stores a snapshot of them when it is registered. The database
+// enforces that snapshot, so configuration changes cannot widen what an existing operation may do. The exception is
+// OnceWithinMS. If all processes drop or shorten that setting, a call that was waiting as a possible repeat can be sent.
 type Capabilities struct {
 	Class Class `json:"class"`
 	// Query reports whether the adapter implements [Querier] for this tool.
@@ -175,9 +174,9 @@ type Capabilities struct {
 	// ResourceKey is an optional JSON Pointer into the request, such as "/account". At
 	// most one of the tool's operations per value is in flight or unknown at a time.
 	ResourceKey string `json:"resource_key,omitempty"`
-	// IntentKey is an optional JSON Pointer into the request, such as "/invoice". Several are written as "/charge,
-	// /amount". It names the intent for OnceWithinMS. If OnceWithinMS is zero, an operation instead needs approval while
-	// another with the same task, tool and value is open.
+	// IntentKey is an optional JSON Pointer into the request, such as "/invoice". Separate several pointers with commas:
+	// "/charge, /amount". The value there identifies the intent for OnceWithinMS. If OnceWithinMS is zero, IntentKey has
+	// another effect: an operation needs approval while another operation with the same task, tool and value is open.
 	IntentKey string `json:"intent_key,omitempty"`
 	// Approval requires an operator to approve each operation before it is sent.
 	Approval bool `json:"approval,omitempty"`
@@ -191,9 +190,9 @@ type Capabilities struct {
 	// Polls reports whether the adapter can poll requests that are still
 	// in progress. It is derived from the tool's configuration.
 	Polls bool `json:"polls,omitempty"`
-	// OnCancel selects the handling of an unknown operation after its run ends:
-	// "person" (the default) queries and then requires manual review, "complete" keeps
-	// resends allowed, and "cancel" requests cancellation.
+	// OnCancel selects what happens to an unknown operation after its run ends. With "person" (the default), the
+	// reconciler queries the tool, and asks for manual review if that is inconclusive. With "complete", it may still
+	// resend the call. With "cancel", it asks the service to cancel the call.
 	OnCancel string `json:"on_cancel,omitempty"`
 	// Hidden lists fields that are stored but not displayed. It is derived from the
 	// tool's data policy.
@@ -209,8 +208,9 @@ type Capabilities struct {
 	// after another call has changed that resource, as in on, off, on. Never set it for a call that adds something, such
 	// as a payment.
 	SetsState bool `json:"sets_state,omitempty"`
-	// Attempts, if positive, is how often a call is tried. With AbsenceIsProof, a call that is proven absent is resent
-	// until this many attempts have reached the tool. With ReadOnly, this many errors of the tool reject the call.
+	// Attempts, if positive, limits how often a call is tried. With AbsenceIsProof, a call that is proven absent is resent
+	// until this many attempts have reached the tool. With ReadOnly, the call is rejected once the tool has returned this
+	// many errors.
 	Attempts int `json:"attempts,omitempty"`
 }
 

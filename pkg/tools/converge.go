@@ -99,15 +99,15 @@ func Converge(c Capabilities, f Facts) Step {
 		s.Attention = s.Reason
 	case ActionConcludeSucceeded, ActionConcludeFailed:
 	case ActionQuery, ActionPoll, ActionResend, ActionCancel, ActionWait:
-		// An operation that the remote service reports as in progress needs no attention. It does
-		// if only a callback can resolve it, since the callback may be lost, or if this round's
-		// query was inconclusive.
+		// An operation that the remote service reports as in progress needs no operator. There are two exceptions: this
+		// round's query was inconclusive, or only a callback, which may be lost, can resolve the operation.
 		working := f.Asked == InProgress || f.Asked == "" && f.Basis == InProgress && (c.Query || c.Polls || !c.CallsBack)
 		// If the tool sets Attempts and the query found nothing, no operator is needed: the call is resent until it
 		// succeeds or has used its attempts, however many rounds that takes.
 		retrying := c.Attempts > 0 && !c.ReadOnly && f.Asked == Absent
-		// The database clears an operator's authorization when it grants the resend. If the authorization is still set,
-		// the database may be refusing the resend.
+		// The database clears an operator's authorization when it grants the resend. An authorization that is still set
+		// after many rounds suggests that the database keeps refusing the resend, so an operator must look at the
+		// operation.
 		refused := f.Authorized && s.Do == ActionResend
 		if f.Rounds >= RoundsBeforePerson && (refused || !working && !retrying) {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
@@ -351,7 +351,8 @@ func wait(d time.Duration, reason string) Step {
 	return Step{Do: ActionWait, Wait: max(d, 0), Reason: reason}
 }
 
-// waitInInbox requests manual review while the queries go on. No attempt can act any more, so they are unlikely to find anything.
+// waitInInbox requests manual review, and lets the queries continue. No attempt can take effect any more, so further
+// queries are unlikely to find anything.
 func waitInInbox(reason string) Step { return Step{Do: ActionWait, Reason: reason, Attention: reason} }
 
 func manualReview(reason string) Step { return Step{Do: ActionPerson, Reason: reason} }

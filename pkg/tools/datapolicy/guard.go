@@ -25,9 +25,9 @@ const maskedValue = `{"$masked":"mask"}`
 // withheldDetail replaces an outcome's Detail, which may quote protected data, if the adapter has set no OwnDetail.
 const withheldDetail = "withheld by the data policy"
 
-// Open implements tools.Guard. It decrypts only the fields that the policy encrypts. Otherwise a
-// run could copy another's secret into a field that the tool publishes. A plain value in an
-// encrypted field was registered before the policy existed, and is sent unchanged.
+// Open implements tools.Guard. It decrypts only the fields that the policy encrypts. Otherwise a run could copy another
+// run's ciphertext into a field that the tool publishes, and have it decrypted. If a field that the policy encrypts holds
+// a plain value, the request is older than the policy, and the value is sent unchanged.
 func (g *guard) Open(req tools.Request) (tools.Request, func(tools.Outcome) tools.Outcome, error) {
 	parts, err := protocol.ParseOperationID(req.OperationID)
 	if err != nil {
@@ -104,8 +104,8 @@ func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o t
 	return o
 }
 
-// apply applies rules to doc and adds the hidden values to known. If a rule cannot be applied, the
-// content is dropped. The outcome remains valid without it.
+// apply applies rules to doc and adds the hidden values to known. If a rule cannot be applied, it returns a mask in place
+// of the whole document. The call's outcome remains valid without the document.
 func (g *guard) apply(
 	rules map[string]Action, id protocol.OperationID, tenant, part string, doc json.RawMessage, known *secrets,
 ) json.RawMessage {

@@ -88,8 +88,9 @@ func (r *Requests) sealInput(tenant, purpose string, value json.RawMessage) (jso
 	return r.keys.sealValue(tenant, purpose, value, 0)
 }
 
-// addPlaces adds the locations in the input whose values a tool encrypts in a request. Values from
-// an earlier step are not in the input.
+// addPlaces finds the values in a plan's input that end up in encrypted fields of one request to tool. For each, it adds
+// the value's location and its purpose label to purposes. It skips values that come from an earlier step, which are not in
+// the input.
 func (r *Requests) addPlaces(purposes map[string]string, task protocol.TaskID, input *protocol.Index, request, tool string) {
 	policy, _ := protocol.LookupTool(r.policies, tool)
 	if policy == nil {

@@ -44,9 +44,10 @@ func (r *Requests) inIntent(tool, field string) bool {
 	return c.OnceWithinMS > 0 && intentkey.Overlaps(c.IntentKey, field)
 }
 
-// Seal applies a tool's policy to a request. For a request that is already registered, the parameter "as" describes its
-// original encryption, and overrides the policy. Encrypted values are left unchanged, and so are references if template
-// is set. The returned Sealing is nil if nothing was encrypted.
+// Seal encrypts the fields of a request that the tool's policy marks encrypt. If the request is already registered, pass
+// its original Sealing in the parameter "as", which then overrides the policy. Values that are already encrypted are left
+// unchanged. If template is set, a plan's references to other values are left unchanged too. The returned Sealing is nil
+// if nothing was encrypted.
 func (r *Requests) Seal(
 	tool, document string, tenant string, body json.RawMessage, as *protocol.Sealing, template bool,
 ) (json.RawMessage, *protocol.Sealing, error) {

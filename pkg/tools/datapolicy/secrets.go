@@ -31,8 +31,9 @@ func (s *secrets) learn(value json.RawMessage, a Action) {
 // only where it is a whole string or number.
 type scrubber struct {
 	exact map[string]bool
-	// forms holds the spellings to search for inside a text, and lengths their lengths by prefix.
-	// The cost of a search therefore hardly depends on their number.
+	// forms holds the spellings to search for inside a text. lengths maps a prefix of shortestInside bytes to the lengths
+	// of the spellings that start with it. A search looks up each position of the text in lengths, so its cost hardly
+	// depends on the number of spellings.
 	forms   map[string]bool
 	lengths map[string][]int
 }

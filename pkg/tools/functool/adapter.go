@@ -77,9 +77,10 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 	return out
 }
 
-// otherSignature is the outcome of a request that was written for another release's input type. It is "not executed",
-// because a process of that release may still accept a resend. The status 409, which a Python app also uses, makes only
-// this call back off, and tells operators why the run is stuck.
+// otherSignature returns the outcome for a request that was written for another release's input type. The outcome is "not
+// executed", because a process of that release may still accept a resend. It carries the status 409, as a Python app's
+// response does. With that status, only this call backs off instead of the whole tool, and operators are told why the run
+// is stuck.
 func otherSignature(err error) tools.Outcome {
 	return refusal(http.StatusConflict, "the request was written for another input type than this process has", err)
 }
@@ -164,8 +165,8 @@ func classify(err error) tools.Kind {
 	return tools.Unknown
 }
 
-// failure keeps the error's text out of Detail, which is logged. In the evidence and the result, a
-// data policy can address it as /error.
+// failure returns an outcome of the given kind for err. The error's text is kept out of Detail, which is logged. The text
+// goes into the evidence, and for a rejection also into the result. A data policy can address it there as /error.
 func failure(kind tools.Kind, err error) tools.Outcome {
 	body, _ := json.Marshal(map[string]string{"error": errorText(err)}) // strings always encode
 	out := tools.Outcome{Kind: kind, Detail: "the function gave no result; the evidence has the error", Answer: body}

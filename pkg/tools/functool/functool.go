@@ -35,8 +35,8 @@ const Kind = "func"
 // error is stored as evidence and must not contain secrets.
 type Func[In, Out any] func(ctx context.Context, in In) (Out, error)
 
-// Options declares how a tool behaves. With the zero value, a call that may have had an effect is
-// never repeated automatically. [tools.Capabilities] describes the fields without a comment.
+// Options declares how a tool behaves. With the zero value, a call that may have had an effect is never repeated
+// automatically. Fields that have no comment here are described in [tools.Capabilities].
 type Options struct {
 	// Timeout ends the context of a call or query. The default is 30 seconds. A call may take almost an hour.
 	Timeout time.Duration
@@ -129,8 +129,9 @@ var ErrAbsent = errors.New("the query found no effect")
 func Reject(reason string) error { return rejection.Error(reason) }
 
 // NotExecuted returns an error which states that this attempt had no effect and cannot have one, as after a refused
-// connection or a 429. Never use it for a timeout. The tool is paused, and the call is sent again after retryAfter
-// or a backoff, whichever is longer. It may be wrapped, as a rejection may. From a query it is inconclusive.
+// connection or a 429. Never use it for a timeout. The tool is paused, and the call is sent again after retryAfter or a
+// backoff, whichever is longer. The error may be wrapped, like that of [Reject]. If a query returns it, the query is
+// inconclusive.
 func NotExecuted(reason string, retryAfter time.Duration) error {
 	return rejection.NotExecuted{Reason: reason, After: retryAfter}
 }
@@ -172,8 +173,10 @@ func IdempotencyKey(ctx context.Context) string { return string(Request(ctx).Ope
 // tenantReadKey holds an *atomic.Bool, which [Tenant] sets.
 type tenantReadKey struct{}
 
-// Tenant returns the tenant of [Request]. After that, [NotExecuted] pauses the tool only for this tenant.
-// A task's submitter chooses the name, and ".." is valid. So look it up in a table, and do not build a
+// Tenant returns the tenant of [Request]. If a call has used Tenant and then returns [NotExecuted], the tool is paused
+// only for this tenant.
+//
+// A task's submitter chooses the tenant's name, and even ".." is valid. So look the name up in a table, and do not build a
 // path or a host name from it.
 func Tenant(ctx context.Context) string {
 	if read, ok := ctx.Value(tenantReadKey{}).(*atomic.Bool); ok {

@@ -23,10 +23,10 @@ type Check struct {
 	Title, Meaning, Action, Scans string
 	ByClock, OnRequest            bool
 
-	// sql selects a subject and a detail for each violation. $2 is Options.Grace and $3 is
-	// Options.DoubtAge. It must use now(), the time of the snapshot: a later clock reading
-	// would report leases as expired that were valid in the snapshot. A check with Scans starts
-	// from the checked_ tables of its Scope. $7 is true in the first Scope.
+	// sql selects a subject and a detail for each violation. $2 is Options.Grace, $3 is Options.DoubtAge, and $7 is
+	// Scope.first. The query must read the time with now(), which is the time of the snapshot. With a later time, it would
+	// report leases as expired that were valid in the snapshot. If Scans is set, the query takes the rows to judge from
+	// the checked_ tables (see Scope).
 	sql string
 }
 

@@ -84,10 +84,12 @@ const unexplainedAttemptSQL = `
       WHERE c.operation_id = f.operation_id AND c.revision >= s.last AND c.message IS NOT NULL AND c.trusted
         AND c.basis = 'rejected')))) IS NOT TRUE`
 
-// This check finds failed operations whose journal has a trusted report of success. It skips a success that arrived after an
-// operator's decision, because the contradiction check reports that. If the success arrived late, or an operator decided despite
-// it, the check also skips read-only calls, and effects that were since settled or may have been cancelled at the service. If a
-// reconciler failed the operation although the success was already journaled, that is always a finding.
+// This check finds failed operations whose journal has a trusted report of success. The branches of the CASE are:
+//
+//   - The report arrived after an operator had failed the operation. Skip it: the contradiction check reports that.
+//   - The report arrived after any other failure, or an operator failed the operation despite the report. This is a
+//     finding, unless the call is read-only, or the effect was settled or may have been cancelled at the service.
+//   - A reconciler failed the operation despite the report. This is always a finding.
 const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
   FROM checked_operation_journal e JOIN leasehold.tool_operations o USING (operation_id)

@@ -20,9 +20,9 @@ const writeOfOldEpochSQL = `
         FROM checked_run_journal j) w
   WHERE w.epoch < w.newest`
 
-// The lock on the lease row orders writes and takeovers, and each takes its timestamp under that
-// lock. Timestamps therefore reveal a stale write that precedes the new owner's first write, which
-// revisions cannot.
+// This check finds journal entries that a worker wrote after another worker had taken the run's lease. Writes and
+// takeovers both take their timestamp while they lock the lease row, so the timestamps show their true order. Comparing
+// revisions would miss a stale write that precedes the new owner's first write.
 const writeAfterTakeoverSQL = `
   SELECT j.run_id::text, 'revision ' || j.revision || ' of epoch ' || j.epoch || ' at ' || j.created_at
       || '; the next epoch began at ' || t.over

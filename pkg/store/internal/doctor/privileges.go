@@ -42,9 +42,8 @@ const applicationRoles = `('leasehold_worker','leasehold_dispatcher','leasehold_
 // must use other logins.
 const migrator = `(SELECT d.datdba FROM pg_database d WHERE d.datname = current_database())`
 
-// administrators selects the roles with CREATEROLE that are members of the migrator. From PostgreSQL
-// 16 on, the migrator's creator is such a member and cannot give that up. A member of a superuser
-// does not count.
+// administrators selects the roles with CREATEROLE that are members of the migrator role. From PostgreSQL 16 on, the role
+// that created the migrator is always such a member. If the migrator is a superuser, it selects no role.
 const administrators = `(SELECT a.oid FROM pg_roles a JOIN pg_roles m ON m.oid = ` + migrator + ` AND NOT m.rolsuper
   WHERE a.rolcreaterole AND NOT a.rolsuper AND a.oid <> m.oid AND pg_has_role(a.oid, m.oid, 'MEMBER')
     AND a.rolname NOT IN ` + applicationRoles + `)`

@@ -10,8 +10,8 @@ const intentUnguardedSQL = `
 // repeatSentSQL finds operations that were sent although once_within should have stopped them. It compares each with
 // the previous sent operation of its intent. The column turn numbers the successive holders of an intent.
 //
-// It skips an earlier operation that was settled. It skips a succeeded one that has a compensation, because only a
-// search of its family shows whether that ran. A deliberate repeat of a purged operation cannot be checked.
+// It skips an earlier operation that was settled. It also skips an earlier success that has a compensation: only a search
+// of the whole family would show whether the compensation ran. It cannot check a deliberate repeat of a purged operation.
 const repeatSentSQL = `
   WITH sent AS NOT MATERIALIZED (
     SELECT * FROM leasehold.all_operations o WHERE o.first_send_at IS NOT NULL AND o.status <> 'failed_final' AND o.settled_at IS NULL)

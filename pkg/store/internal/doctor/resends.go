@@ -9,10 +9,12 @@ const recordedWindowEnd = `(
 // provesAbsence is true if the journal entry q is a proof of absence.
 const provesAbsence = `q.kind = 'query' AND q.evidence @> '{"absence_proven":true}'`
 
-// This check finds resends that were made while an earlier request could still be in flight. The journal does not record when
-// each grant ends, so the check uses the time of each send and the end of each expired claim. A clock change cannot explain a
-// finding, because grant_resend compared the same timestamps. A resend need not wait if the tool is read-only, or if the earlier
-// attempt is recorded as not executed.
+// This check finds resends that were made while an earlier request could still be in flight. A resend need not wait if the
+// tool is read-only, or if the earlier attempt is recorded as not executed.
+//
+// The journal does not record when each grant ends, so the check uses the time of each send and the end of each expired
+// claim. grant_resend compared the same timestamps before it allowed the resend. A finding is therefore a real violation
+// even if the clock was changed.
 const resendTooEarlySQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until ' || s.busy
   FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
@@ -28,11 +30,12 @@ const resendTooEarlySQL = `
         WHERE e.kind IN ('claim','resend','ask_cancel','expire') AND NOT o.capabilities @> '{"read_only":true}') s
   WHERE s.kind IN ('resend','ask_cancel') AND s.created_at < s.busy`
 
-// This repeats the rule of grant_resend. A resend needs one of these grounds:
+// This check finds resends that the SQL function grant_resend should have refused. A resend needs one of these grounds:
 //
-//   - The tool is read-only, has a deterministic id, or has a key within 90% of its retention.
-//   - The sender of every earlier attempt recorded that it had no effect.
-//   - The tool has attempts, and a query has just proven absence.
+//   - The tool is read-only, or its class is deterministic_id.
+//   - The class is idempotency_key, and less than 90% of the key's retention has passed since the first send.
+//   - The sender of every earlier attempt recorded that the attempt had no effect.
+//   - The tool sets the capabilities attempts and absence_is_proof, and a query has just proven absence.
 //   - An operator accepted a duplicate.
 const resendNotAllowedSQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || ', of class '
@@ -61,8 +64,8 @@ const resendNotAllowedSQL = `
             AND p.owner = a.owner AND p.kind IN ('result','query') AND p.trusted
             AND p.basis IN ('not_sent','not_executed')))`
 
-// This repeats the rule of grant_cancel. After a cancellation request, it also requires a success
-// to be confirmed by the tool or by an operator.
+// This check finds cancellation requests that the SQL function grant_cancel should have refused. It also finds operations
+// that succeeded after a cancellation request, unless the tool or an operator confirmed the success.
 const cancelNotAllowedSQL = `
   SELECT c.operation_id, 'revision ' || c.revision || ' at ' || c.created_at || '; its run is ' || r.status
       || ', and it is ' || o.status || coalesce(' by ' || o.resolved_by, '')

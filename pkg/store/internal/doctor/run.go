@@ -13,9 +13,9 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 )
 
-// settingsSQL also takes the snapshot. The search path stops a caller's schema from shadowing SQL
-// operators, and makes details use qualified names. The lock timeout avoids waiting for a migration
-// that holds a table.
+// settingsSQL configures the transaction. As the first query, it also takes the snapshot. The search path stops a caller's
+// schema from shadowing SQL operators, and makes findings show schema-qualified names. The lock timeout avoids waiting for
+// a migration that has locked a table.
 const settingsSQL = `SELECT set_config('statement_timeout', $1, true), set_config('lock_timeout', '2s', true),
   set_config('search_path', 'pg_catalog', true), set_config('TimeZone', 'UTC', true), set_config('DateStyle', 'ISO', true)`
 

@@ -42,9 +42,9 @@ func (s Scope) prepare(c Check) (settings, tables string) {
 	return lookupSettingsSQL, ""
 }
 
-// scanSettingsSQL forces hash joins, which take linear time, for checks that read whole tables.
-// Without good statistics, the planner has joined such tables by step id, which is the same in
-// every run. It still uses a lookup where there is no alternative.
+// scanSettingsSQL forces hash joins, which take linear time, for checks that read whole tables. Without good statistics,
+// the planner may choose a nested loop on the step id. That is very slow, because all runs of a workflow have the same
+// step ids. PostgreSQL still uses a nested loop where no other join is possible.
 const scanSettingsSQL = `SELECT set_config('enable_nestloop', 'off', true), set_config('enable_mergejoin', 'off', true),
   set_config('jit', 'off', true)`
 

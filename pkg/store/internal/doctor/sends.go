@@ -8,8 +8,9 @@ const sendBeforeRowSQL = `
   SELECT o.operation_id, 'sent at ' || o.first_send_at || ', registered at ' || o.created_at
   FROM checked_operations o WHERE o.first_send_at < o.created_at`
 
-// Each send writes one clock reading to both the row and the journal. The last send ends within one
-// hour, the limit for every claim.
+// This check finds operations whose send times disagree with their journal. A send writes the same timestamp to the
+// operation's row and to its journal entry. last_send_until must be within one hour after the last send, because no claim
+// lasts longer.
 const sendWindowSQL = `
   SELECT o.operation_id, 'sent from ' || o.first_send_at || ' until ' || o.last_send_until
       || coalesce(', claimed until ' || o.dispatch_until, '') || '; its journal has a claim at '
@@ -23,9 +24,9 @@ const sendWindowSQL = `
      OR o.last_send_until <= j.last OR o.last_send_until > j.last + interval '1 hour'
      OR (o.status = 'dispatching' AND o.dispatch_until <> o.last_send_until)`
 
-// This check finds operations that were sent after their task had been retried. A race cannot explain a finding. The retry takes
-// its timestamp after the old run's end is visible, and a claim reads the run after taking its own timestamp. So a claim with a
-// later timestamp must have seen that the run had finished.
+// This check finds operations that were sent after their task had been retried. A finding is always a real violation, not
+// a race. The retry takes its timestamp after the old run's end is visible, and a claim reads the run after taking its own
+// timestamp. So a claim with a later timestamp must have seen that the run had finished.
 const claimAfterRetrySQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; its task was retried at '
       || min(n.created_at)
@@ -39,10 +40,12 @@ const claimAfterRetrySQL = `
                      WHERE w.operation_id = c.operation_id AND w.kind = 'authorize' AND w.revision = c.revision - 1))
   GROUP BY c.operation_id, c.kind, c.revision, c.created_at`
 
-// This check finds operations that were sent over a second after their run had ended. A race can explain a finding, because both
-// timestamps are taken before their commits. The run's final commit may wait indefinitely for a lock or a standby, so a claim
-// with a later timestamp may still have seen a live run. PostgreSQL does not record when a commit became visible; its commit
-// timestamp precedes the wait for the standby. On a healthy system this race takes less than a second.
+// This check finds operations that were sent over a second after their run had ended.
+//
+// A finding can be a harmless race. The run's end is timestamped before its commit, and that commit may wait indefinitely
+// for a lock or a standby. A claim during the wait has a later timestamp, but still sees a live run. PostgreSQL's commit
+// timestamps would not help, because they too precede the wait for the standby. On a healthy system the wait is under a
+// second.
 const claimAfterEndSQL = `
   SELECT c.operation_id, c.kind || ' of revision ' || c.revision || ' at ' || c.created_at || '; ' || e.kind
       || ' of its run at ' || e.created_at

@@ -1,7 +1,7 @@
 package doctor
 
-// The MCP adapter sets shared_session in the evidence of a call that used another tenant's session, so this check does
-// not need the tools' configuration.
+// This check finds tools whose calls used another tenant's MCP session in the last day. The MCP adapter sets
+// shared_session in the evidence of such a call, so the check does not need the tools' configuration.
 const sessionSharedSQL = `
   SELECT o.tool_name, 'used another tenant''s session, last at ' || max(j.created_at)
   FROM checked_operation_journal j JOIN leasehold.tool_operations o USING (operation_id)
