@@ -67,11 +67,12 @@ type Outcome struct {
 	// Deprecated: A service can go on working after its caller got an error, so every attempt
 	// gets the tool's whole [Capabilities.MaxRequestMS].
 	MaxRequest time.Duration
-	// PauseByTenant reports that the call depended on its tenant, as with a credential for each. It has the
-	// effect of [Tool.PauseByTenant] for this call.
+	// PauseByTenant reports that the call depended on its tenant, for example by using that tenant's own credential. It has
+	// the effect of [Tool.PauseByTenant] for this call.
 	PauseByTenant bool
-	// Accepted adds to [InProgress] that the service has started a job, which can outlast [Capabilities.MaxRequestMS].
-	// From then on, a query that finds nothing proves nothing, even with [Capabilities.AbsenceIsProof].
+	// Accepted, with the kind [InProgress], reports that the service has started a job, which can outlast
+	// [Capabilities.MaxRequestMS]. After that, an empty query result no longer proves that there is no effect, even with
+	// [Capabilities.AbsenceIsProof].
 	Accepted bool
 }
 
@@ -84,8 +85,8 @@ const (
 	EndedWithError Ending = "error"
 	// EndedWithBadResult means that the tool's function returned a value that cannot be stored.
 	EndedWithBadResult Ending = "bad_result"
-	// EndedWithBug is EndedWithError for a programming error in the tool. Under edition 2 the call then waits for
-	// a fix after its last attempt, if its failure could start a compensation.
+	// EndedWithBug is like EndedWithError, but for a programming error in the tool. Under edition 2, a call whose last attempt
+	// ends this way waits for a fix instead of failing, if failing could start a compensation.
 	EndedWithBug Ending = "bug"
 	// EndedByTimeout means that the call reached the tool's timeout.
 	EndedByTimeout Ending = "timeout"

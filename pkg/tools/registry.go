@@ -41,9 +41,9 @@ type Factory struct {
 	Tool string
 	// Describer declares that the adapters implement [Describer].
 	Describer bool
-	// Pattern, if set, allows entries with a name such as "fs.*". It completes and validates cfg before
-	// Describe or New. tool is the name after the prefix for one of the entry's overrides. For the
-	// entry itself it is empty, and the adapter serves any matching [Request.Tool]. It needs Describer.
+	// Pattern, if set, allows configuration entries with a name such as "fs.*". It requires Describer. It is called before
+	// Describe or New, to complete and validate cfg. For an override of one tool, such as "fs.read", tool is the name without
+	// the prefix: "read". For the pattern's own entry, tool is empty, and the adapter must serve any matching [Request.Tool].
 	Pattern func(cfg any, tool string) error
 }
 

@@ -47,8 +47,8 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 			continue
 		}
 		// If the query returned as many runs as requested, more are probably queued, so query again when a slot is freed.
-		// Otherwise wait for a notification or the next poll. With an empty queue, each finished run would cause a useless
-		// query.
+		// Otherwise wait for a notification or the next poll: the queue is probably empty, so a query for each freed slot
+		// would be wasted.
 		more := got == o.runs || o.narrow
 		w.election.SetReady(!more)
 		w.awaitRuns(ctx, more, &pacer)
@@ -105,8 +105,8 @@ func (w *Worker) acquire(ctx context.Context, o offer) int {
 	return len(runs)
 }
 
-// startSessions starts a session for each run that is not exhausted. Runs without a cached
-// execution share one read. began is the start of the call that acquired them.
+// startSessions starts a session for each acquired run, unless the run has used up its attempts or passed its deadline. The
+// runs without a cached execution are read from the database together. began is when the call that acquired the runs started.
 func (w *Worker) startSessions(ctx context.Context, runs []store.Acquired, began protocol.Instant, borrows bool) {
 	w.assignBudgets(runs)
 	sessions := make([]*session, 0, len(runs))

@@ -11,8 +11,9 @@ import (
 // MaxResponseBytes. The plan workflow is one, because its result contains them all.
 type responseLimiter interface{ MaxResponseBytes() int }
 
-// A run that receives busyResponseBytes of responses within ParkAfter is not parked. A parked run reads no responses, so it would
-// notice that it has exceeded its budget only after its last call. The budget limits how long the run can stay unparked.
+// A run that receives busyResponseBytes of responses within ParkAfter is not parked. Responses count against the run's budget
+// (see responseLimiter) only when they are read, and a parked run reads none. If it were parked, the run could exceed the
+// budget unnoticed until its last call had ended. The budget also bounds how long parking can be postponed.
 const busyResponseBytes = 1 << 20
 
 func (w *Worker) assignBudgets(runs []store.Acquired) {

@@ -13,19 +13,19 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// errBufferRefused ends an execution whose code has gone on past an entry that the database then
-// refused. The session replays the run without a buffer, so that the entry's own step gets the error.
+// errBufferRefused ends an execution if the database refuses a buffered journal entry. The workflow code has already continued
+// past that entry's step. The session therefore replays the run without a buffer, so that the step itself gets the error.
 var errBufferRefused = errors.New("buffered entries were refused")
 
 // sharedEntries is the number of buffered entries from which they are always written in one transaction. See commitBuffered.
 const sharedEntries = 16
 
-// writeBuffer lets the consecutive starts and child results of a fan-out share a write. The first
-// entry of a series is written at once. The others are written when the buffer is full, after
-// batch.ShortDelay, and before the execution writes anything else, waits, runs a local step or ends.
+// writeBuffer batches the consecutive journal entries of a fan-out: starts of calls or children, and results of children. The
+// first entry of a series is written at once. The others are written when the buffer is full, after batch.ShortDelay, and
+// before the execution writes anything else, waits, runs a local step or ends.
 //
-// Until then the code has had no effect. Losing the buffer is therefore the same as a crash before
-// its first entry.
+// A buffered entry has no effect until it is written. Losing the buffer is therefore the same as a crash before its first
+// entry.
 type writeBuffer struct {
 	disabled bool
 	// inSeries is set if the execution's last write or wait was a call of Buffer. Only the workflow's
@@ -70,8 +70,8 @@ func (e *execution) Buffer(ctx context.Context, rec workflow.Record) error {
 	return nil
 }
 
-// canBuffer reports whether calls pass the checks of Commit, and have no intent that the database
-// must compare with that of earlier calls.
+// canBuffer reports whether the calls may be buffered. They must pass the checks that Commit makes. Their tools must have
+// neither intent_key nor once_within, for which the database must compare each call with earlier calls.
 func (s *session) canBuffer(intents []workflow.Intent) bool {
 	_, missing := s.missingTool(intents)
 	return !missing && !slices.ContainsFunc(intents, func(in workflow.Intent) bool {

@@ -104,8 +104,9 @@ func (c *cache) awaits(h store.Hint) bool {
 	return h.Any() && len(c.awaited) > 0
 }
 
-// maxHosted returns how many executions of a Python app may be cached. Their fixed overhead does not count against c.limit, but has
-// a second allowance of the same size. Otherwise a thousand idle chats would fill the default cache before their first message.
+// maxHosted returns how many executions of a Python app may be cached. The fixed overhead of these executions does not count
+// against c.limit, or a thousand empty chat sessions would fill the default cache. Instead, their total overhead has a
+// separate limit, also of c.limit bytes.
 func (c *cache) maxHosted() int64 {
 	return min(max(c.appRoom.Load(), minAppRoom), c.limit/executionOverhead)
 }

@@ -90,8 +90,8 @@ func (e *execution) EndProgress(step protocol.StepID) {
 	}
 }
 
-// startStream gives a step the execution's stream, unless that is in use: a run's chunks hold only one text.
-// The caller holds chunkWriter.mu.
+// startStream starts streaming a step's text, and reports whether it did. The database holds only one streamed text per run,
+// so startStream refuses while the execution's previous stream is still in use. The caller holds chunkWriter.mu.
 func (e *execution) startStream(step protocol.StepID) bool {
 	s := e.session.Load()
 	// An invalid id could fail the write for all runs.
@@ -127,8 +127,8 @@ func (w *chunkWriter) add(t *textStream, piece string) {
 	}
 }
 
-// addProgress appends lines of workflow.Progress. If a step reports too many, the oldest pending lines are dropped. A
-// model's reply is treated differently: its end is not streamed, and appears when the reply is stored.
+// addProgress appends lines of workflow.Progress. If a step reports too many, the oldest pending lines are dropped. In
+// contrast, a model's reply that is too long keeps its beginning, and the rest appears only when the reply is stored.
 func (t *textStream) addProgress(lines string) {
 	t.pending = append(t.pending, lines...)
 	t.overflowed = t.overflowed || t.isFull()
@@ -146,8 +146,8 @@ func (t *textStream) isFull() bool {
 
 func (t *textStream) stop() { t.stopped, t.pending, t.next.Text = true, nil, "" }
 
-// fill moves whole characters from pending to next, unless next has text already. Progress that does not
-// fit starts again at 0, and replaces the stored text.
+// fill moves whole characters from pending to next, unless next has text already. If progress text would exceed
+// maxStreamBytes, next restarts at offset 0 and so replaces the stored text.
 func (t *textStream) fill() {
 	if t.next.Text != "" {
 		return

@@ -33,12 +33,11 @@ type Config struct {
 	HeartbeatTimeout time.Duration
 	// TrustMargin is how long before its expiry the worker stops trusting a lease.
 	TrustMargin time.Duration
-	// ParkAfter is how long a waiting run keeps its slot. A run that waits for a call keeps it five
-	// times as long if no other run needs it, and frees it earlier if the tool is slow or congested.
+	// ParkAfter is how long a waiting run keeps its slot. A run that waits for a call keeps its slot five times as long if no
+	// other run needs the slot. The run may park earlier if the tool is slow or congested.
 	ParkAfter time.Duration
-	// CacheBytes bounds the estimated memory of parked executions that are kept to save a replay.
-	// Zero disables the cache.
-	// The fixed overhead of an app's executions may take as much again.
+	// CacheBytes bounds the estimated memory of parked executions that are kept to save a replay. Zero disables the cache. The
+	// fixed overhead of a Python app's executions is counted separately, and may use up to another CacheBytes.
 	CacheBytes int
 	// DrainTimeout is how long running steps may continue after the context of Run has ended.
 	DrainTimeout time.Duration
@@ -57,8 +56,8 @@ type Config struct {
 	Seal workflow.Seal
 	// Edition is that of the runs which this worker is the first to execute: 1 or 2. Zero means 1.
 	Edition int
-	// ActiveBytes bounds the inputs, journals and responses of the large runs that execute at once. They take
-	// about four times as much memory. Zero means no limit.
+	// ActiveBytes bounds the total size of the inputs, journals and responses of the large runs that execute at once. The
+	// memory that those runs use is about four times that size. Zero means no limit.
 	ActiveBytes int
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// earlyCongestion shortens the delay that counts as congestion to ParkAfter/earlyCongestion. It applies if the worker
-// is stalled or the tool is rate-limited.
+// earlyCongestion divides ParkAfter to give a shorter threshold for congestion. That threshold applies if the tool is
+// rate-limited, or if few of the worker's calls are finishing (see congestion.stalled).
 const earlyCongestion = 10
 
 // congestion finds the calls that will wait long for a dispatcher, so that their runs can park. A queue here is the
@@ -20,13 +20,14 @@ const earlyCongestion = 10
 type congestion struct {
 	parkAfter time.Duration
 	slots     int
-	// markers has one unsent call of each queue, whose age shows the queue's delay even after its run has parked. Reading that call
-	// by id is cheap. A search for the oldest call would pass the index entries of all calls sent since the last vacuum.
+	// markers maps each queue to one of its unsent calls. The age of that call shows the queue's delay, even after the call's
+	// run has parked. Reading one call by id is cheap, whereas a search for the oldest call would scan the index entries of
+	// all calls sent since the last vacuum.
 	markers map[string]protocol.OperationID
 	// stalled is set if calls finish so slowly that one for each slot would take longer than ParkAfter.
 	stalled bool
-	// wasFast reports whether a tool's calls were finishing at a high rate until a moment ago. A stall may then be brief, so
-	// earlyCongestion does not apply because of it.
+	// wasFast reports whether a tool's calls were finishing at a high rate until a moment ago. If so, a stall may be brief,
+	// and does not shorten the threshold for that tool (see earlyCongestion).
 	wasFast func(tool string) bool
 	outflow outflow
 }

@@ -26,8 +26,9 @@ type executionSlot struct {
 	current *execution
 }
 
-// attach makes e, which may be nil, end with the session. It reports whether the session is still
-// live. If so, the execution that e replaces was not cancelled, and never will be by this session.
+// attach makes e the current execution, which is cancelled when the session ends. A nil e only detaches the previous
+// execution. attach reports whether the session is still live. If so, this session has not cancelled the previous execution,
+// and never will.
 func (s *session) attach(e *execution) bool {
 	s.code.mu.Lock()
 	defer s.code.mu.Unlock()

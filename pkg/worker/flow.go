@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// flow is a moving average of the rate of some calls. It counts as fast at a rate of at least one call for each slot in
-// each ParkAfter. At that rate, finishing calls free the slots sooner than parking after ParkAfter would.
+// flow is a moving average of a rate of calls. The rate is fast if it is at least Config.Slots calls per ParkAfter. At that
+// rate, finishing calls free the slots sooner than parking after ParkAfter would.
 type flow struct {
 	parkAfter time.Duration
 	slots     int

@@ -18,8 +18,9 @@ type heldLease struct {
 
 	// requestedAt is the start of the call that acquired the lease.
 	requestedAt protocol.Instant
-	// trust is the worker's own estimate of how long the lease lasts. No step starts once it has run out.
-	// Invariant: it is extended only from the start of a call that the database has confirmed.
+	// trust is the worker's own estimate of how long the lease lasts. No step starts once that time has run out.
+	// Invariant: only a call that the database has confirmed extends trust, and the extension is measured from that call's
+	// start.
 	trust *protocol.Trust
 	// ending is set from the start of a write that gives up the lease, and cleared if that write has
 	// no effect. While it is set, a refused renewal proves nothing: it may have followed that write.

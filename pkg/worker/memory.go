@@ -25,8 +25,8 @@ const (
 	suspectAttempt = 3
 )
 
-// memoryUse describes the large runs that a worker executes. While they fill the limit, no further large run
-// starts. So a run of any size can execute, and small runs do not wait.
+// memoryUse sums the sizes of the large runs that a worker executes. No further large run starts while the sum is at or above
+// the limit. Below the limit, a run of any size can start. Small runs are not counted, and never wait for memory.
 type memoryUse struct {
 	bytes, limit int64
 	runs         int64
@@ -137,8 +137,8 @@ func (w *Worker) admit(ctx context.Context, sessions []*session) {
 	}
 }
 
-// measure returns the sizes of the first runs, at least one. A run that cannot be measured takes all the room
-// until it has been read.
+// measure returns the sizes of the sessions' runs, in order. It stops after the run with which their sum reaches room. If the
+// query fails, each run is assumed to need all of room until the run has been read.
 func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) []int64 {
 	runs := make([]protocol.RunID, len(sessions))
 	for i, s := range sessions {

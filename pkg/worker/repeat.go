@@ -46,9 +46,8 @@ func (r *intentRules) noteCall(tool string) {
 	}
 }
 
-// decideRepeats releases or stops the operations that wait for the holder of their intent. If no
-// tool has once_within, it still polls rarely, because operations may be left from an earlier
-// configuration.
+// decideRepeats releases or stops the operations that wait for the holder of their intent. Even if no tool has once_within, it
+// polls at a long interval, because such operations may be left from an earlier configuration.
 func (w *Worker) decideRepeats(ctx context.Context) {
 	if w.store.repeats == nil {
 		return

@@ -67,8 +67,9 @@ func enclosesReference(template json.RawMessage, field string) bool {
 	return len(refs) > 0 && notWhole != nil
 }
 
-// ownRules returns the rules that this worker has for a tool. A worker may have a Config but report no rules, so they are completed
-// from Config: once_within, intent_key, resource_key, and each rule in wanted whose field Config.Seal encrypts.
+// ownRules returns the rules that this worker has for a tool. It starts from the rules that the worker reports to the fleet,
+// which may be none. From Config it then takes once_within, intent_key, resource_key, and each rule in wanted whose field
+// Config.Seal encrypts.
 func (w *Worker) ownRules(tool string, wanted []rules.Field) rules.Tool {
 	own := w.store.rules.Own(tool)
 	c, _ := protocol.LookupTool(w.cfg.Tools, tool)

@@ -34,8 +34,8 @@ type session struct {
 	span     *tracing.Span // nil if the run is not traced
 	step     atomic.Pointer[runningStep]
 
-	// These are set before the session starts. borrows means that it uses the slot of a model call, and
-	// refused that there is no memory for its run.
+	// These are set before the session starts. borrows means that the session uses the slot of a run that is waiting for a
+	// model. refused means that the run is not executed, because the worker has no memory for it (see memoryUse.admit).
 	borrows, refused bool
 	admittedSize     int64
 

@@ -14,17 +14,18 @@ type offer struct {
 	narrow bool
 }
 
-// capacity returns the number of free slots. The slot of a stuck execution, whose code ignores its cancelled context, counts
-// as free. That holds for at most Config.Slots of them, because they still use memory. With more, the worker is unhealthy and
-// should be restarted.
+// capacity returns the number of free slots. An execution is stuck if its code ignores its cancelled context, and its slot
+// counts as free. Stuck executions still use memory, so at most Config.Slots of their slots are reused. If more executions
+// than that are stuck, healthy is false and the worker should be restarted.
 func (w *Worker) capacity() (free int, healthy bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return max(w.cfg.Slots-len(w.sessions)+w.borrowed+min(w.stuck, w.cfg.Slots), 0), w.stuck <= w.cfg.Slots
 }
 
-// nextOffer returns what the next acquisition asks for: one run for each free slot. If none is free, it borrows the slots of runs
-// that wait for a model, but only for workflows that have never called a model. Other workflows would only start more model calls.
+// nextOffer returns the request for the next acquisition: one run for each free slot. If no slot is free, the request borrows
+// the slots of runs that wait for a model. It then excludes the workflows that have ever called a model, because their runs
+// would only start more model calls.
 func (w *Worker) nextOffer(free int) offer {
 	o := offer{runs: free, workflows: w.names}
 	w.mu.Lock()

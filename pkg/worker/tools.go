@@ -62,8 +62,9 @@ func (w *Worker) tool(ctx context.Context, name string) *toolSnapshot {
 	return t
 }
 
-// snapshotFor returns the snapshot for a new operation. A rollout may add an intent_key or resource_key that an older run's request
-// has no value for. Refusing that request would fail the run. So it gets the keyless snapshot, and the database holds the call.
+// snapshotFor returns the snapshot of the tool's capabilities for a new operation. A rollout may add an intent_key or
+// resource_key whose field an older run's request lacks. Refusing that request would fail the run. Such an operation gets the
+// keyless snapshot instead, and the database puts it on hold for an operator.
 func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 	t := s.worker.tool(s.ctx, in.Tool)
 	if t.keyless != nil && checkKeys(in, t.Capabilities) != nil &&
@@ -73,8 +74,8 @@ func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 	return t
 }
 
-// storedSnapshot returns the snapshot to store, with the digest of the tool's function signature as the calling code
-// knew it. The sender cannot take that from its own configuration, which may belong to another release.
+// storedSnapshot returns the snapshot to store. It adds the digest of the tool's function signature that the calling code was
+// written for. The sender cannot take that digest from its own configuration, which may belong to another release.
 func (s *session) storedSnapshot(in workflow.Intent) json.RawMessage {
 	stored := s.snapshotFor(in).stored
 	signature := cmp.Or(in.Signature, s.worker.store.rules.Own(in.Tool).Signature)

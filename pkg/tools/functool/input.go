@@ -19,8 +19,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// input describes a tool's input type. It is also the tool's config value, although it has no settings: a worker builds
-// only the config and never the adapter, so this is how it learns the type.
+// input describes a tool's input type. It also serves as the tool's config value, although it has no settings. A worker builds
+// only the config and never the adapter, so the worker learns the input type from the config.
 type input[In any] struct{ signature string }
 
 var _ engine.InputType = (*input[int])(nil)

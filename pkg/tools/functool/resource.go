@@ -95,8 +95,8 @@ func (r *Resource[T]) acquire(ctx context.Context, user *resourceUser) (*openVal
 	return r.current, nil
 }
 
-// openFor does not pass on the call's context. A client may keep its context, for example to refresh a token.
-// After an error, v has the secrets that the error may quote.
+// openFor opens a new value for a call. The value gets a context of its own, because a client may keep that context after the
+// call, for example to refresh a token. After an error, v.secrets has the secrets that the error may quote.
 func (r *Resource[T]) openFor(call context.Context) (v *openValue[T], err error) {
 	v = new(openValue[T])
 	var ctx context.Context

@@ -165,8 +165,8 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	if replayed {
 		attempt = 1 // it is the response to the first attempt that was executed
 	}
-	// byHTTP reads a 422 on a resend as a key conflict. But a Python app also returns 422 for an invalid request, and
-	// there can be no conflict if no earlier attempt was executed.
+	// Judge the response like that of a first attempt if no earlier attempt had an effect. Otherwise byHTTP would read a 422
+	// as a key conflict, although a Python app also returns 422 for an invalid request.
 	if a.caps.ReadOnly || req.NoneExecuted && x.Status == http.StatusUnprocessableEntity {
 		attempt = 1 // no earlier attempt had an effect
 	}

@@ -49,9 +49,8 @@ func (c *checker) cancel(cfg *Config, allowed []string) endpoint {
 	return e
 }
 
-// cancelByHTTP classifies a cancellation response that no rule matches. No status means
-// "cancelled": some APIs return 200 when they have cancelled, others when they have only received
-// the request.
+// cancelByHTTP classifies a cancellation response that no rule matches. It never concludes "cancelled" from the status alone.
+// Some APIs return 200 when they have cancelled, others when they have only received the request.
 func cancelByHTTP(status int) (tools.Kind, string) {
 	switch status {
 	case http.StatusAccepted:

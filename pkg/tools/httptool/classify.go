@@ -63,8 +63,9 @@ func isEmptyList(b verdict.Body) bool {
 
 func isList(value json.RawMessage) bool { return len(value) > 0 && value[0] == '[' }
 
-// envelopeRules returns the rules to try on a query's whole response, before the effect inside it is examined. Only rules that mean
-// unknown or in progress apply, because a field such as "status" beside a list describes the query, not the operation.
+// envelopeRules returns the rules to try on a query's whole response, before the effect inside that response is examined. It
+// keeps only the rules that mean unknown or in progress. A field outside the effect, such as "status" beside a list, describes
+// the query and so cannot decide the operation's outcome.
 func (e endpoint) envelopeRules(x response, v values, effect verdict.Body) []verdict.Rule {
 	var rules []verdict.Rule
 	for _, r := range e.rules {

@@ -151,8 +151,8 @@ func (e endpoint) inherit(call endpoint) *endpoint {
 	return &e
 }
 
-// places checks where the request carries its IDs, key, fence and marks. It rejects a body field if the body is absent
-// or is not an object, and a mark whose location is already in use.
+// places validates the locations in the request of the IDs, the incarnation, the epoch, the key and each [Mark]. It rejects a
+// body field if the body is absent or is not an object. It also rejects a mark whose header is already in use.
 func (c *checker) places(s *spec) {
 	type named struct {
 		key string

@@ -126,10 +126,13 @@ type Mark struct {
 type Key struct {
 	Place `yaml:",inline"`
 
-	// Format is raw (the operation id; the default), quoted (the same as a string
-	// of RFC 9651), uuid, uuid4 (the same with a 4 for its version), short
-	// (letters and digits, as many as Length) or dns_label (Prefix, a hyphen and
-	// 26 letters and digits).
+	// Format is one of:
+	//   - raw: the operation id (the default);
+	//   - quoted: the operation id as an RFC 9651 String;
+	//   - uuid: a UUID;
+	//   - uuid4: the same UUID with its version set to 4;
+	//   - short: Length letters and digits;
+	//   - dns_label: Prefix, a hyphen and 26 letters and digits.
 	Format string `yaml:"format"`
 	Length int    `yaml:"length"`
 	Prefix string `yaml:"prefix"`

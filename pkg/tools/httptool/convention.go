@@ -87,8 +87,8 @@ func (f *fieldReader) members() map[string]json.RawMessage {
 	return members
 }
 
-// state returns a state field in lower case and without separators. It returns ""
-// only if the field is missing or empty, so that an object is an unrecognised state.
+// state returns a state field in lower case and without separators, or "" if the field is missing or empty. For a value that
+// has no text, such as an object, it returns "?", which callers treat as an unrecognised state.
 func (f *fieldReader) state(pointer string) string {
 	text := f.text(pointer)
 	if text == "" && f.has(pointer) {
@@ -99,8 +99,8 @@ func (f *fieldReader) state(pointer string) string {
 
 var separators = strings.NewReplacer("_", "", "-", "", " ", "")
 
-// mentions limits a rule to the responses that can have its fields, so that the
-// status still decides an unrelated response that is oversized or malformed.
+// mentions reports whether the status can show an effect and the body contains one of names in quotes. Built-in rules use it
+// to skip unrelated responses. The status then decides such a response, even if its body is oversized or malformed.
 func mentions(x response, names ...string) bool {
 	return showsEffect(x.Status) && slices.ContainsFunc(names, func(name string) bool { return bytes.Contains(x.Body, []byte(`"`+name+`"`)) })
 }

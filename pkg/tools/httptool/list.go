@@ -184,8 +184,8 @@ func (a *adapter) fetchPage(ctx context.Context, v values, token json.RawMessage
 	return page, hreq.URL, nil
 }
 
-// judgeEntry judges an entry as if a call had got it with status 200, because a list may also
-// have failed and unfinished objects.
+// judgeEntry classifies a list entry as if it were a call's response with status 200, and updates e accordingly. A list may
+// include failed and unfinished objects, so being listed does not prove success.
 func (a *adapter) judgeEntry(entry json.RawMessage, e *tools.Effect) {
 	x := a.decode(sendonce.Exchange{Status: http.StatusOK, Header: http.Header{"Content-Type": {"application/json"}}, Body: entry})
 	o := a.call.judge(x, values{}, func(status int) (tools.Kind, string) { return byHTTP(status, a.caps.Class, 1) })

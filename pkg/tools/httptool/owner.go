@@ -75,8 +75,8 @@ func (o owner) readsBodies() bool {
 	return slices.ContainsFunc(o, func(c owned) bool { return c.header == "" })
 }
 
-// find returns this operation's effect in body, which is one entry or a list of
-// them. If there is not exactly one, it returns a decision.
+// find returns this operation's effect in body, which is one entry or a list of entries. Unless exactly one entry matches, it
+// returns a non-zero decision, such as absent or key conflict.
 func (o owner) find(x response, body verdict.Body, v values, search verdict.Search) (verdict.Body, verdict.Decision) {
 	entries := []verdict.Body{body}
 	value, _ := body.Lookup("") // holds reports an unreadable body

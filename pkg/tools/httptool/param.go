@@ -134,8 +134,8 @@ func (p param) escape(text string) string {
 	return url.QueryEscape(text)
 }
 
-// serialize encodes a value in p's style. As in RFC 6570, null and an empty object add nothing. An empty
-// array is refused: left out, a filter that matches nothing would match everything.
+// serialize encodes a value in p's style. As in RFC 6570, null and an empty object add nothing. An empty array is an error,
+// because omitting the parameter would turn a filter that matches nothing into one that matches everything.
 func (p param) serialize(name string, token json.RawMessage) (out []pair, err error) {
 	list, object := members(token), token[0] == '{'
 	switch {
@@ -231,8 +231,9 @@ func members(token json.RawMessage) []member {
 	return slices.DeleteFunc(list, func(m member) bool { return m.value[0] == 'n' })
 }
 
-// encodeParams appends a list to a query string or form. It refuses a name that the request chose and
-// the tool sets too, because the service might prefer that value to a credential or to the key.
+// encodeParams appends list to an encoded query string or form. The members of an object in the request can become parameters.
+// encodeParams refuses such a member if the tool configures a parameter of the same name. Otherwise the request could override
+// a credential or the idempotency key.
 func encodeParams(encoded string, list []param, v values, known *secret.Redactor) (string, error) {
 	fixed, _ := url.ParseQuery(encoded) // it keeps the parts that it can read
 	for _, p := range list {

@@ -14,8 +14,8 @@ import (
 // hidden stands for a secret or a masked value.
 const hidden, hiddenToken = "***", `"***"`
 
-// preview builds the call for req without sending it. It reads no secrets: they and masked fields
-// become "***". unsent has the JSON Pointers of the fields that the call leaves out, even with an error.
+// preview builds the call for req without sending it. It reads no secrets, and shows secrets and masked fields as "***".
+// unsent has the JSON Pointers of the request fields that the call leaves out. It is set even if building the call fails.
 func (cfg *Config) preview(req tools.Request) (call sendonce.Request, unsent []string, err error) {
 	s, err := compile(cfg)
 	if err != nil {

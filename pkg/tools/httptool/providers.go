@@ -50,9 +50,8 @@ func azureState(f *fieldReader) tools.Kind {
 
 var operationName = regexp.MustCompile(`(^|/)operations/`)
 
-// googleOperation reads a google.longrunning.Operation, or an operation of Compute
-// Engine or Cloud SQL. It also goes by the name, because protobuf JSON omits "done"
-// while it is false.
+// googleOperation reads a google.longrunning.Operation, or an operation of Compute Engine or Cloud SQL. Protobuf JSON omits
+// "done" while it is false, so an unfinished operation is also recognised by its "name" field.
 func googleOperation(x response) verdict.Rule {
 	return builtin("the long-running operation", showsEffect(x.Status), func(f *fieldReader) tools.Kind {
 		switch done := f.text("/done"); {
@@ -100,8 +99,9 @@ func isStripeDelete(cfg *Config) bool {
 	return cfg.Preset == "stripe" && strings.EqualFold(cfg.Method, http.MethodDelete)
 }
 
-// stripeMissing rejects a DELETE whose object is gone, also on a resend. An earlier attempt may have deleted it, and no
-// further resend can tell. A rejection covers only its own attempt, so a query or an operator then decides.
+// stripeMissing classifies the response to a DELETE as rejected if the object does not exist. It does so on a resend too,
+// because further resends could not show whether an earlier attempt deleted the object. The rejection covers only its own
+// attempt, so after a resend a query or an operator decides the operation's outcome.
 func stripeMissing(x response) verdict.Rule {
 	return builtin("the Stripe error", x.Status == http.StatusNotFound, func(f *fieldReader) tools.Kind {
 		if f.text("/error/code") == "resource_missing" {
@@ -197,8 +197,8 @@ func awsXMLFailure(x response) verdict.Rule {
 	return builtin("the error in the response", failed, func(*fieldReader) tools.Kind { return tools.Unknown })
 }
 
-// Each service names its failed entries itself. The value must be a list, a map or a
-// count, so that a resource's failedAt does not match.
+// jsonFailure matches the field in which an AWS response reports the failed entries of a batch. The field's name differs
+// between services. The field must be a list, a map or a count, so that a timestamp such as failedAt does not match.
 var jsonFailure = regexp.MustCompile(
 	`"(?i:(failed\w*|failures|unprocessed\w*|unsuccessful\w*|\w*errors|errorEntries|rejectedLogEventsInfo)"\s*:\s*[\[{]|failed\w*count")`)
 

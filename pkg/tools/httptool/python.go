@@ -16,8 +16,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// The preset of a function that `python -m leasehold tools` serves. The body of its response is only the function's
-// result, so that data rules and references address that as usual. A header has the outcome.
+// These constants belong to the preset for functions that `python -m leasehold tools` serves. The outcome is in a response
+// header. The body is only the function's result, so the JSON Pointers of data rules and references work as for any other
+// tool.
 const (
 	presetPython    = "python"
 	outcomeHeader   = "Leasehold-Outcome"
@@ -26,8 +27,8 @@ const (
 	tracebackHeader = "Leasehold-Traceback"
 	// perTenantHeader says that the function has read its tenant.
 	perTenantHeader = "Leasehold-Per-Tenant"
-	// remoteIDHeader has the service's id for a job, percent-encoded. A response has it, even if empty, when the function
-	// says that the job is in progress. A request has it from then on.
+	// remoteIDHeader has the service's id for a job, percent-encoded. The app sends this header, possibly empty, when the
+	// function reports that the job is in progress. Later requests for the operation send the id back in the same header.
 	remoteIDHeader = "Leasehold-Remote-Id"
 	// busyHeader has the seconds for which a busy resource delays its call. Retry-After is not used, because a sender
 	// of an earlier release would then pause the whole tool.
@@ -131,8 +132,8 @@ func (s *spec) isAppError(x response) bool {
 	return s.python && x.Status >= http.StatusBadRequest && x.Header.Get(outcomeHeader) != ""
 }
 
-// cutTraceback takes the traceback out of the body of an app's error. The body of a read's last error becomes
-// its result, which a workflow may show to a model or a customer.
+// cutTraceback removes the traceback from the body of an app's error, so that a workflow cannot show it to a model or a
+// customer. A workflow gets that body as the result when the last attempt of a read-only call fails.
 func cutTraceback(body []byte) (rest []byte, traceback string) {
 	var e struct {
 		Error     json.RawMessage
@@ -144,8 +145,9 @@ func cutTraceback(body []byte) (rest []byte, traceback string) {
 	return slices.Concat([]byte(`{"error":`), e.Error, []byte("}")), printable([]byte(e.Traceback))
 }
 
-// safeIdle returns how long the server is known to keep an idle connection open. A Python app waits for its callers
-// to close theirs, also when it stops. On another host it can vanish without a word, or be behind a proxy.
+// safeIdle returns how long the server is known to keep an idle connection open. That is known only for a Python app on
+// loopback, which leaves closing to its callers, even during shutdown. An app on another host may be behind a proxy, or its
+// host may fail without closing the connection.
 func (s *spec) safeIdle() time.Duration {
 	address, err := netip.ParseAddrPort(strings.TrimPrefix(s.call.origin(), "http://"))
 	if s.python && err == nil && address.Addr().IsLoopback() {

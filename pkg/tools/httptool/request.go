@@ -173,9 +173,9 @@ func (s *spec) identities(v values) []mark {
 	return []mark{{place: s.operationID, value: v.texts[exprOperation]}, {place: s.runID, value: v.texts[exprRun]}}
 }
 
-// queryMarks returns the marks for a query. It omits the key, which would make the query a resend,
-// and the fence, because a stale query is harmless. It adds no body fields, because the query
-// defines its own body.
+// queryMarks returns the operation ID and run ID, with their locations in a query. It omits the idempotency key, which would
+// make the query a resend. It omits the incarnation and epoch, because a query from a stale sender is harmless. It adds no
+// body fields, because the query defines its own body.
 func (s *spec) queryMarks(v values) []mark {
 	list := s.identities(v)
 	for i := range list {

@@ -64,8 +64,8 @@ func (c *checker) rule(key string, r Rule, allowed, kinds []string) rule {
 	return made
 }
 
-// bind applies the rule to one response. Its pointer starts at the body that Eval
-// is given; its texts are searched in the whole response.
+// bind prepares the rule for evaluation against the response x. r.pointer is resolved in the body passed to Eval, which may be
+// a part of the response. r.texts are searched for in the whole response.
 func (r rule) bind(x response, v values) verdict.Rule {
 	return verdict.Rule{Name: r.name, Eval: func(b verdict.Body) (tools.Kind, error) {
 		if len(r.status) > 0 && !slices.Contains(r.status, x.Status) {

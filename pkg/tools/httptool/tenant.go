@@ -41,8 +41,9 @@ func (t template) sharesTenantSegment() bool {
 	return false
 }
 
-// forRequest returns the adapter for one request, which keeps its tenant's secrets to itself. A shared redactor
-// could forget them among those of many tenants, and would alter another tenant's response that has the same text.
+// forRequest returns the adapter to use for one request. If secrets differ by tenant, that is a copy with its own redactor. A
+// shared redactor could evict one tenant's secrets when there are many tenants. It would also redact matching text in other
+// tenants' responses.
 func (a *adapter) forRequest() *adapter {
 	if !a.perTenant {
 		return a

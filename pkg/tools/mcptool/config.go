@@ -25,8 +25,8 @@ type Config struct {
 	// Errors classify JSON-RPC errors and results that have isError set. The first match
 	// decides.
 	Errors []ErrorRule `yaml:"errors"`
-	// ErrorMeans classifies an isError result that matches no rule. The default is unknown,
-	// because a handler can fail after its effect, or rejected for a read-only tool.
+	// ErrorMeans classifies an isError result that matches no rule. For a read-only tool it defaults to "rejected". For other
+	// tools it defaults to "unknown", because a handler can fail after its effect.
 	ErrorMeans string `yaml:"error_means"`
 	// Query enables looking up unknown operations.
 	Query *Query `yaml:"query"`
@@ -103,8 +103,8 @@ type Query struct {
 	// Arguments of the call. A string may be or hold ${operation_id},
 	// ${run_id}, ${remote_id} or ${request/pointer}.
 	Arguments map[string]any `yaml:"arguments"`
-	// Found is where the result holds the effect. Null, "" or an empty list there
-	// means absent, if the result is complete. remote_id and result start there.
+	// Found points to the effect in the query's result. Null, "" or an empty list there means absent, if the result is
+	// complete. The pointers remote_id and result are relative to Found.
 	Found string `yaml:"found"`
 	// More points to the field of the whole response that announces another page.
 	// By default, common pagination fields are recognised.

@@ -33,8 +33,9 @@ func (s *shared) transport() transport {
 	return &command{server: s.server, known: s.known, stderr: &stderr{known: s.known, log: s.log}}
 }
 
-// negotiate tries initialize first. A stateless server must refuse that with an error,
-// whereas older stdio servers can ignore server/discover or exit on it.
+// negotiate opens a session with the initialize handshake, and falls back to server/discover if the server refuses that. This
+// order is the safe one: a stateless server must refuse initialize with an error, whereas an older stdio server may ignore
+// server/discover or exit on it.
 func (s *shared) negotiate(ctx context.Context) (*mcp.ClientSession, error) {
 	first := s.transport()
 	made, err := handshake(ctx, first, sessionVersion)

@@ -11,8 +11,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The SDK decodes free-form JSON into float64, which turns a 64-bit id into that of another object.
-// This file decodes those parts again from the recorded response, into the SDK's untyped fields.
+// The SDK decodes free-form JSON numbers into float64. That rounds a 64-bit id, which may then identify another object. This
+// file decodes the free-form parts again from the recorded response, without rounding, and stores them in the SDK's untyped
+// fields.
 
 // restoreNumbers replaces the free-form parts of r with those of raw, from which it was decoded.
 func restoreNumbers(r *mcp.CallToolResult, raw rawObject) {

@@ -54,9 +54,11 @@ func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
 // notOffered is the reason why a call to a tool of a pattern is rejected without being sent.
 type notOffered struct{ error }
 
-// admit checks a call to a tool of a pattern against the server's list, and reports whether the
-// tool is trusted to be read-only. Any name can reach the adapter. A server may report an unknown
-// one like a failed effect, or accept it as another spelling of an excluded or overridden tool.
+// admit refuses a call to a tool of a pattern if the tool is excluded or the server does not list it. It also reports whether
+// the tool is trusted to be read-only.
+//
+// A pattern lets any tool name reach the adapter. If an unlisted name were sent, the server's error could look like a failed
+// effect. The server could also accept that name as another spelling of an excluded or overridden tool.
 func (a *adapter) admit(ctx context.Context, it *session, tool string, req tools.Request) (readOnly bool, err error) {
 	if slices.Contains(a.cfg.Exclude, tool) {
 		return false, notOffered{fmt.Errorf("the tool %q is excluded in the configuration", tool)}

@@ -16,8 +16,8 @@ const (
 	defaultMaxProcesses = 16
 )
 
-// defaultTenant also lends its session to requests without a tenant, such as the list of tools. An
-// installation that names no tenants therefore has one session.
+// defaultTenant is the tenant whose session also serves requests without a tenant, such as listing the tools. An installation
+// that names no tenants therefore has one session.
 const defaultTenant = "default"
 
 // slot holds the session of one tenant, or of all if the server does not separate them.
@@ -135,8 +135,8 @@ func (s *shared) evict() {
 	})
 }
 
-// countsTowardLimit is false for the default tenant's slot, or each periodic list of tools would
-// cost another tenant its session. The caller holds shared.mu.
+// countsTowardLimit reports whether the slot counts toward max_sessions. The default tenant's slot does not, because the
+// periodic listing of tools uses that slot and would evict another tenant's session. The caller holds shared.mu.
 func (sl *slot) countsTowardLimit() bool { return sl.tenant != defaultTenant && !sl.retired }
 
 // close ends the slot's session, after any handshake in progress.
@@ -151,8 +151,8 @@ func (sl *slot) close() {
 	}
 }
 
-// noteTenant records a tenant's use of a session. It reports whether the session may have another
-// tenant's state, unless the configuration accepts that.
+// noteTenant records a tenant's use of a session, and reports whether the session may have another tenant's state. It returns
+// false if process_per_tenant is set, because tenants are then either separated or deliberately share the session.
 func (s *shared) noteTenant(it *session, tenant string) bool {
 	stateless := s.server.URL != "" && it.ID() == ""
 	if tenant == "" || stateless || s.server.ProcessPerTenant != nil {

@@ -20,8 +20,8 @@ type Config struct {
 	// Whole declares that one response holds the entire list.
 	Whole bool `yaml:"whole"`
 	Next  Next `yaml:"next"`
-	// Intent optionally points to an entry's copy of the value at the tool's intent_key, or without
-	// one, of the whole request. It needs At, and a list that has no effects of other tools.
+	// Intent optionally points to an entry's copy of the value at the tool's intent_key. If the tool has no intent_key, Intent
+	// points to the entry's copy of the whole request. Intent requires At, and a list that has no effects of other tools.
 	Intent string `yaml:"intent"`
 }
 

@@ -30,8 +30,8 @@ type gate struct {
 	idle    chan struct{}
 	// answered reports whether data was received after the first write.
 	answered bool
-	// sealed, once set, refuses all writes. It is set under the same lock as begun is read, so "not
-	// sent" cannot become false later.
+	// sealed, once set, is the error with which all writes are refused. seal sets it and reads begun under one lock, so no
+	// write can begin after the request was reported as not sent.
 	sealed error
 	// refused is the error from may, if any. The transport would only report a broken connection.
 	refused error

@@ -73,9 +73,9 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 
 // Query implements tools.Querier.
 //
-// It tries to insert the record and then rolls back. A SELECT would miss a sender whose COMMIT is
-// in progress, and statement_timeout does not limit a COMMIT that waits for a synchronous standby.
-// The insert waits for such a sender, or times out and returns unknown.
+// It tests for the operation's record by inserting it and then rolling back. A SELECT would miss the record of a sender whose
+// COMMIT is in progress. That COMMIT can take any time, because statement_timeout does not limit a wait for a synchronous
+// standby. The insert waits for such a sender. If the insert times out, the outcome is unknown.
 func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
@@ -97,9 +97,9 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 	return a.find(limited, tx, req)
 }
 
-// recordMayBeDeleted reports whether the operation is old enough for its record to have been
-// deleted. It compares two machines' clocks, but only to withhold a verdict, and with a margin of a
-// tenth of the retention.
+// recordMayBeDeleted reports whether the operation is old enough for its record to have been deleted. It compares two
+// machines' clocks, and allows a tenth of the retention for skew. A wrong true is safe: it only makes the query's outcome
+// unknown.
 func (a *adapter) recordMayBeDeleted(req tools.Request) bool {
 	return !req.FirstSentAt.IsZero() && time.Since(req.FirstSentAt) > a.Capabilities.Retention-a.Capabilities.Retention/10
 }

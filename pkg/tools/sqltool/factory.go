@@ -44,8 +44,8 @@ func newAdapter(name string, cfg *Config) (tools.Adapter, tools.Capabilities, er
 	}
 	config.MaxConns = cfg.Connections
 	config.AfterConnect = a.inspect
-	// A rotated password or certificate takes effect without a restart. The address does not
-	// change, because another database would lack the recorded effects.
+	// Read the password and TLS files again for each connection, so that a rotation needs no restart. Keep the original
+	// address even if the connection string has changed, because another database would lack the recorded effects.
 	config.BeforeConnect = func(_ context.Context, c *pgx.ConnConfig) error {
 		fresh, err := a.parse(dsn)
 		if err != nil {

@@ -88,8 +88,8 @@ func checkPersistence(ctx context.Context, conn *pgx.Conn) error {
 
 const probeTimeout = 3 * time.Second
 
-// probe inspects the statement at start-up if the database is reachable. Otherwise the first
-// connection does, so that one tool's outage cannot stop the process from starting.
+// probe inspects the statement at start-up if the database is reachable. An unreachable database is not an error, so that one
+// tool's outage cannot stop the process from starting. The statement is then inspected on the first connection.
 func (a *adapter) probe() error {
 	ctx, cancel := context.WithTimeout(context.Background(), probeTimeout)
 	defer cancel()

@@ -44,9 +44,8 @@ type Order struct {
 	Fault Fault
 	// For is the fault's duration.
 	For time.Duration
-	// Struck must be called after the fault occurs and before the caller can notice.
-	// It is never nil. With SlowCommit it ends the call, which otherwise waits for
-	// Suite.Patience.
+	// Struck must be called by the remote after the fault occurs and before the adapter can notice the fault. It is never nil.
+	// With SlowCommit, Struck cancels the adapter's call, which would otherwise wait for Suite.Patience.
 	Struck func()
 }
 

@@ -16,8 +16,8 @@ const (
 	// UnknownState: cause no effect, and respond with a success status and a state
 	// that the protocol does not define.
 	UnknownState Fault = "unknown_state"
-	// ThrottledResend: as DropAfterCommit, then throttle the next call. Another operation precedes it, so that
-	// the connection is a reused one, on which net/http resends by itself.
+	// ThrottledResend: as DropAfterCommit, then throttle the next call. The kit first sends another operation, so that the
+	// call under test reuses a connection. If a reused connection is dropped, net/http resends the request by itself.
 	ThrottledResend Fault = "throttled_resend"
 )
 

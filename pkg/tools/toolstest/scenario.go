@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// scenario is a situation and its allowed final states. They are stated here by class,
-// independently of tools.Converge, so that the kit can detect its errors.
+// scenario is a situation and its allowed final states. The states are listed by tool class and are not derived from
+// tools.Converge, so that the kit can also detect errors in Converge.
 type scenario struct {
 	name, title string
 	// fault is armed before the first call; "" for none.

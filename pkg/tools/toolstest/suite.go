@@ -23,9 +23,8 @@ type Suite struct {
 	Body, Other json.RawMessage
 	// Patience is the real-time limit for one call. Default 10s.
 	Patience time.Duration
-	// Evidence adds the scenarios that check verdicts against misleading responses,
-	// from RejectedResend to LargeResult. Set it if Remote.Arm returns false for
-	// every fault that the remote does not implement.
+	// Evidence adds the scenarios with misleading responses: the faults from RejectedResend to LargeResult. It is safe to set
+	// only if Remote.Arm returns false for every fault that the remote does not implement.
 	Evidence bool
 	// Optional adds the scenarios of these faults, which must be among
 	// [OptionalFaults]. They are selected by name, so that a new release does not arm a

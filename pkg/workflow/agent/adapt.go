@@ -35,9 +35,10 @@ type probe struct {
 	summaryWords int
 }
 
-// search sends the request, and then its variants (see trials), until the model answers one. If the model rejects or refuses
-// them all, search returns the first refusal and the first rejection. An error that no variant can cure ends the search at
-// once. Only the first request streams.
+// search sends the request, and then its variants (see trials), until the model answers one. A variant can fail by a
+// rejection, which is an error from the API, or by a refusal, which is a response in which the model declines to answer. If
+// all variants fail, search returns the first refusal, if any, and the original request's rejection, if any. An error that no
+// variant can cure ends the search at once. Only the first request streams.
 func (p *probe) search(ctx context.Context, onText func(string)) (Response, *ModelError) {
 	var (
 		trials    []trial
@@ -89,9 +90,9 @@ func (p *probe) usageOf(resp Response) Usage {
 	return Usage{InputTokens: p.req.InputTokens, OutputTokens: estimateTokens(resp.Message.size())}
 }
 
-// confirm is called when a rejected request has succeeded without its images or tools. The rejection may have been a
-// passing fault of the server, so it sends the whole request once more, and returns that response if it succeeds. This
-// is needless if sendChecked has already seen the rejection twice (p.Answered).
+// confirm checks that a request which succeeded without its images or tools really had to lose them. The rejection may have
+// been a transient server fault, so confirm sends the request once more with those parts, and returns that response if it
+// succeeds. It skips the check if sendChecked has already seen the rejection twice (p.Answered).
 func (p *probe) confirm(ctx context.Context, adapted Response, changes, shortened []adaptation) (Response, *ModelError) {
 	loses := func(c adaptation) bool { return c.Part == partImages || c.Part == partTools }
 	if p.Answered || !slices.ContainsFunc(changes, loses) {

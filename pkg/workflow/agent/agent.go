@@ -121,8 +121,8 @@ type agent struct {
 	ending      bool
 
 	limits Limits
-	// calls counts the model calls that used tokens. The first settledCalls of them answered earlier
-	// messages, and no longer count toward the limit.
+	// calls counts the model calls that used tokens. The first settledCalls of them were made for the user's earlier messages,
+	// and no longer count toward max_turns.
 	calls, settledCalls int
 	usage               Usage
 	// longestReply is the most output tokens of one reply so far.

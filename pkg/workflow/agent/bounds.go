@@ -94,8 +94,8 @@ func (b binding) apply(doc json.RawMessage, path []string) json.RawMessage {
 	return schemas.Encode(changed)
 }
 
-// needsApproval applies [Input.Approve] and each [Input.ApproveUnless] to a stored request. An encrypted value
-// is an object there, so it fits no condition on its content.
+// needsApproval applies [Input.Approve] and each [Input.ApproveUnless] to a stored request. In a stored request, an encrypted
+// value is replaced by a JSON object. A condition on the plaintext therefore fails, and the call needs approval.
 func (a *agent) needsApproval(tool string, request json.RawMessage) bool {
 	return protocol.MatchesTool(a.in.Approve, tool) || slices.ContainsFunc(a.bounds, func(b bound) bool {
 		condition, ok := b.ApproveUnless[tool]

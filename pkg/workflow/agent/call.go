@@ -30,8 +30,9 @@ const (
 // retries is the retry state of one turn. Here, a round is one call to the task's model and then one to each fallback model. A
 // backoff separates rounds.
 type retries struct {
-	// fallback is the model to call, or "" for the first of a round. In a conversation whose own model rejected the
-	// request, that model is called again after all fallbacks, and may then leave out the rejected content.
+	// fallback is the fallback model to call next, or "" at the start of a round. In a conversation, if the task's own model
+	// rejected the request, fallback names that model again after all others have failed. That last call may leave out the
+	// rejected content.
 	fallback string
 	// transient reports that a model of this round may recover.
 	transient bool
@@ -199,9 +200,9 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 	return reply, err
 }
 
-// reclassify changes the kind of two failures. A rejection of the account, such as a revoked key, becomes an outage if
-// the run waits for those. A request that is too long, and that a summary cannot shorten, becomes a rejection, so that
-// the next fallback model gets it.
+// reclassify changes the kind of a failure in two cases. A rejection of the account, such as a revoked key, becomes
+// Unavailable if the run waits out such errors (see outlastsRefusals). A request that is too long, and that a summary cannot
+// shorten, becomes Rejected, so that the next fallback model gets the request.
 func (p *probe) reclassify(ctx context.Context, failure ModelError) ModelError {
 	switch {
 	case failure.Kind == Rejected && failure.Account && p.outlastsRefusals(ctx):

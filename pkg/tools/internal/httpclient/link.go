@@ -50,8 +50,8 @@ func (l *link) client() (*sendonce.Client, error) {
 	return l.made, nil
 }
 
-// usable is like client, but fails if the client certificate has expired. The server's refusal of
-// it could look like a lost response.
+// usable is like client, but fails if the client certificate has expired. If that certificate were sent, the server's refusal
+// could look like a lost response, and leave the outcome unknown.
 func (l *link) usable() (*sendonce.Client, error) {
 	client, err := l.client()
 	if err != nil {

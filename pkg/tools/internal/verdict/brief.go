@@ -8,11 +8,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Brief reports whether o is a plain success, whose evidence omits connection details and copies of
-// the result. Nearly all calls end this way, so their evidence would take a quarter of the ledger.
+// Brief reports whether o is a plain success, whose evidence omits connection details and copies of the result. Nearly all
+// calls end this way, and their full evidence would take a quarter of the ledger.
 //
-// A response that comes after the end of ctx may have lost its claim, and an operator may have to
-// compare it with another attempt. It keeps all evidence.
+// Brief is false once ctx has ended. The dispatcher's claim may then have expired, and an operator may need the full evidence
+// to compare this attempt with another.
 func Brief(ctx context.Context, req tools.Request, o tools.Outcome) bool {
 	return req.BriefEvidence && o.Kind == tools.Succeeded && !o.Replayed &&
 		ctx.Err() == nil && protocol.CheckResultSize(o.Result) == nil

@@ -49,8 +49,8 @@ func Append(o *tools.Outcome, words string, cause error) {
 	}
 }
 
-// ownWords describes err by its type. Even a transport error can quote the service, as that for a
-// malformed status line does.
+// ownWords describes err without quoting a request or a response. It goes by the error's type, and uses the text only of types
+// that are known to be safe. Even a transport error can quote the response, for example a malformed status line.
 func ownWords(err error) string {
 	if early, ok := errors.AsType[earlyError](err); ok {
 		return early.Error()

@@ -109,9 +109,9 @@ func (m *Model) encode(req agent.Request) ([]byte, error) {
 	return json.Marshal(wire.Extend(params, wire.Params(m.cfg.Params, req), wire.Streaming()))
 }
 
-// markCache sets up to three cache breakpoints. The first covers the tools and the system prompt, which
-// runs share. The last covers the whole request. The one between is where the previous request ended:
-// the server looks for it only within 20 blocks, and a reply with many calls has more.
+// markCache sets up to three cache breakpoints. The first covers the tools and the system prompt, which runs share. The last
+// covers the whole request. The middle one marks where the previous request ended. The server looks for a cached prefix only
+// within 20 blocks before a breakpoint, and a reply with many tool calls adds more blocks than that.
 func markCache(params *request) {
 	mark := cacheControl{Type: "ephemeral"}
 	if n := len(params.System); n > 0 {
