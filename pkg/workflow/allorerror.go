@@ -77,8 +77,8 @@ func (r *Run) untilFailure(ctx context.Context, id protocol.StepID, futures []*f
 	return &PartialError{Step: failed.id, Err: failed.err, Sent: chosen.Sent}
 }
 
-// replayReceived resolves the children and signals that an earlier execution had received before step id ended.
-// [Future.Cancel] does nothing to a resolved future, so a replay then cancels only what that execution cancelled.
+// replayReceived resolves the futures whose child result or signal was journaled before step id ended. The replay then has the same
+// resolved futures as the original execution. [Future.Cancel] skips resolved futures, so both executions cancel the same ones.
 func (r *Run) replayReceived(id protocol.StepID, futures []*future) {
 	for _, f := range futures {
 		if r.journal.receipts[f.id] != nil && r.journal.positions[f.id] < r.journal.positions[id] {

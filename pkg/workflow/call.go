@@ -26,8 +26,8 @@ type Call struct {
 	Compensate *Compensation
 	// Repeat sends this version even if an earlier one has succeeded: a second effect.
 	Repeat bool
-	// Follows makes the call a deliberate repeat of that operation, for a tool with once_within. If
-	// another call has already followed it, this one is a repeat of that call.
+	// Follows names an earlier operation that this call repeats on purpose, so that the tool's once_within does not stop the call.
+	// Only one call can follow an operation. A second one is stopped as a repeat of the first.
 	Follows OperationID
 }
 

@@ -16,12 +16,12 @@ const compensateSuffix = "/compensate"
 
 // Compensate returns once the effect of an earlier step has been undone.
 //
-// For a call, it waits for the outcome. If the call succeeded, it makes the call's [Compensation]
-// as the step "ID.undo", and the compensation does not run again when the run fails. If the call was stopped
+// If the step is a call, Compensate waits for its outcome. If the call succeeded, Compensate runs the call's [Compensation]
+// as the step "ID.undo". That compensation does not run again when the run fails. If the call was stopped
 // as a repeat, the effect belongs to the earlier call, and the error wraps an [*EffectsError].
 //
-// For a child, it waits for its end. One that has succeeded is compensated now, with its descendants. One
-// that failed or was cancelled compensates itself. The error wraps an [*EffectsError] if an effect stays
+// If the step is a child, Compensate waits for the child to end. A child that succeeded is compensated now, with its descendants.
+// A child that failed or was cancelled compensates itself. The error wraps an [*EffectsError] if an effect stays
 // that should have been undone, or if a child has succeeded with effects and no compensation.
 func (r *Run) Compensate(ctx context.Context, id StepID) error {
 	var call *batch

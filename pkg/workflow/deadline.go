@@ -138,8 +138,8 @@ func (d *deadlines) endCall() {
 	d.scopes, d.release = nil, nil
 }
 
-// passed returns the depth of the scope whose deadline passed first, counted from 1, or 0. It
-// ends that context, whose own timer may have been started again by a replay.
+// passed returns the depth of the scope whose deadline passed first, counted from 1, or 0 if none has. It also ends that scope's
+// context, which may still be live because a replay creates each context again with its full timeout.
 func (d *deadlines) passed() int {
 	if len(d.scopes) == 0 {
 		return 0

@@ -58,8 +58,8 @@ func (r *Run) unreached(stopped bool) (ids []protocol.StepID) {
 	return ids
 }
 
-// assumeSealed stands in for encryption in a dry run without keys. What was encrypted cannot be
-// compared, so it is taken from the recorded operation.
+// assumeSealed replaces encryption in a dry run, which has no keys and so cannot compare encrypted data. If the recorded request or
+// compensation was encrypted, assumeSealed copies the recorded digest or compensation into the intent, so that the two match.
 func (r *Run) assumeSealed(in Intent, registered protocol.OperationID) Intent {
 	if op, ok := r.journal.find(in.Step, func(op operation) bool { return op.ID == registered }); ok && r.journal.sealed[registered] != nil {
 		in.Digest = op.Digest

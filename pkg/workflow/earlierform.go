@@ -150,8 +150,8 @@ func searchEdits(size int, edits []fieldEdit, matches func([]fieldEdit) bool) bo
 	return false
 }
 
-// editFields returns value with the names that edit gives its members, and without those whose name it clears.
-// Every item of an array has the path <array>/*.
+// editFields returns value with the members of its objects renamed, at any depth. edit returns a member's new name, or "" to
+// remove the member. Every item of an array has the path <array>/*.
 func editFields(value json.RawMessage, path string, edit func(path, name string, value json.RawMessage) string) json.RawMessage {
 	var (
 		members map[string]json.RawMessage

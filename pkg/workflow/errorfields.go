@@ -27,8 +27,8 @@ func (e *fieldEncoder) fieldsOf(err error) json.RawMessage {
 	return e.encode(reflect.ValueOf(err), true)
 }
 
-// encode returns nil for what it leaves out. It follows pointers and maps only from exported
-// fields: behind the others is a library's internal state, which may be secret or in use.
+// encode returns v as JSON, or nil if v is not recorded. It follows pointers and maps only in exported fields. Unexported ones
+// may lead to a library's internal state, which may be secret or in concurrent use.
 func (e *fieldEncoder) encode(v reflect.Value, exported bool) json.RawMessage {
 	e.values++
 	e.depth++

@@ -36,8 +36,8 @@ type matcher interface{ Is(error) bool }
 // maxErrorDepth bounds the recorded chain of wrapped errors.
 const maxErrorDepth = 20
 
-// journalNamer is an internal error type that a replay must recognize. It states its name, because
-// journals outlive a move of its package.
+// journalNamer is implemented by internal error types that a replay must recognize. The method returns a fixed name for the type,
+// so that existing journals still match if the type moves to another package.
 type journalNamer interface{ LeaseholdJournalName() string }
 
 // typeName returns the name under which journals store an error's type.

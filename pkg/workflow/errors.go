@@ -18,9 +18,9 @@ var (
 	// ErrHandleClosed means that a [Run] was used after the workflow returned.
 	ErrHandleClosed = errors.New("run handle is closed")
 
-	// ErrMayTakeEffect is wrapped by the error of a wait if the awaited work has taken effect or still may. That is so for a
-	// call that was sent, a child that is running, and a call of a child or its descendants. With once_within, it is also so
-	// if another task's call has the same intent.
+	// ErrMayTakeEffect is wrapped by the error of a wait if the awaited work has taken effect or still may. Such work is a call
+	// that was sent, a running child, or a call made by a child or its descendants. With once_within, another task's call with
+	// the same intent counts too.
 	ErrMayTakeEffect = errors.New("it may still take effect")
 
 	// ErrOversized means that a typed call succeeded, but its response exceeded the tool's

@@ -24,8 +24,8 @@ type Waitable interface{ base() *future }
 
 // source is what a future waits for.
 type source interface {
-	// poll reports whether the outcome is known, and since when by the local clock. Otherwise it
-	// adds what is missing to w.
+	// poll reports whether the outcome is known, and the local time at which it became known. If it is not known, poll adds
+	// what the future still waits for to w.
 	poll(ctx context.Context, w *waitSet) (at time.Time, ready bool)
 	// outcome returns the value or the journaled error. It is called once, when poll has reported
 	// ready or ctx has ended.
@@ -50,8 +50,8 @@ type future struct {
 	source source
 	// startFailure is set if the step failed to start in this execution.
 	startFailure *stepFailure
-	// refusedAt is the value of Run.actions when a call or child failed to start. It is nil for a call without strict
-	// replay, which another attempt can start even if later calls are recorded.
+	// refusedAt is the value of Run.actions when this call or child failed to start. It stays nil for a call without strict
+	// replay, because a later attempt may start such a call even if the journal has calls that followed it.
 	refusedAt *int
 	// resolvedAt is Run.actions when the outcome became available to the code.
 	resolvedAt int
@@ -122,8 +122,8 @@ func (f *future) resolve(ctx context.Context) {
 	if f.kind == "Signal" && f.err == nil {
 		r.sequels.count++
 	}
-	// Date the failure from the failed start, not from this wait. The journal has the error before any calls that were
-	// started in between, so a replay treats those as a reaction to it.
+	// Count the failure as having happened at the failed start, not at this wait. Calls that were started in between then count
+	// as a reaction to the failure. A replay sees them the same way, because the journal has the error before those calls.
 	if n := len(r.failures); f.refusedAt != nil && n > before && r.failures[n-1].expiry == nil {
 		r.failures[n-1].actions = *f.refusedAt
 	}
@@ -196,7 +196,7 @@ func All[T any](ctx context.Context, run *Run, futures ...Future[T]) ([]T, error
 }
 
 // Join waits for futures of any types, even if some fail. Their Get methods then return at once.
-// An error ends the execution.
+// Join does not return the futures' errors. An error from Join means that the execution has ended.
 func Join(ctx context.Context, run *Run, futures ...Waitable) error {
 	if point, ok := stepctx.InterruptPointOf(ctx); ok {
 		return run.awaitInterrupt(ctx, point, bases(futures))

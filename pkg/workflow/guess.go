@@ -14,17 +14,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// This file has the guesses of edition 1: matching an error by its text, matching steps by their ids, and
-// rehearsals. They can repeat a step whose replacement has had its effect. Released programs rely on
-// them as they are, so do not refine them. Edition 2 runs none of this; see retry.go.
+// This file has the heuristics by which edition 1 decides what a retry repeats: matching an error by its text, matching steps
+// by their ids, and rehearsals. They can wrongly repeat a failed step after a fallback step has had its effect. Released
+// programs rely on them as they are, so do not refine them. Edition 2 runs none of this; see retry.go.
 //
-// A task retry repeats the steps whose error ended the run, and restarts what was cancelled with
-// it. If the code made further calls after such an error, the journal cannot tell whether they were
-// independent, as in a loop that collects errors, or a reaction, such as a refund. Only the first
-// is safe, and it takes two signs: the calls resemble the failed step, and a rehearsal reaches them.
+// A task retry repeats the steps whose error ended the run, and restarts the steps that were cancelled after that error.
+// If the code made further calls after the error, the journal cannot tell why. They may be independent, as in a loop that
+// collects errors, or a reaction, such as a refund. Repeating the failed step is safe only if they are independent.
+// Edition 1 assumes so if two conditions hold: the calls resemble the failed step, and a rehearsal reaches them.
 //
 // A rehearsal runs the code in memory. Each step without a recorded outcome succeeds with a zero
-// value. It is no proof on its own, because code may react to a zero value as to an error.
+// value. A rehearsal alone is no proof, because code may react to a zero value as to an error.
 
 var errRehearsalEnded = errors.New("the rehearsal has ended")
 
@@ -98,8 +98,8 @@ func (j *journal) resemblance(id protocol.StepID) string {
 	return op.Tool + "\n" + j.children[id].Workflow + "\n" + roundID(j, id)
 }
 
-// rehearse returns a rehearsal's handle and the workflow's error, or a nil handle if the code did
-// not come to its end. Without assume, it stops at the first step that has no recorded outcome.
+// rehearse runs wf in memory, and returns the Run that it used and the workflow's error. The Run is nil if the code did not reach
+// its end. A step without a recorded outcome succeeds if assume is true, and otherwise stops the rehearsal.
 func rehearse(ctx context.Context, wf Workflow, state State, assume bool) (*Run, error) {
 	state.DryRun = true
 	backend := &rehearsal{stepsLeft: 3*(len(state.Journal)+len(state.Operations)) + newRehearsalSteps}
@@ -226,7 +226,8 @@ func (r *Run) guessFailures(err error) (found []int) {
 }
 
 // isRecent reports whether text, a suffix of the returned error's message, can be trusted to identify a step's failure.
-// candidates indexes the failures with that text. One must be the newest failure, or the text must begin with its step's id.
+// candidates indexes the failures with that text. The text is trusted if one of them is the newest failure, or if it begins
+// with a step id.
 func (r *Run) isRecent(candidates []int, text string) bool {
 	return len(candidates) > 0 && (candidates[len(candidates)-1] == len(r.failures)-1 || strings.HasPrefix(text, `step "`))
 }

@@ -27,7 +27,7 @@ type journal struct {
 	inherited int
 
 	// steps has the newest result of each local step, sleep, select and discharge.
-	// Invariant: a retry changes no result that the code can read. It removes only the wait for a compensation.
+	// Invariant: a retry changes no result that the code can read. The only entry that it removes is that of a Run.Compensate wait.
 	steps map[protocol.StepID]step
 	// published has, for each name, the step that published its newest value.
 	// Invariant: that step is in steps.
@@ -41,9 +41,9 @@ type journal struct {
 	compensations map[protocol.OperationID]*Undo
 	sealed        map[protocol.OperationID]*protocol.Sealing
 
-	// positions has the position of each step's last entry. end is the position of the last entry that shows how far
-	// the code got, and ends has the same for each run. These entries count for none of the three: a retry's adoption
-	// of a child, a Do with record.Early, an ignored signal, and any note other than an error or a wait for a signal.
+	// positions has the position of each step's last entry. end is the position of the last entry of any step, which shows how
+	// far the code got. ends has that position for each run. All three ignore these entries: one in which a retry takes over an
+	// earlier run's child, a Do with record.Early, an ignored signal, and any note other than an error or a wait for a signal.
 	//
 	// Invariant: ends[run] <= end <= length.
 	positions map[protocol.StepID]int
@@ -54,7 +54,7 @@ type journal struct {
 	unvisited map[protocol.StepID]milestone
 
 	// children has the newest record of each child. The execution adds to it.
-	// Invariant: an adoption keeps the position of the start.
+	// Invariant: when a retry takes over an earlier run's child, the position stays that of the entry which started the child.
 	children map[protocol.StepID]journaledChild
 	receipts map[protocol.StepID]*receipt
 	waits    map[protocol.StepID]journaledWait
@@ -74,8 +74,8 @@ type journal struct {
 	// errors has the errors that a replay returns.
 	// Invariant: errors[id].position > retried[id], because a retry removes the error.
 	errors map[protocol.StepID]journaledError
-	// These have the position of each step's last note with Rejected, Reused and Retry. A retry deletes no element: a
-	// rejection no longer counts as handled if retried[id] is greater.
+	// rejections, reused and retried have the position of each step's last note with Rejected, Reused and Retry, respectively.
+	// A retry deletes nothing from these maps. Instead, a rejection stops counting as handled once retried[id] > rejections[id].
 	rejections, reused, retried map[protocol.StepID]int
 	// overtaken has the steps that a bug kept from starting while later steps started; see overtakenStarts. The key is the
 	// step's [SafeID], because corrected code may use that in place of an invalid id.
@@ -87,8 +87,8 @@ type journal struct {
 	// Invariant: each key is in retried, and each position is at most inherited, or else math.MaxInt.
 	resumed      map[protocol.StepID]resumedStep
 	firstResumed int
-	// final is the last entry read so far, if that is a note with Final. finalRun wrote it. applyFinal applies and
-	// clears it when the entries of the next run begin, so a built journal has one only from the current run.
+	// final holds a note with Final while that note is the last entry read, and finalRun is the run that wrote it. applyFinal
+	// applies and clears the note when the next run's entries begin. Once the journal is built, final can only be from this run.
 	final    note
 	finalRun protocol.RunID
 	// chosen is the position of an operator's last choice of steps.
@@ -312,7 +312,7 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 	}
 }
 
-// excuse records that an operator has allowed the code to skip these steps. position is that of the note with the permission.
+// excuse records that an operator has allowed the code to skip these steps. position is that of the note which records the decision.
 func (j *journal) excuse(steps []protocol.StepID, position int) {
 	j.excused = append(j.excused, steps...)
 	for _, id := range steps {
@@ -394,8 +394,8 @@ func (j *journal) startOf(id protocol.StepID) int {
 	return max(j.children[id].position, j.steps[id].position, j.waits[id].position)
 }
 
-// span is the range of journal positions during which a recorded step was in progress. Other steps in that range were
-// started after it, so a retry may repeat the step before it reaches them. The span of a new step is zero.
+// span is the range of journal positions during which a recorded step was in progress. Other steps in that range overlapped with
+// this step, so a retry may repeat this step before the code reaches the others. The span of a new step is zero.
 type span struct{ first, last int }
 
 func (s span) contains(position int) bool {

@@ -28,8 +28,8 @@ func (r *Run) block(m protocol.Mismatch, excused ...protocol.StepID) error {
 	if m != r.state.Allowed {
 		return r.abort(&MismatchError{m})
 	}
-	// Journal the operator's permission now. The database keeps only the latest one for a run, so this one would be lost if
-	// the run were blocked again before its next write, and the operator allowed that mismatch too.
+	// Journal now that the operator has allowed this mismatch. The database keeps only one allowed mismatch per run. Without the
+	// note, this one would be lost if the run were blocked again before its next write, and the operator allowed the new mismatch.
 	if err := r.writeNote(r.ctx, &note{Allowed: &m, Excused: excused}); err != nil {
 		return err
 	}
@@ -142,8 +142,8 @@ func (j *journal) precedesChoice(m milestone) bool {
 	return j.firstResumed < m.position && m.position < j.chosen
 }
 
-// checkRenamedAhead blocks a new step that repeats the request of an unreached milestone for which precedesChoice is
-// true. The operator's choice lets the code reach that milestone later, but only under its recorded step id.
+// checkRenamedAhead blocks the run if a new step has the same request as an unreached milestone that was recorded between a failure
+// and an operator's choice to retry the failed step. The code may reach such a milestone later, but only under its recorded step id.
 func (r *Run) checkRenamedAhead(s span, requested func() string, same func(milestone) bool) error {
 	if r.journal.chosen == 0 || s.first > 0 {
 		return nil
@@ -152,9 +152,8 @@ func (r *Run) checkRenamedAhead(s span, requested func() string, same func(miles
 	return r.checkSkipped(ahead, requested, true, func(milestone) string { return reasonRenamed })
 }
 
-// checkSkipped blocks if a skipped milestone shows that the code has left the recorded path.
-// conflict returns the caller's own reason against skipping it, or "". starts says that the
-// code has requested a call or child.
+// checkSkipped blocks the run if a skipped milestone shows that the code has left the recorded path. conflict returns the reason
+// why a milestone must not be skipped, or "" if the caller knows none. starts is true if the code is requesting a call or child.
 func (r *Run) checkSkipped(skipped []milestone, requested func() string, starts bool, conflict func(milestone) string) error {
 	for _, op := range skipped {
 		reason := conflict(op)
@@ -269,8 +268,8 @@ func (r *Run) sameRequest(in Intent, step protocol.StepID) bool {
 	})
 }
 
-// checkEnd blocks an execution that ends off the recorded path. Otherwise its error would use up
-// attempts and start the compensation, or its success would hide an effect.
+// checkEnd blocks the run if the workflow returns without having reached the recorded steps that it must reach. Without this check,
+// a returned error would use up attempts and start compensation, and a success would hide the effect of a skipped call.
 func (r *Run) checkEnd(failed bool) error {
 	requested := func() string { return "the end of the workflow" }
 	if r.options.Strict || !failed {

@@ -49,8 +49,8 @@ type note struct {
 	Unclear []protocol.StepID `json:"unclear,omitempty"`
 	// Chosen marks the note that the database adds for such a choice. It replaces the run's final note.
 	Chosen bool `json:"chosen,omitempty"`
-	// Final says that the returned error ends the run, so that only a task retry repeats the steps. It counts only if the note
-	// is the run's last entry, because the worker may die before it stores the failure, and the run then continues.
+	// Final says that the returned error ends the run, so that only a task retry repeats the steps in Retry. Final is ignored
+	// unless the note is the run's last entry: if the worker dies before it stores the run's failure, the run continues.
 	Final bool `json:"final,omitempty"`
 	// Overdue says that a deadline caused the error.
 	Overdue bool `json:"overdue,omitempty"`

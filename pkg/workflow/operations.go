@@ -18,8 +18,8 @@ func (op operation) mayHaveEffect() bool {
 	return op.Status == protocol.OperationSucceeded || !op.Status.Final()
 }
 
-// rejected reports whether the tool or an operator refused the operation. One that was cancelled
-// with its run has no reason, and the code never saw it.
+// rejected reports whether the tool or an operator refused the operation. An operation that was cancelled together with its run
+// does not count, because the code never saw that outcome. Its Reason is empty.
 func (op operation) rejected() bool {
 	return op.Amended == 0 && (op.Status == protocol.OperationFailedFinal || op.Status == protocol.OperationCancelled && op.Reason != "")
 }
@@ -99,8 +99,8 @@ func (j *journal) continuedPast(op operation, position int) bool {
 	return j.rejections[op.Step] > op.position || j.ends[op.RunID] > position
 }
 
-// handled reports whether op is a rejection that its run continued past and did not return.
-// position is the last entry that the same CallAll wrote.
+// handled reports whether op was rejected and the workflow handled the rejection: the run went on, and did not return the error.
+// position is that of the last journal entry written by the CallAll that registered op.
 func (j *journal) handled(op operation, position int) bool {
 	return op.rejected() && j.continuedPast(op, position) && !j.returned(op)
 }

@@ -19,7 +19,7 @@ const maxPublished = 16 << 10
 // the rules of a signal's name, and the value has at most 16 KiB of JSON. Otherwise the error wraps
 // [protocol.ErrInvalid], and returning it fails the run.
 //
-// If it followed the failure of a step that is then retried, it publishes again.
+// If a step fails before this Publish and is later retried, the replay publishes the value again.
 func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value T) error {
 	_, err := run.do(ctx, id, nil, name, func(context.Context) (any, error) {
 		data, err := encodePublished(name, value)
@@ -49,8 +49,8 @@ func (r *Run) publishesAgain(id protocol.StepID) bool {
 	if _, failed := j.errors[id]; !done.outdated || r.state.DryRun && !failed {
 		return false
 	}
-	// A worker of an earlier release does not publish again. It may have replayed this step and then published a newer
-	// value of the same name, which this step must not overwrite.
+	// Do not publish again if that would overwrite a newer value of the same name. Such a value can come from a worker of an
+	// earlier release, which replays this step without publishing and then continues.
 	newest := j.published[done.Publish]
 	_, reached := r.used[newest]
 	return reached || j.steps[newest].outdated || j.steps[newest].position <= r.checkpoints.resumedAt

@@ -113,7 +113,7 @@ type callRecord struct {
 	Undoes protocol.StepID `json:"undoes,omitempty"`
 	// Follows is [Call.Follows].
 	Follows protocol.OperationID `json:"follows,omitempty"`
-	// ByModel marks a call that a model in a Python app has requested. The model reads the call's error and the run goes on,
-	// so the SQL function read_tool_bug lets such a call fail on a bug in its tool.
+	// ByModel marks a call that a model in a Python app has requested. If the tool has a bug, such a call fails instead of waiting
+	// for a fix (see the SQL function read_tool_bug). That starts no undo, because the model reads the error and the run continues.
 	ByModel bool `json:"by_model,omitempty"`
 }

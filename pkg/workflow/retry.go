@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// A retry repeats a failed step by itself if the returned error wraps that step's error, and nothing
-// followed that may have been a reaction to it. Any other step that may have ended the run is unclear.
-// The database then asks an operator under edition 2. Edition 1 guesses instead; see guess.go.
+// A retry repeats a failed step without asking an operator if the returned error wraps that step's error, and the workflow did
+// nothing afterwards that may have been a reaction to the failure. Any other failed step that may have ended the run is unclear.
+// Under edition 2, an operator must choose which unclear steps to repeat. Edition 1 guesses instead; see guess.go.
 
 // sequels tells whether the workflow did anything after a step failed, which may have been a reaction to the failure. count is
 // the number of calls, children, [Run.Discharge] steps, received signals and local results in this execution.
@@ -45,8 +45,8 @@ func (r *Run) countValue(ctx context.Context, t reflect.Type) {
 // judgeReturned decides what an error that the workflow returned means for later executions. It
 // returns the note that makes them repeat the failed steps, or nil if they do so anyway.
 //
-// The error is permanent if its deadline has passed, or if the code has acted since: another
-// attempt could succeed on top of a refund.
+// The error is permanent if it comes from a deadline that has passed. It is also permanent if the code has started or cancelled
+// a call or child since the failure: the failed step could otherwise succeed in another attempt, after a refund was made for it.
 func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
 	wrapped, explained := r.wrappedFailures(err)
 	returned := wrapped
@@ -125,8 +125,8 @@ func (r *Run) unclearSteps(wrapped []int, explained, ends bool) (steps []protoco
 // maxJoinDepth bounds the search in a returned error, which might wrap itself.
 const maxJoinDepth = 10_000
 
-// wrappedFailures returns the indexes of the failures that err wraps, in order, and whether it consists
-// of nothing else. A sentinel stands for the last step that failed with it.
+// wrappedFailures returns the sorted indexes in r.failures of the step errors that err wraps. explained reports whether err has
+// no other cause. If several steps failed with the same sentinel error, it is attributed to the last of them.
 func (r *Run) wrappedFailures(err error) (found []int, explained bool) {
 	if len(r.failures) == 0 {
 		return nil, false
@@ -219,8 +219,8 @@ func (r *Run) unrecordedFailures(retry *note, ends bool) (steps []protocol.StepI
 	return steps[:min(len(steps), 100)]
 }
 
-// keepUnclear drops the pending notes, so that their steps may run again. Under edition 2 the failures of
-// unclear steps stay, until an operator names them.
+// keepUnclear drops the pending notes, so that their steps may run again. Under edition 2 it keeps the notes that record the failure
+// of an unclear step. Such a step runs again only if an operator chooses it in a task retry.
 func (r *Run) keepUnclear(retry *note) {
 	r.pending = slices.DeleteFunc(r.pending, func(n note) bool {
 		if retry == nil || r.state.Edition < 2 || n.Error == nil && !n.Rejected {

@@ -20,15 +20,15 @@ import (
 
 // encoding/json reads a renamed field as zero, without an error. To notice that, the journal keeps
 // the shape of each Go type that stored data is read into: the paths of its JSON fields, such as
-// "Items.*.Price". A shape is written once per run, and steps refer to it by a hash. Only an app's
-// type has the empty path, which stands for a whole value that must not be null.
+// "Items.*.Price". A shape is written once per run, and steps refer to it by a hash. The shape of a Python app's
+// type can also contain the path "", which means that the value as a whole must not be null.
 
 const (
 	// These shapes have a name instead of a hash.
 	inputShape      = "input"
 	checkpointShape = "checkpoint"
-	// Other runs read these: the input type at a continue-as-new, if it has changed since the run began,
-	// and the result type of a child.
+	// Other runs read these two shapes. nextShape is the input type at a continue-as-new, and is written only if that type has
+	// changed since the run began. resultShape is the result type of a child.
 	nextShape   = "next"
 	resultShape = "result"
 
@@ -296,8 +296,8 @@ func decodeInput[T any](r *Run) (input T, err error) {
 	return input, nil
 }
 
-// checkInputType is checkResultType for the run's input. Input that never fitted t fails the run. Input that an earlier
-// execution has read, or that another release has written, blocks it.
+// checkInputType is checkResultType for the run's input. If the input does not fit t, the run normally fails. The run is blocked
+// instead if an earlier execution has read the input, or if another release of the workflow has written it.
 func (r *Run) checkInputType(t valueType, keepsAll func(json.RawMessage) bool, err error) error {
 	v := storedValue{noun: "input", source: "the input", shape: inputShape, data: r.RawInput()}
 	if r.journal.length+len(r.state.Checkpoints) > 0 {

@@ -23,7 +23,8 @@ import (
 type Signal[T any] string
 
 // Request is the data of a signal whose sender waits for a reply, as client.Request does. Receive it with a
-// Signal[Request[T]], and reply with [Publish] under the name ReplyTo. To reply after [ContinueAsNew], pass it on in the input.
+// Signal[Request[T]], and reply with [Publish] under the name ReplyTo. To reply after [ContinueAsNew], put ReplyTo in the
+// new run's input.
 //
 // A signal without a valid ReplyTo is invalid, so the code never receives it.
 type Request[T any] struct {

@@ -23,11 +23,11 @@ func (t Tool[In, Out]) call(id protocol.StepID, request In) Call {
 
 // Call registers an operation and waits for its result. On replay it uses the existing operation.
 // It returns a [*CallError] if the operation failed or was cancelled, and a [*RepeatError] if its
-// effect existed already. A response that does not fit Out blocks the run, because its effect exists.
+// effect existed already. A response that does not fit Out blocks the run instead of failing it, because the call has taken effect.
 //
-// When ctx ends, Call returns an error that wraps the context's. An unsent operation is cancelled,
-// and otherwise the error also wraps [ErrMayTakeEffect]. Without strict replay the operation is
-// never cancelled, and the error says nothing about it.
+// When ctx ends, Call returns an error that wraps the context's error. If the operation is still unsent, it is cancelled.
+// Otherwise the error also wraps [ErrMayTakeEffect]. Without strict replay the operation is never cancelled, and the error
+// does not tell whether it was sent.
 func (t Tool[In, Out]) Call(ctx context.Context, run *Run, id StepID, request In) (Out, error) {
 	results, err := run.callAll(ctx, callOptions{result: reflect.TypeFor[Out]()}, t.call(id, request))
 	if err == nil {

@@ -20,10 +20,10 @@ const summaryInstruction = `You summarize the earlier part of an agent's work, s
 List every action that was completed, failed or denied, with its identifiers and amounts, so that none is repeated.
 Keep the facts, decisions and answers from the user that are still needed. Reply with the summary only, and keep it short.`
 
-// plan returns the next request. It is a compaction of the older half of the history if the window
-// is nearly full or has overflowed. Each further overflow halves the text to summarize.
+// plan returns the next model request. If the context window is nearly full or has overflowed, that request is a compaction
+// of the older half of the history. Each further overflow halves the text to summarize.
 //
-// The model has not seen the newest exchange, so that is summarized only if it overflows alone.
+// The newest exchange, which the model has not seen, is summarized only after an overflow with no older exchange left.
 // In a conversation, the user's consecutive new messages count as one exchange.
 func (h *history) plan(window, overflows int, conversation bool) request {
 	req := request{InputTokens: estimateTokens(h.size) + h.extraTokens}

@@ -24,8 +24,8 @@ const redacted = "[redacted]"
 // placeholders maps the placeholders of a conversation, as JSON strings, to their encrypted values.
 type placeholders map[string]json.RawMessage
 
-// hide replaces the encrypted values of a JSON document with placeholders. They are derived from the
-// value's MAC, so one from another conversation matches nothing in this one.
+// hide replaces the encrypted values of a JSON document with placeholders. Each placeholder is derived from its value's MAC,
+// so a placeholder copied from another conversation matches no value in this one.
 func (p placeholders) hide(doc json.RawMessage) json.RawMessage {
 	hidden, err := protocol.ReplaceSealed(doc, func(s protocol.Sealed) (json.RawMessage, error) {
 		placeholder := fmt.Sprintf(`"%s%s]"`, placeholderPrefix, s.MAC[len(s.MAC)-12:])

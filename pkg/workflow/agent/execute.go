@@ -102,9 +102,9 @@ func (a *agent) startStage(ctx context.Context, calls, rest []*runningCall) erro
 	return a.withdraw(ctx, slices.Concat(open, unstarted(rest)), withdrawn)
 }
 
-// withdraw cancels calls. A tool's call that has not started is registered first, with a hold that keeps it from being
-// sent. After a database restore it may have been sent already, and only the ledger can then report it as unknown
-// instead of telling the model that it had no effect.
+// withdraw cancels calls. A tool call that has not started is first registered, with a hold that keeps it from being sent.
+// This matters after a database restore: the call may have been sent in the lost history. Registering it lets the ledger
+// report the outcome as unknown. Otherwise the model would be told that the call had no effect.
 func (a *agent) withdraw(ctx context.Context, calls []*runningCall, why string) error {
 	for _, c := range calls {
 		c.withdrawal = why

@@ -39,8 +39,8 @@ func inAuthorsOrder(stored, configured json.RawMessage) json.RawMessage {
 	return schemas.RequiredFirst(stored)
 }
 
-// plainFunctions removes the forms that OpenAI and Anthropic refuse: an array without items, and
-// alternatives at the top level. Calls are still checked against the whole schema.
+// plainFunctions rewrites the functions' schemas to avoid two forms that OpenAI and Anthropic refuse: an array without "items",
+// and keywords such as "anyOf" at the top level. Calls are still checked against the original schema.
 func plainFunctions(list []Function) []Function {
 	list = slices.Clone(list)
 	for i := range list {

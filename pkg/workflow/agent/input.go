@@ -41,8 +41,9 @@ type Input struct {
 	Tools []string `json:"tools,omitempty"`
 	// Approve lists the tools or patterns whose calls wait for an operator. It also applies to sub-agents.
 	Approve []string `json:"approve,omitempty"`
-	// ApproveUnless maps a tool to a JSON Schema of the requests that need no approval. Its other calls wait for
-	// an operator, also in sub-agents. It limits each call, not their sum, and lifts no other approval.
+	// ApproveUnless maps a tool to a JSON Schema. A call whose request does not fit the schema waits for an operator, also in
+	// sub-agents. Each call is checked alone, so the schema cannot limit a total. A request that fits still needs any
+	// approval that Approve or the tool requires.
 	ApproveUnless map[string]json.RawMessage `json:"approve_unless,omitempty"`
 	// Bind fixes arguments of tools, by a property's name or a JSON Pointer. The model cannot choose them.
 	// It also applies to sub-agents.

@@ -26,8 +26,9 @@ func (a *agent) awaitInterrupt(ctx context.Context, point stepctx.InterruptPoint
 	return nil, err
 }
 
-// readInterrupts precedes a request. It reads messages in order until no interrupt is left, so that
-// "stop" never comes before the message that it takes back. It reports whether there were any.
+// readInterrupts runs before each model request. It adds the user's unread messages to the history, up to the last interrupt,
+// and reports whether there was an interrupt. Messages are read in order, so that the model never sees a "stop" before the
+// message that the user wants stopped.
 func (a *agent) readInterrupts(ctx context.Context, at attempt) (bool, error) {
 	for n := 1; ; n++ {
 		point := stepctx.InterruptPoint{Step: at.step(fmt.Sprint("interrupt-", n)), Before: at.step("request")}

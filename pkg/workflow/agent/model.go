@@ -9,8 +9,8 @@ import (
 // Model is a chat model. It must be safe for concurrent use. It may also have the method
 // Info() [ModelInfo].
 type Model interface {
-	// Complete makes one request, without retries. It returns a [*ModelError] if the request
-	// produced no reply. After any other error the reply counts as lost, and uses up the budget.
+	// Complete makes one request, without retries. It returns a [*ModelError] if the request produced no reply.
+	// The agent treats any other error as [Lost], and counts the request toward the token limit.
 	Complete(ctx context.Context, req Request) (Response, error)
 }
 
@@ -163,8 +163,8 @@ type ModelError struct {
 	Message string
 	// Brief, if set, replaces Message in the list of stuck runs, where space is short. It is stored too.
 	Brief string
-	// Account marks a rejection that is not about the request, such as of the key. A conversation, and any run of
-	// edition 2, treats it as [Unavailable].
+	// Account marks a rejection that concerns the account and not the request, such as an invalid API key. A conversation,
+	// and any run of edition 2, treats such a rejection as [Unavailable].
 	Account bool
 }
 

@@ -31,14 +31,14 @@ func (r adaptedReply) ExtendsFormat() bool { return r.Stages != nil }
 // isDuplicate reports whether a call of a reply was refused only because an earlier one is identical.
 func (c Call) isDuplicate() bool { return c.Problem != "" && c.Arguments != nil }
 
-// writes reports whether a call may be meant to have an effect. That includes sub-agents, and functions that the model has
-// invented.
+// writes reports whether a call must be assumed to have a side effect. That is true for everything except questions and read-only
+// tools, so it includes sub-agents and functions that the model has invented.
 func writes(ctx context.Context, kind CallKind, target string) bool {
 	return kind != CallQuestion && (kind != CallTool || !stepctx.IsReadOnly(ctx, target))
 }
 
-// planStages gives each write a stage of its own. Consecutive reads share one, and so do consecutive sub-agents.
-// It returns nil if all calls start together.
+// planStages divides a reply's calls into stages. A call that may have a side effect gets a stage of its own, except that
+// consecutive sub-agents share one. Consecutive calls without side effects also share one. It returns nil if all calls start together.
 func (a *agent) planStages(ctx context.Context, calls []Call) (stages []stage) {
 	if a.in.ParallelWrites || stepctx.Edition(ctx) < 2 {
 		return nil

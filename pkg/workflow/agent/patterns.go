@@ -42,8 +42,8 @@ func (a *agent) policyOf(o *offer) Tool {
 	return Tool{Encrypts: t.Encrypts || o.Encrypts, Hides: t.Hides || o.Hides}
 }
 
-// toolOfFunction returns the configured tool that has this function name, or "". For a server's
-// tool without an entry, it assumes that only the first dot was replaced.
+// toolOfFunction returns the configured tool that has this function name, or "". A tool that is configured only through a
+// pattern is found by its prefix: with "fs.*", the function "fs_read_file" gives the tool "fs.read_file".
 func (a *agent) toolOfFunction(function string) (found string) {
 	for _, tool := range slices.Sorted(maps.Keys(a.cfg.Tools)) {
 		prefix, isPattern := strings.CutSuffix(tool, ".*")

@@ -102,8 +102,8 @@ type searchState struct {
 	Answered bool `json:"answered,omitempty"`
 }
 
-// adaptedReply is the result of a reply step. Adaptations change only requests and never the order of
-// steps, so a worker that ignores them can still replay the run.
+// adaptedReply is the result of a reply step, with the changes (Adaptations) that made the model accept the request. Those
+// changes never affect the order of steps, so a worker that ignores them can still replay the run.
 type adaptedReply struct {
 	Reply
 	searchState
@@ -113,8 +113,8 @@ type adaptedReply struct {
 	DiscardedTokens int `json:"discarded_tokens,omitempty"`
 	// SummaryWords is the length to request after this summary, which was cut off.
 	SummaryWords int `json:"summary_words,omitempty"`
-	// Writes is set if the reply is a summary. It lists the writes of all summarized exchanges, and replaces the list
-	// of the previous summary.
+	// Writes is set if the reply is a summary. It lists the calls with side effects in all exchanges summarized so far, and
+	// replaces the list of the previous summary.
 	Writes writeList `json:"writes,omitzero"`
 	// Stages is the order of the calls, unless they all start together.
 	Stages []stage `json:"stages,omitempty"`
@@ -142,8 +142,8 @@ type Call struct {
 	Target string   `json:"target,omitempty"`
 	// Arguments is a JSON object to which the tool's data policy has been applied.
 	Arguments json.RawMessage `json:"arguments,omitempty"`
-	// Problem is set if the call is refused. Refused replaces invalid Arguments, unless a tool of the
-	// task has a data policy.
+	// Problem says why the call is refused, if it is. If the arguments were invalid, Arguments is nil and Refused has the model's
+	// text, shortened. Refused stays empty if any tool of the task has a data policy.
 	Problem string `json:"problem,omitempty"`
 	Refused string `json:"refused,omitempty"`
 	// MaxTokens is a sub-agent's share of the token limit.

@@ -91,8 +91,8 @@ func (a *agent) subAgentResult(ctx context.Context, f workflow.Future[Output], i
 	return "Error: the agent did not finish" + describeEffects(err, report) + ": " + cause, false, nil
 }
 
-// describeEffects tells the model what a failed sub-agent has done, so that it does not ask for
-// the same again. The error of an older release has no report, and may say nothing about effects.
+// describeEffects returns text that tells the parent's model what a failed sub-agent has done, so that the model does not request
+// the same effects again. report is nil if an older release ran the sub-agent. An err that lists no effects then proves nothing.
 func describeEffects(err error, report *stepctx.AgentReportError) string {
 	below, ok := errors.AsType[*workflow.EffectsError](err)
 	switch {

@@ -34,11 +34,12 @@ type offer struct {
 	protocol.ToolDescription
 	// Describe says that the tool is asked for the missing parts of its description.
 	Describe bool `json:"describe,omitempty"`
-	// Server is set, to a pattern such as "fs.*", until that server has listed its tools. Target is then one of those tools, or the
-	// pattern itself. An offer without a Kind is not shown to the model: it only checks that a tool in [Input.Approve] exists.
+	// Server is a pattern such as "fs.*" while the tool server behind that pattern has yet to list its tools. Target is then one of
+	// those tools, or the pattern itself. If Kind is empty, the function is not shown to the model. The entry then serves only
+	// to check that a tool in [Input.Approve] exists.
 	Server string `json:"server,omitempty"`
-	// Encrypts and Hides are those of the [Tool] when the run started. They still protect the model's
-	// arguments on a worker that lacks the tool or its policy.
+	// Encrypts and Hides are copied from the [Tool] when the run starts. With these copies, a worker that lacks the tool or
+	// its data policy still protects the model's arguments.
 	Encrypts bool `json:"encrypts,omitempty"`
 	Hides    bool `json:"hides,omitempty"`
 

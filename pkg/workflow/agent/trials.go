@@ -106,8 +106,8 @@ func (p *probe) textTrials() (list []trial) {
 	return list
 }
 
-// resultTrials returns trials that leave out the results of an exchange, singly and together. The last trial of
-// together leaves out the model's reply and all results.
+// resultTrials returns trials that leave out tool results of an exchange. Each trial in singly leaves out one result. The trials
+// in together leave out several results, the model's reply, or both.
 func (p *probe) resultTrials(e exchange, at int) (singly, together []trial) {
 	// outputs leaves out only what tools have returned. The model still reads errors, denials and the user's answers.
 	var outputs, all []adaptation

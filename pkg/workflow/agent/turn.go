@@ -131,7 +131,7 @@ func (a *agent) newRequest(tried retries, overflows int) (request, error) {
 }
 
 // awaitEncryption parks the run if this worker lacks the encrypt rules of one of the run's tools, and another worker has them.
-// This worker would have to refuse the model's calls of that tool. Run.Encrypt makes the check and parks the run.
+// If it kept the run, this worker would have to refuse the model's calls of that tool. Run.Encrypt makes the check and parks the run.
 func (a *agent) awaitEncryption() error {
 	for _, o := range a.tools {
 		if !o.Encrypts || a.tool(o.Target).Encrypts {

@@ -14,8 +14,8 @@ const (
 	maxWriteListBytes = 16_000
 )
 
-// writeList has the writes that compactions have taken from the history. A summary may forget one, and the
-// model would then repeat it. It is a stored format.
+// writeList lists the calls with side effects that compactions have removed from the history. The model reads it after the
+// summary, so that it does not repeat a call that the summary omits. It is a stored format.
 type writeList struct {
 	Calls []pastWrite `json:"calls,omitempty"`
 	// Omitted counts the older ones that did not fit.
@@ -67,8 +67,8 @@ func (h *history) setWrites(l writeList) {
 	h.writes = l
 }
 
-// listWrites returns the list of writes that the model reads after a summary. It leaves out arguments and results that
-// the model has refused, because bringing them back would have every later request rejected.
+// listWrites returns the calls with side effects that the model reads after a summary. It leaves out arguments and results that
+// the model has refused. Including them again would make the model reject every later request.
 func (a *agent) listWrites(ctx context.Context, summary adaptedReply) writeList {
 	h := a.history
 	limit := min(max(h.size/5, minWriteListBytes), maxWriteListBytes)

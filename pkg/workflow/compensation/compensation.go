@@ -6,8 +6,8 @@
 // registration. Each waits until the original effect is confirmed, and is skipped
 // if there was none.
 //
-// A rejected compensation fails the run and leaves the remaining effects in place.
-// It goes on when an operator retries its task or settles that effect.
+// A rejected compensation fails the compensation run and leaves the remaining effects in place.
+// Compensation resumes when an operator retries that run's task, or settles the effect that could not be undone.
 package compensation
 
 import (

@@ -100,9 +100,9 @@ func Stub[In, Out any](e *Env, tool string, fn func(In) (Out, error)) {
 	e.tool(tool).stub = untyped(e, tool, fn)
 }
 
-// Reconcile makes fn resolve each unknown call to a tool after the given time, as a query or an
-// operator does. An error means that the call had no effect, but after functool.InProgress fn is asked again.
-// Without it, unknown calls stay unknown.
+// Reconcile makes fn resolve each unknown call to a tool after the given time, as a query or an operator does. If fn returns
+// functool.InProgress, it is called again later. Any other error means that the call had no effect.
+// Without Reconcile, unknown calls stay unknown.
 func Reconcile[In, Out any](e *Env, tool string, after time.Duration, fn func(In) (Out, error)) {
 	e.tool(tool).reconcile, e.tool(tool).reconcileAfter = untyped(e, tool, fn), after
 }

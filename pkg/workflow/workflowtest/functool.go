@@ -16,11 +16,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// UseTools makes real function tools answer their calls, and sets [Env.FuncTools]. It skips other kinds, so
-// you can pass runner.Program.Tools. Their approvals and once_within apply, and the test's end closes their resources.
+// UseTools makes real function tools answer their calls, and sets [Env.FuncTools]. It skips other kinds of tools, so you can pass
+// runner.Program.Tools. The tools' approvals and once_within apply. Their resources are closed when the test ends.
 //
-// An unknown outcome is queried or resent as the tool's options allow, in no virtual time. A [Stub] replaces only the
-// function and its query: a request that does not fit the tool's input type is still rejected.
+// A call with an unknown outcome is queried or resent as the tool's options allow, without advancing the virtual clock. A [Stub]
+// replaces only the tool's function and its query: a request that does not fit the tool's input type is still rejected.
 //
 // A call that is in progress is polled in virtual time. A stub that returns functool.InProgress is called again for each poll.
 func (e *Env) UseTools(factories ...tools.Factory) {
@@ -69,8 +69,8 @@ func newRequest(id protocol.OperationID, tool string, body json.RawMessage) tool
 // statusLocked is the HTTP status in the evidence of a call whose resource is busy.
 const statusLocked = 423
 
-// callLinked does what a dispatcher and a reconciler do with a call. It returns what a stub with the same outcome would.
-// If the service has accepted the call before, it begins with a poll.
+// callLinked calls a real function tool as a dispatcher would, and resolves an unknown outcome as a reconciler would. It returns
+// the outcome in the form that a stub uses. If accepted is set, the service already has the call, so callLinked starts by polling.
 func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (json.RawMessage, error) {
 	ctx, c, call := context.WithoutCancel(e.Context), tool.Capabilities, usercall.Traced(tool, e.logger())
 	o := tools.Outcome{Kind: tools.InProgress}

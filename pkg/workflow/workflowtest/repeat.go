@@ -16,8 +16,9 @@ func (e *Env) OnceWithin(tool, intentKey string, window time.Duration) {
 	e.tool(tool).intentKey, e.tool(tool).onceWithin = intentKey, window
 }
 
-// SetsState gives a tool with [Env.OnceWithin] the capabilities sets_state and resource_key. A call is then
-// no repeat if one with another intent has changed the resource since. Calls on one resource can still overlap.
+// SetsState gives a tool with [Env.OnceWithin] the capabilities sets_state and resource_key. A call that has the intent of an
+// earlier call is then not stopped as a repeat, if a call with another intent has changed the resource in between.
+// The test environment does not serialize the calls on one resource.
 func (e *Env) SetsState(tool, resourceKey string) { e.tool(tool).stateKey = resourceKey }
 
 // isOverwritten mirrors the SQL function later_call, for a tool with sets_state.

@@ -55,8 +55,8 @@ func decodeCompletion(data []byte, midway bool) (c completion, err error) {
 func (c choice) finishReason() (string, error) {
 	switch reason := wire.Text(c.FinishReason); {
 	case string(c.FinishReason) == "null":
-		// Ollama sends null if its runner stops early. A server that omits the member, or leaves it empty,
-		// never reports a reason.
+		// Ollama sends null if generation stops early. A missing or empty finish_reason is not an error: it comes from a
+		// server that never reports a reason.
 		return "", errors.New("the reply is incomplete: it has no finish reason")
 	case reason == "stop", reason == "tool_calls":
 		return cmp.Or(wire.Text(c.Provider["native_finish_reason"]), reason), nil

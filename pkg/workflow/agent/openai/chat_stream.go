@@ -86,8 +86,8 @@ func (r *chatReader) addDelta(delta agent.Fields) {
 	}
 }
 
-// addDetail adds a fragment to a list of reasoning blocks. A signature covers a whole block and ends
-// it. Encrypted data comes in one piece.
+// addDetail adds a streamed fragment to the last reasoning block in list, or starts a new block. A new block starts if the last
+// one already has its signature, if the fragment has encrypted "data" (which is never split), or if the type, index or id differs.
 func addDetail(list []*wire.Partial, fragment agent.Fields) []*wire.Partial {
 	continues := len(list) > 0 && fragment["data"] == nil && list[len(list)-1].Text("signature") == ""
 	for _, name := range []string{"type", "index", "id"} {
@@ -128,8 +128,8 @@ func (r *chatReader) addCall(fragment agent.Fields) {
 	call.function.Append("arguments", arguments)
 }
 
-// endsBefore reports whether a fragment with the call's index starts another call. Some servers give
-// all calls the same index, or none.
+// endsBefore reports whether a streamed fragment starts a new call, although it has the same index as c. The index alone cannot
+// tell, because some servers give all calls the same index, or none.
 func (c *partialCall) endsBefore(id, name, arguments string) bool {
 	if name == "" || c.function.Text("name") == "" {
 		return false

@@ -96,8 +96,8 @@ func (m *Model) Complete(ctx context.Context, req agent.Request) (agent.Response
 	return resp, err
 }
 
-// endsAtLimit reports whether a completed response has exactly max_output_tokens. llama.cpp gives no other
-// sign that it has cut one off. A higher count means that the server does not apply the limit to it.
+// endsAtLimit reports whether a response that claims to be complete has exactly max_output_tokens. That is the only sign that
+// llama.cpp has truncated a response. A higher count is no such sign: it shows that the server did not apply the limit.
 func (m *Model) endsAtLimit(ctx context.Context, resp agent.Response) bool {
 	params := m.cfg.Params
 	if x, ok := ctx.Value(relay.ExchangeKey{}).(*relay.Exchange); ok {

@@ -32,7 +32,7 @@ type responsesReader struct {
 	// items are the finished output items by index. The last event may omit them, or encrypt them anew.
 	items map[int]agent.Fields
 	last  *response
-	// midway is set once an item has begun, and shown is the index of the last one that had text, plus 1.
+	// midway is set once an output item has begun. shown is 1 plus the index of the last item whose text went to onText, or 0.
 	midway bool
 	shown  int
 }

@@ -62,8 +62,8 @@ func (l Layout) Join(parts []Part) (m agent.Message) {
 	return m
 }
 
-// Split returns the parts of a message. Since Join, its text may have changed, and calls may have been
-// changed or dropped. Without a layout, the text comes before the calls.
+// Split returns the parts of a message, in the order that Join recorded. It tolerates a text that has changed since Join, and
+// calls that were changed or dropped. If no order is recorded, the text comes before the calls.
 func (l Layout) Split(m agent.Message) (parts []Part) {
 	var stored []Part
 	if json.Unmarshal(m.Extra[KeyPrefix+l.Key], &stored) != nil {

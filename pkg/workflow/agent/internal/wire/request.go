@@ -16,8 +16,8 @@ const Empty = "(empty)"
 // Streaming returns the member that asks for a stream.
 func Streaming() agent.Fields { return agent.Fields{"stream": json.RawMessage("true")} }
 
-// Params returns the configured members of a request. Providers reject those about tools in a request
-// that has none, such as a compaction.
+// Params returns the configured parameters to send with req. If req has no tools, as in a compaction, it omits parameters
+// such as tool_choice, which providers would reject.
 func Params(params agent.Fields, req agent.Request) agent.Fields {
 	out := maps.Clone(params)
 	// The clients set these unless they are configured, so null is the way to omit them.

@@ -12,8 +12,8 @@ const thinkOpen, thinkClose = "<think>", "</think>"
 func splitThink(text string, edition int) (thought, answer string) {
 	rest, opened := strings.CutPrefix(trimStart(text), thinkOpen)
 	thought, answer, closed := strings.Cut(rest, thinkClose)
-	// Some chat templates put <think> in the prompt, so the reply has only </think>. Edition 1 assumes that if </think>
-	// starts a line and a blank line follows it.
+	// Some chat templates put <think> in the prompt, so the reply has only </think>. Edition 1 treats the text before such a
+	// </think> as reasoning, provided that the tag starts a line and is followed by a blank line.
 	endsLine := edition < 2 && closed && (thought == "" || strings.HasSuffix(thought, "\n")) && strings.HasPrefix(answer, "\n\n")
 	if !opened && (!endsLine || strings.Contains(thought, thinkOpen)) {
 		return "", text
