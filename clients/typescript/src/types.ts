@@ -256,7 +256,7 @@ export interface components {
             status: components["schemas"]["StepStatus"];
         };
         /**
-         * @description `kind` is what the step does. Publishing a value is a do.
+         * @description `kind` is as in StepView. A step that publishes a value has the kind "do".
          * @enum {string}
          */
         StepStateKind: "do" | "call" | "sleep" | "signal" | "child" | "select";
@@ -287,7 +287,7 @@ export interface components {
             result?: components["schemas"]["TaskResult"];
             run_id: string;
             step?: components["schemas"]["StepState"];
-            /** @description `step_id` and `epoch` are the attempt of text, discard, turn, message and value. A step event has only `step_id`. */
+            /** @description `step_id` and `epoch` identify the execution of a step that the event comes from. Both are set for the types text, discard, turn, message and value. An event of the type step has only `step_id`. */
             step_id?: string;
             /** @description `text` follows the first `offset` bytes of its attempt's text. */
             text?: string;
@@ -298,14 +298,14 @@ export interface components {
         /**
          * @description `type` is one of these. Later releases may add types.
          *
-         *     	text     a piece of a reply that is not stored yet
-         *     	discard  the text of this attempt belongs to no reply
-         *     	turn     a stored model call, which replaces the text of its step
+         *     	text     a piece of a model's reply that is not stored yet
+         *     	discard  drop the text that was streamed for this `step_id` and `epoch`; it will not become a reply
+         *     	turn     a stored model call, which replaces the streamed text of its step
          *     	message  a user's message that a conversation has received
          *     	run      the first run, or the next one after continue-as-new or a retry
          *     	value    the workflow has published a value
          *     	step     a step has a new status; only in a stream with progress
-         *     	cause    the task is held up, or without a cause no longer is; only in a stream with progress
+         *     	cause    the task is stuck, or is moving again if the event has no cause; only in a stream with progress
          *     	end      the task has ended
          * @enum {string}
          */
@@ -372,7 +372,7 @@ export interface components {
             /** @description `name` is the tool or sub-agent. */
             name: string;
             status: components["schemas"]["StepStatus"];
-            /** @description `step_id` names the step that has the result. A refused call has no step. If another call has none, its step is not known and its status has no meaning. */
+            /** @description `step_id` names the step that has the result. It is empty if the call was refused. It is also empty if the call's step is not known, and `status` then has no meaning. */
             step_id?: string;
         };
         /** @description One model call in an agent's transcript. Its texts come from the model and are not escaped. */
