@@ -99,7 +99,7 @@ type Worker struct {
 	// How early a worker stops trusting its lease. Covers scheduling delay; clock skew is
 	// irrelevant.
 	TrustMargin time.Duration `yaml:"trust_margin"`
-	// How long a waiting run keeps its slot. A run that waits for a call keeps it five times as long if no other run needs it.
+	// How long a waiting run keeps its worker slot. A run that waits for a call may keep the slot five times as long, unless another run needs the slot.
 	ParkAfter time.Duration `yaml:"park_after"`
 	// MiB of parked executions kept in memory to save their replay. 0 disables the cache.
 	CacheMiB int `yaml:"cache_mib"`

@@ -74,8 +74,9 @@ func overridden(server, own *yaml.Node, name string) *yaml.Node {
 	return merged(base, own)
 }
 
-// merged returns over with the keys of base that it lacks, at every level. A list or a scalar is
-// replaced whole. An empty value replaces nothing, so it cannot drop a data policy or an approval.
+// merged returns over, with the keys that only base has added at every level. A list or a scalar in
+// over replaces the value in base whole, even if it is [] or "". A null keeps the value in base, so a
+// key without a value cannot drop a data policy or an approval.
 func merged(base, over *yaml.Node) *yaml.Node {
 	if base != nil && isNull(over) {
 		return base

@@ -51,9 +51,9 @@ type Tool struct {
 	// `request`, `result` and `evidence` map JSON Pointers to `store` (default), `mask`,
 	// `encrypt` or `omit-from-logs`.
 	Data *datapolicy.Policy
-	// Console display: `summary` (can use `${request/...}`), an https `lookup_url` (also
-	// `${operation_id}`, `${remote_id}`), and `decide_within`, after which a review is overdue
-	// (default 24h).
+	// What the console shows about a call. `summary` can use `${request/...}`. `lookup_url` must be
+	// https, and can also use `${operation_id}` and `${remote_id}`. A review is overdue after
+	// `decide_within` (default 24h).
 	Card card.Card
 	// Only with `NAME.*`: settings of single tools, by the server's name for each. They are merged
 	// into the entry's.

@@ -117,9 +117,9 @@ func (r *renewer) due() []*member {
 	return out
 }
 
-// takeReplies removes and returns the reply channels of a batch. It runs just before the call, to
-// include requests that arrived during earlier calls. Those leases would otherwise be renewed
-// twice.
+// takeReplies removes and returns the reply channels of a batch. It runs just before the batch is
+// sent to the database, so that the batch also answers heartbeats that began to wait while earlier
+// batches were being renewed. Otherwise each of those heartbeats would renew its lease a second time.
 func (r *renewer) takeReplies(due []*member) []chan error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

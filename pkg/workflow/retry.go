@@ -33,9 +33,10 @@ func (s *sequels) mark(ids ...protocol.StepID) {
 
 func (s *sequels) forget(id protocol.StepID) { delete(s.before, id) }
 
-// countValue counts, under edition 2, a local step's result of type t as a possible reaction to an earlier failure. A
-// task retry would replay that result although it repeats the failed step, so an operator must choose. Run.actions does
-// not change, so the run's automatic attempts continue.
+// countValue records, under edition 2, that a local step has returned a value of type t. The value may depend on an
+// earlier step's failure. A task retry would run the failed step again but reuse the old value, so an operator must
+// choose whether to repeat that step. Run.actions is not increased, because that would make the failure permanent
+// and stop the run's automatic attempts.
 func (r *Run) countValue(ctx context.Context, t reflect.Type) {
 	if r.state.Edition >= 2 && t.Size() > 0 && stepctx.MayReact(ctx) {
 		r.sequels.count++

@@ -53,8 +53,9 @@ func ReadToolBug(ctx context.Context, db Database, id protocol.OperationID) (Too
 
 const recordAbsenceSQL = `SELECT leasehold.record_absence($1, $2, $3, $4, $5::text::jsonb)`
 
-// RecordAbsence journals that a query of the tool has found no effect. asked is the database's time from before that query began.
-// It reports whether the absence is proof that the call had no effect. If so, the reconciler that holds c can be granted a resend.
+// RecordAbsence reports whether a query that found nothing proves that the call had no effect, and journals the proof if so.
+// The reconciler that holds c can then be granted a resend. Without proof, or if c is no longer valid, it writes nothing
+// and returns false. asked is the database's time from before the query began.
 func RecordAbsence(ctx context.Context, db Database, c protocol.Claim, asked time.Time, evidence json.RawMessage) (proven bool, err error) {
 	rows, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("record a proof of absence", recordAbsenceSQL,
 		string(c.OperationID), c.Owner.String(), int64(c.Revision), asked, string(evidence)), pgx.RowTo[bool])
