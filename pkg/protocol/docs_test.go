@@ -75,30 +75,16 @@ func compare[S ~string](t *testing.T, table [][]string, all []S, can func(S, S) 
 
 func TestEverySentinelErrorIsDocumented(t *testing.T) {
 	t.Parallel()
-	file, err := parser.ParseFile(token.NewFileSet(), "errors.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "errors.go", nil, parser.ParseComments)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var declared, explained []string
 	ast.Inspect(file, func(n ast.Node) bool {
-		if spec, ok := n.(*ast.ValueSpec); ok {
-			declared = append(declared, "`"+spec.Names[0].Name+"`")
+		if spec, ok := n.(*ast.ValueSpec); ok && !strings.HasPrefix(spec.Doc.Text(), spec.Names[0].Name+" means ") {
+			t.Errorf("the comment of %s does not say what the error means", spec.Names[0].Name)
 		}
 		return true
 	})
-	for _, table := range tables(designPage(t, "README.md"), "Error") {
-		for _, row := range table[1:] {
-			explained = append(explained, row[0])
-			if len(row) != 4 || row[1] == "" {
-				t.Errorf("row of %s does not say what is known", row[0])
-			}
-		}
-	}
-	slices.Sort(declared)
-	slices.Sort(explained)
-	if !slices.Equal(declared, explained) {
-		t.Errorf("declared %v\nexplained %v", declared, explained)
-	}
 }
 
 func TestDocumentedJSONExamplesMatchTheCode(t *testing.T) {
