@@ -87,9 +87,9 @@ func IsAPI(r *http.Request) bool {
 	return strings.HasPrefix(r.URL.Path, "/api/") || r.URL.Path == "/mcp"
 }
 
-// Guard calls next for authenticated users with at least the given role, and rejects cross-site
-// requests. Unauthenticated requests get the login page, or a problem response from the API.
-// If least is Viewer, a submitter reaches the API, which checks the role of each operation.
+// Guard calls next for authenticated users with at least the given role. It rejects cross-site requests that can change
+// state, unless they have a token. Unauthenticated requests are redirected to the login page or get status 401. If
+// least is Viewer, a submitter also reaches the API, which checks the role of each operation.
 func (a *Access) Guard(least Role, next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		p, byToken, ok := a.authenticate(r)
@@ -156,9 +156,9 @@ func fromThisMachine(r *http.Request) bool {
 	return err == nil && isLoopback(remote) && isLoopback(strings.Trim(host, "[]"))
 }
 
-// sameOrigin is stricter than http.CrossOriginProtection: it rejects state-changing requests
-// without origin headers, which every browser sends with a form. JSON API requests are exempt,
-// because a form cannot send JSON and a cross-site script is not allowed to.
+// sameOrigin reports whether r passes the check against cross-site requests. Unlike http.CrossOriginProtection, it
+// rejects a state-changing request that has neither Origin nor Sec-Fetch-Site. Browsers send one of them with every
+// form. A JSON API request may lack both, because neither a form nor a cross-site script can send JSON here.
 func (a *Access) sameOrigin(r *http.Request) bool {
 	switch r.Method {
 	case http.MethodGet, http.MethodHead, http.MethodOptions:

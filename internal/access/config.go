@@ -60,13 +60,12 @@ type OIDC struct {
 	ClientSecret string
 	// Scopes are requested in addition to openid.
 	Scopes []string
-	// NameClaim is the claim that names the user in the audit log. RoleClaim is a string or list
-	// claim whose values Roles maps to roles. The highest role wins, and a user without one is
-	// refused.
+	// NameClaim is the claim that names the user in the audit log. RoleClaim is a claim that holds a string or a list.
+	// Roles maps that claim's values to roles. The highest role wins, and a user without a role is refused.
 	NameClaim, RoleClaim string
 	Roles                map[string]Role
-	// TenantClaim, if set, is a string or list claim that limits a user to tenants. A user without
-	// a tenant is refused, unless a value of RoleClaim is in AllTenants.
+	// TenantClaim, if set, is a string or list claim that limits a user to the tenants that it names. A user without a
+	// tenant is refused. Neither rule applies to a user who has a value of RoleClaim that is in AllTenants.
 	TenantClaim string
 	AllTenants  []string
 }

@@ -26,8 +26,8 @@ func parseProxies(list []string) (proxies, error) {
 	return networks, nil
 }
 
-// client returns the nearest address that is not a trusted proxy. Each proxy appends its peer to
-// X-Forwarded-For, so entries further left come from the client and can be forged.
+// client returns the client's address. Starting at r's peer, it reads X-Forwarded-For from right to left, and stops at
+// the first address that is not a trusted proxy. Entries further left can be forged.
 func (p proxies) client(r *http.Request) netip.Addr {
 	client := parseAddress(r.RemoteAddr)
 	for _, entry := range slices.Backward(strings.Split(strings.Join(r.Header.Values("X-Forwarded-For"), ","), ",")) {

@@ -34,8 +34,8 @@ type Scope struct {
 	UnmaskOwn bool
 }
 
-// parseScope reads the fields that follow a secret, such as tenants=acme,globex. An empty or
-// repeated limit is an error, because it could be read as no limit. Errors quote no field.
+// parseScope reads the fields that follow the hash on a user's or token's line, such as tenants=acme,globex. An empty
+// or repeated limit is an error, because it could be read as no limit. Errors never quote a field's value.
 func parseScope(role Role, fields []string) (Scope, error) {
 	var s Scope
 	limits := map[string]*Names{"tenants": &s.Tenants, "workflows": &s.Workflows, "tools": &s.Tools, "signals": &s.Signals}

@@ -33,7 +33,8 @@ func checkDigest(digest string) error {
 	return nil
 }
 
-// TokenHolder returns the user of r's token. given reports whether r has a token, and known whether it is one of tokens.
+// TokenHolder returns the user of r's bearer token. given reports whether r has an Authorization header. known reports
+// whether r's token is one of tokens.
 func TokenHolder(r *http.Request, tokens []Token) (p Person, given, known bool) {
 	token, given := bearer(r)
 	digest := digestOf(token)

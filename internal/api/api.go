@@ -197,8 +197,8 @@ func by(ctx context.Context, reason string) store.Actor {
 	return store.Actor{Name: person.Name, Reason: strings.TrimSpace(reason)}
 }
 
-// register adds a route that requires at least the given role. For an action, it also documents the
-// errors that any action can return.
+// register adds a route that requires at least the given role. It also documents the errors that all routes can return,
+// and the further errors of any method other than GET.
 func register[I, O any](a *API, least access.Role, o huma.Operation, f func(context.Context, *I) (*O, error)) {
 	o.Path = Prefix + o.Path
 	o.MaxBodyBytes = max(o.MaxBodyBytes, maxBody)

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The problem types, which follow the prefix ProblemType. Clients use the type to tell what an
-// error proves, because several types share a status.
+// These are the values of an error response's type field, each after the prefix ProblemType. Several types share an
+// HTTP status, so clients use the type to tell whether the request may have changed anything.
 const (
 	ProblemType = "urn:leasehold:problem:"
 

@@ -29,8 +29,8 @@ type typeDoc struct {
 
 const schemaPrefix = "#/components/schemas/"
 
-// describeSchemas adds descriptions to the components, and gives each enum of a response a component.
-// An enum is a string type with constants, or a field with the tag enum.
+// describeSchemas adds descriptions to the OpenAPI component schemas. It also moves each enum in a response into a
+// named component. An enum is a string type with constants, or a field with the struct tag "enum".
 func describeSchemas(api *huma.OpenAPI) error {
 	var docs map[string]typeDoc
 	if err := json.Unmarshal(schemaDocs, &docs); err != nil {

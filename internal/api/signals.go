@@ -48,8 +48,9 @@ func (a *API) taskToStart(ctx context.Context, text json.RawMessage) (*store.New
 	return &tasks[0], nil
 }
 
-// describeMessage adds the schema of a conversation's message. The data of a signal stays any JSON value,
-// so an extension refers to the schema. Without a reference, huma would leave it out of the document.
+// describeMessage adds the schema of a conversation's message to the OpenAPI document. huma omits a schema that nothing
+// refers to. The signal's data field cannot refer to it, because that field accepts any JSON value. So the route's
+// extension x-message-data does.
 func (a *API) describeMessage() {
 	doc := a.huma.OpenAPI()
 	ref := doc.Components.Schemas.Schema(reflect.TypeFor[agent.UserMessage](), true, "")

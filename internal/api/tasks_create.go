@@ -49,8 +49,8 @@ type taskBatch struct {
 	Tasks []newTask `json:"tasks" minItems:"1" maxItems:"1000"`
 }
 
-// rawJSON is a request whose body huma leaves unparsed. Its parser would accept
-// duplicate fields and build a tree many times the size of a large input.
+// rawJSON is a request whose body huma leaves unparsed. huma's parser would accept duplicate fields, and would build a
+// tree many times the size of a large input.
 type rawJSON struct {
 	ContentType string `header:"Content-Type" hidden:"true"`
 	RawBody     []byte

@@ -23,8 +23,8 @@ func setMemoryLimit() {
 	debug.SetMemoryLimit(memoryLimit)
 }
 
-// limitOrDefault returns the runtime's limit if one was chosen, even "off". The default is nine tenths of the
-// cgroup's limit, because that also counts memory which the runtime does not manage.
+// limitOrDefault returns current, the runtime's memory limit, if one was set, even to "off". Otherwise it returns nine
+// tenths of the cgroup's limit, if any. The last tenth is left for memory that the Go runtime does not manage.
 func limitOrDefault(current int64, cgroup memlimit.Provider) int64 {
 	if current != math.MaxInt64 || os.Getenv("GOMEMLIMIT") != "" {
 		return current
@@ -56,8 +56,9 @@ func setGCPercent() {
 // collects by default. With gcPercent alone, a process that holds large responses could grow its heap to five times their size.
 func softLimit(live int64) int64 { return max(256<<20, 2*live) }
 
-// adjustMemoryLimit applies softLimit now and after each collection. An adjustment can come one GC cycle late. With a memory
-// limit, that only causes an early collection. If GOGC were adjusted instead, the delay would let a growing heap get too large.
+// adjustMemoryLimit sets the runtime's memory limit to softLimit, at most ceiling, now and after each collection. An
+// adjustment can come one GC cycle late. An outdated memory limit only causes an early collection, whereas an outdated
+// GOGC would let a growing heap get too large.
 func adjustMemoryLimit(ceiling int64) {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/memory/classes/heap/stacks:bytes"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(s)
@@ -65,7 +66,7 @@ func adjustMemoryLimit(ceiling int64) {
 	if limit := min(softLimit(live), ceiling); limit != current {
 		debug.SetMemoryLimit(limit)
 	}
-	// The next collection frees this object, which calls adjustMemoryLimit again. The object is a pointer because the
-	// runtime packs tiny pointer-free objects together, and might then never run the cleanup.
+	// The next collection frees this object, and its cleanup calls adjustMemoryLimit again. The object is a pointer
+	// because the runtime packs tiny pointer-free objects together, and might then never run the cleanup.
 	runtime.AddCleanup(new(*byte), adjustMemoryLimit, ceiling)
 }

@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/rules"
 )
 
-// stopGrace is the time after the drain timeout for cancelled calls to return, final results to be
-// written and connections to close. A container's grace period must exceed the sum of both.
+// stopGrace is the time after the drain timeout for cancelled calls to return, final results to be written and
+// connections to close. A container's grace period must exceed the drain timeout plus stopGrace.
 const stopGrace = 15 * time.Second
 
 var (
@@ -175,8 +175,9 @@ func (p *process) work(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// Build the role only after the process has reported its rules. Building registers the role's loops
-	// with the liveness check, which would fail if they then had to wait for the report.
+	// Build the role only after the process has reported its tool settings to the database. Building registers the
+	// role's loops with the liveness check. That check would fail if the loops could not start until the report was
+	// made.
 	role := func(ctx context.Context, reporter *rules.Process) error {
 		run, err := p.made.Start(Env{
 			Store: st, Rules: reporter, Log: p.log, Registry: p.registry, Metrics: p.metrics, Health: p.health, Tracer: tracer,

@@ -96,7 +96,8 @@ func startReconciler(
 	env.Health.Loop("fire schedules", 2*rc.SweepEvery+slack)
 	env.Health.Loop("measure ledger", 2*rc.StatsEvery+slack)
 	if rc.Retention.Ends() || rc.Retention.Purges() {
-		// Allow two more hours. One batch may take ten minutes for each of several large tasks, and a restart would only repeat it.
+		// Allow two more hours before the liveness check fails. Archiving one batch may take ten minutes for each of
+		// several large tasks, and a restart would only repeat that batch.
 		env.Health.Loop("archive tasks", 2*rc.ArchiveEvery+slack+2*time.Hour)
 	}
 	return func(ctx context.Context) error {
@@ -150,9 +151,9 @@ func reconcilerConfig(c *config.Config) (reconciler.Config, error) {
 	rc.SweepEvery = c.Reconciler.Interval
 	rc.SweepLimit = c.Reconciler.Batch
 	rc.StuckAfter = c.Reconciler.WatchdogAfter
-	// One poll per WatchdogAfter is enough: the next poll finds a stalled client in time to disconnect it near its limit.
-	// The poll interval has up to 25% jitter, so the client holds its locks at most 25% longer than WatchdogAfter.
-	// By default that is under 2 s, even on a busy machine.
+	// One poll per WatchdogAfter is enough. A poll that finds a stalled database client schedules the next poll for
+	// when that client will have been silent for WatchdogAfter. The interval has up to 25% jitter, so a client may hold
+	// its locks 25% longer than that. By default the total is under 2 s, even on a busy machine.
 	rc.WatchEvery = c.Reconciler.WatchdogAfter
 	rc.StatsEvery = c.Reconciler.StatsInterval
 	rc.DrainTimeout = c.Reconciler.DrainTimeout

@@ -107,8 +107,8 @@ type exporter struct {
 	page    []store.ArchivedTask
 }
 
-// sameLedger refuses to continue the export of another database, or of one that was restored to a
-// point before the last file.
+// sameLedger returns an error if this database has neither purged the last exported task nor archived it at the
+// exported time. The export then belongs to another database, or this database was restored to an earlier point.
 func (x *exporter) sameLedger(ctx context.Context) error {
 	if x.after.TaskID == "" {
 		return nil

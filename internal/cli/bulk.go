@@ -34,8 +34,8 @@ func (e *env) withBulk(cmd *cobra.Command, r *store.BulkRequest) *cobra.Command 
 
 	checkID, runOne := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		// The command acts on one id if no filter is given. It also does if it gets an id and only --dry-run,
-		// unless it is a cancellation, which has no dry run for one id.
+		// Expect one id if no filter is given, or if an id comes with no filter flag but --dry-run. The second case
+		// does not apply to cancel, which has no dry run for one id.
 		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 && action != store.BulkCancel {
 			return checkID(cmd, args)
 		}

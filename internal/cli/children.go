@@ -26,7 +26,8 @@ const (
 // appPart returns the command of `python -m leasehold` for one of those names.
 func appPart(name string) string { return strings.TrimPrefix(name, "app ") }
 
-// childApp is the Python app of `leasehold dev` or `serve`. The pytest fixture, which serves its app itself, passes one as JSON.
+// childApp describes the Python app of `leasehold dev` or `serve`. The pytest fixture runs the app's servers itself,
+// and passes a childApp to dev as JSON.
 type childApp struct {
 	appconfig.Description
 
@@ -51,8 +52,8 @@ func (a *childApp) prepareServers(ctx context.Context, dir string, ports *childP
 	return err
 }
 
-// children describes the servers of the app MODULE:app, or none if reference is empty.
-// setUp gives each command its environment and streams.
+// children returns the workflow server and tool server of the Python app that reference names, as MODULE:app. It
+// returns nil if reference is empty. setUp gives each command its environment and streams.
 func (a *childApp) children(reference string, setUp func(name string, cmd *exec.Cmd)) []supervisor.Child {
 	if reference == "" {
 		return nil

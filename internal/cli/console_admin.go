@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// consoleAdmin listens on http.listen for probes and metrics, and returns the function that serves
-// them. It returns nil if the key is unset, so that a console does not take another process's port.
+// consoleAdmin listens on http.listen for probes and metrics, and returns the function that serves them. It returns nil
+// if http.listen is unset, because a default port could be one that another process needs.
 //
-// The console is ready while the database responds. Readiness ignores the gate, because operators
-// need the console most when writes are blocked.
+// The console is ready while the database responds. Readiness ignores the gate, because operators need the console most
+// when writes are blocked.
 func consoleAdmin(
 	ctx context.Context, cfg *config.Config, st *store.Store, health *telemetry.Health, registry *prometheus.Registry, log *slog.Logger,
 ) (func(context.Context) error, error) {

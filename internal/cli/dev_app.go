@@ -16,8 +16,9 @@ import (
 // appCannotStart is the exit code of `python -m leasehold` for an import error or a bad flag.
 const appCannotStart = 2
 
-// prepareApp describes the app, and chooses the tokens and the tools' address. Both stay the same across reloads. If
-// the address changed, a reconciler would not resend an earlier unknown call, nor trust a query that finds no effect.
+// prepareApp loads the Python app's description, and chooses its servers' tokens and its tool server's address. The
+// tokens and the address stay the same across reloads. If the address changed, a reconciler would not resend an earlier
+// unknown call, nor trust a query that finds no effect.
 func (d *devSession) prepareApp(ctx context.Context) (err error) {
 	if d.options.stubbedApp != "" {
 		text, err := os.ReadFile(d.options.stubbedApp)

@@ -20,8 +20,8 @@ const (
 	childrenConfig = "processes.yaml"
 )
 
-// configure reads and checks the configuration, and reserves the children's ports.
-// An error is thus reported once, with the user's file and line, instead of by three child processes.
+// configure reads and checks the configuration, and reserves the children's ports. Checking here reports an error once,
+// with the user's file and line. Otherwise each of three child processes would report it.
 func (d *devSession) configure(ctx context.Context) (err error) {
 	d.shiftingPorts.release()
 	options := config.Options{File: d.configFile, Environ: os.Environ(), Set: d.set, Factories: d.program.Tools}

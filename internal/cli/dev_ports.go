@@ -40,8 +40,8 @@ func tryListen(ctx context.Context, address string) error {
 	return l.Close()
 }
 
-// reserveNear reserves the preferred address, or else the first free port in steps of 100. The steps
-// avoid the ports of the other roles and of the examples.
+// reserveNear reserves the preferred address. If that is taken, it tries higher ports in steps of 100, which avoids the
+// ports of the other roles and of the examples.
 func (p *childPorts) reserveNear(ctx context.Context, preferred string) (string, error) {
 	host, text, _ := net.SplitHostPort(preferred)
 	port, _ := strconv.Atoi(text) // the configuration has been validated

@@ -48,7 +48,8 @@ type devSession struct {
 	control   *control.Service
 	stopCheck func()
 
-	// current is the process group of the roles and the app. retired has the groups from before a reload, which may still be draining.
+	// current supervises the roles and the app. retired has the groups from before a reload, which may still be
+	// draining.
 	current       *supervisor.Group
 	retired       []*supervisor.Group
 	consoleGroup  *supervisor.Group

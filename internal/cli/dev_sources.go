@@ -50,8 +50,9 @@ func (s *devSources) reset() {
 	s.pending = nil
 }
 
-// changed names a changed file once two polls agree, so that saving several files causes one reload.
-// If the last load has failed, a new Python file counts too: it may be the module that was missing.
+// changed returns the name of a changed file once two calls in a row find the same changes, and otherwise "". Saving
+// several files thus causes one reload. If the last load has failed, a new Python file beside a loaded one counts too:
+// it may be the module that was missing.
 func (s *devSources) changed(failed bool) string {
 	s.readList()
 	changes := map[string]string{}

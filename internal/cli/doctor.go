@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// unhealthyError counts the checks that found an error. It has the exit code of a conflict, because
-// the database is not in a state to proceed.
+// unhealthyError counts the checks that found an error. It matches protocol.ErrConflict, so the command exits with the
+// code for a request that the database's state does not allow.
 type unhealthyError struct{ checks int }
 
 func (e unhealthyError) Error() string {
@@ -130,7 +130,8 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 		unchecked = errors.Join(unchecked, err)
 	}
 	service := e.service(st)
-	// Warn only if the fleet is at edition 1. A CLI often has only a DSN, so it may lack the edition although the fleet has set 2.
+	// Warn of an unset edition only if the fleet is at edition 1. A CLI is often configured with only a DSN, so its own
+	// edition may be unset although the fleet is at edition 2.
 	if cfg, err := e.load(""); err == nil && service.Edition(ctx) == 1 {
 		e.warnOfUnsetEdition(cfg)
 		if cfg.Edition >= 2 {

@@ -20,8 +20,9 @@ type doctorWindows struct {
 	all    bool
 }
 
-// examine runs the checks on the selected windows and merges their findings. It returns the range
-// that it has covered. It stops after a window in which a check did not finish.
+// examine runs the doctor's checks on one window, which is a range of w.runs runs. If w.all is set, it continues with
+// older windows. It returns the merged findings and the range that it has covered. It stops after a window in which a
+// check did not finish.
 func (w doctorWindows) examine(ctx context.Context, st *control.Service, o store.DoctorOptions) (found []store.Finding, covered store.DoctorWindow, err error) {
 	if w.runs == 0 || (len(o.Groups) > 0 && !slices.Contains(o.Groups, store.DoctorLedger)) {
 		found, err = st.Doctor(ctx, o)

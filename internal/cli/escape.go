@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
-// formula matches text that a spreadsheet would evaluate. Text that merely begins with +, -
-// or @ is left alone, because scripts read such ids and numbers from TSV.
+// formula matches text that a spreadsheet would evaluate as a formula. Text that begins with +, - or @ matches only if
+// it also contains (, | or !. Scripts can thus read ids and negative numbers from TSV unchanged.
 var formula = regexp.MustCompile(`^[ "]*(=|[-+@].*[(|!])`)
 
 // tsvCell keeps text inside one cell, and puts an apostrophe before a formula.

@@ -112,8 +112,8 @@ func (e *env) acknowledge(ctx context.Context, st *control.Service, s failoverSt
 		return store.Acknowledged{}, fmt.Errorf("%w: there is nothing to acknowledge", protocol.ErrConflict)
 	}
 	if s.Contract.Stuck {
-		// No standby confirms commits. The acknowledgement would block until it is cancelled, and then be
-		// visible only on this server, with none of the later steps done.
+		// Commits are waiting for a standby, and none is connected. The acknowledgement's commit would block until it
+		// is cancelled. It would then be visible only on this server, and this command's later steps would not run.
 		return store.Acknowledged{}, fmt.Errorf("%w: %s", protocol.ErrGateClosed, contract.Stuck)
 	}
 	if err := e.checkLedger(ctx, st); err != nil && !a.despiteDoctor {

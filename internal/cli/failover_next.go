@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The commands that are suggested as the next step. Operators paste them, so none makes a decision of
-// a recovery: none confirms it, answers a question or releases held calls.
+// These commands are suggested as the next step. Operators paste them, so none of them decides anything in a recovery:
+// none confirms the recovery, answers one of its questions or releases held calls.
 const (
 	nextStatus      = "failover status"
 	nextAcknowledge = "failover acknowledge --fenced --reason 'the primary was replaced'"

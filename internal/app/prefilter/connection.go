@@ -7,8 +7,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// connection makes the pool drop a connection whose last command got an error reply. The pool would
-// keep it, but a demoted primary answers PING and refuses every write.
+// connection makes the pool drop a connection whose last command got an error reply. The pool would otherwise keep a
+// connection to a demoted Redis primary, which answers PING but refuses every write.
 type connection struct {
 	redis.ConnWithContext
 

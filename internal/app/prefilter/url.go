@@ -21,8 +21,8 @@ const ignoredOptions = `protocol max_retries min_retry_backoff max_retry_backoff
 	max_concurrent_dials pipeline_pool_size pipeline_min_idle_conns pipeline_read_buffer_size pipeline_write_buffer_size
 	conn_max_idle_time idle_timeout conn_max_lifetime max_conn_age conn_max_lifetime_jitter conn_max_lifetime_reap_interval`
 
-// server is a parsed Redis URL. The client's own parser knows neither sockets nor a query, and
-// reads a lone user name as a password.
+// server is a parsed Redis URL. Redigo's URL parser is not used, because it supports neither Unix sockets nor query
+// parameters, and reads a lone user name as a password.
 type server struct {
 	network, address           string
 	user, password, clientName string

@@ -17,8 +17,9 @@ import (
 
 // Database is an installation's database and its logins.
 //
-// A derived login is named lh_DATABASE_SECRET_ROLE, where DATABASE and SECRET are fingerprints. Logins belong to the whole
-// server, so DATABASE keeps installations apart. SECRET lets replicas with an old and a new secret run side by side.
+// Unless database.roles has the logins, they are derived from the installation's [Secret]. A derived login is named
+// lh_DATABASE_SECRET_ROLE, where DATABASE and SECRET are fingerprints. Logins belong to the whole server, so DATABASE
+// keeps installations apart. SECRET lets replicas with an old and a new secret run side by side.
 type Database struct {
 	// Roles has the logins of the children, and never the owner's.
 	Roles config.DatabaseRoles

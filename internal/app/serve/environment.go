@@ -32,8 +32,9 @@ type Environment struct {
 	Named []string
 }
 
-// Withhold removes the variables that no child may get: those that contain the secret, and those that
-// give Leasehold the owner's login. withheld names the removed variables that lack Leasehold's prefix.
+// Withhold returns as rest the variables of environ that child processes may get. It removes those that contain the
+// secret, and those that would give Leasehold the database owner's login. withheld names the removed variables that
+// lack the prefix LEASEHOLD_.
 func (d *Database) Withhold(environ []string, secret Secret) (rest, withheld []string) {
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
@@ -66,8 +67,8 @@ func (e Environment) Tools() []string {
 	return pick(e.Variables, func(name string) bool { return isUsers(name) || slices.Contains(e.Named, name) })
 }
 
-// Role returns the environment of a role. secrets come from [config.Config.Export].
-// The console gets what a worker does, because it also runs the main function of a Go program.
+// Role returns the environment of a role. secrets come from [config.Config.Export]. The console gets the same user
+// variables as a worker, because both run the main function of the user's Go program.
 func (e Environment) Role(role config.Role, secrets []string) []string {
 	variables := e.Workflows()
 	if role == config.RoleDispatcher || role == config.RoleReconciler {
@@ -76,8 +77,8 @@ func (e Environment) Role(role config.Role, secrets []string) []string {
 	return append(variables, pick(secrets, secretsOf(role).MatchString)...)
 }
 
-// isUsers reports whether a variable belongs to the user's code, not to Leasehold's settings. The
-// server's URL and the token count as the user's, because that code may use the API client.
+// isUsers reports whether a variable belongs to the user's code, not to Leasehold's settings. The variables with the
+// API's URL and token count as the user's, because that code may use the API client.
 func isUsers(name string) bool {
 	return !strings.HasPrefix(name, config.EnvPrefix) || name == config.ServerVariable || name == config.TokenVariable
 }

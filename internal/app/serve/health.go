@@ -16,9 +16,9 @@ const (
 	downLimit = 2 * time.Minute
 )
 
-// Watch probes a child until ctx ends. Readiness fails while the child is down, and liveness once it
-// stays down. The probe must ignore the database and the gate. Otherwise the closed gate after a restore
-// would make the hosting platform stop this replica, whose console operators need for the recovery.
+// Watch probes a child until ctx ends. This process's readiness check fails while the child is down, and its liveness
+// check fails after downLimit. child.Ready must ignore the database and the gate. Otherwise the closed gate after a
+// restore would make the hosting platform stop this replica, whose console operators need for the recovery.
 func Watch(ctx context.Context, health *telemetry.Health, child supervisor.Child) {
 	health.Require(child.Name, telemetry.Check(child.Ready))
 	health.Loop(child.Name, downLimit)
@@ -31,8 +31,8 @@ func Watch(ctx context.Context, health *telemetry.Health, child supervisor.Child
 	}
 }
 
-// WithProbes adds the /livez and /readyz at adminAddress to the console, for a host that probes only the public port.
-// They need no login, so they return only a status. An empty address adds nothing.
+// WithProbes also serves /livez and /readyz on the console's port, for a host that probes only that port. Each checks
+// the same path at adminAddress. They need no login, so they return only a status. An empty adminAddress adds nothing.
 func WithProbes(console http.Handler, adminAddress string) http.Handler {
 	if adminAddress == "" {
 		return console

@@ -15,8 +15,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// SetUp installs or upgrades the schema, and creates the logins. It waits for a server that is away, until
-// giveUp, which may be nil. Several replicas may call it at once.
+// SetUp installs or upgrades the schema, and creates the logins. While the server is unavailable, it retries until
+// giveUp fires or ctx ends. giveUp may be nil. Several replicas may call SetUp at once.
 func (d *Database) SetUp(ctx context.Context, log *slog.Logger, giveUp <-chan time.Time) error {
 	for attempt := 1; ; attempt++ {
 		err := d.setUp(ctx, log)

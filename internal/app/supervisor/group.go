@@ -1,7 +1,8 @@
 // Package supervisor starts child processes, waits until they are ready, restarts them, and drains them in order.
 // [SetUpProcess] handles the signals of every long-running process, supervised or not.
 //
-// It does not limit how long a child drains: each limits its own drain, and the caller decides when to kill.
+// Each child limits its own drain, and the package's user decides when to kill it. The exception is a child with
+// Callers, which is killed if it still runs idleStopTimeout after they have exited.
 package supervisor
 
 import (

@@ -20,12 +20,12 @@ var (
 	pidfdTarget = regexp.MustCompile(`(?m)^Pid:\s+(\d+)$`)
 )
 
-// reapOrphans runs until ctx ends. A container's process 1 inherits every orphan, such as a tool's background
-// job, and must wait for it or leave a zombie.
+// reapOrphans waits for orphaned zombie processes until ctx ends. A container's process 1 inherits every orphan, such
+// as a tool's background job, and must wait for it or leave a zombie.
 //
-// Waiting for any child would also take the exit status of commands that this program has started, and their
-// outcomes would be unknown. Package os holds a pidfd for each of those, so they are skipped. The usual
-// alternative, a second copy of the program as process 1, would run the start of the user's main twice.
+// It skips the commands that this program has started, because waiting for one would take its exit status from the code
+// that needs it. It recognizes them by the pidfd that package os holds for each. The usual alternative is a second copy
+// of the program as process 1, but that would run the start of the user's main twice.
 func reapOrphans(ctx context.Context) {
 	interval := time.Second
 	if !usesPidfd() {

@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// The stop pipe keeps the order of a drain when a host signals all processes at once. Without it, the
-// server of the tools would stop while a dispatcher still calls it.
+// The stop pipe keeps the order of a drain when a host signals all processes at once. Without it, a Python app's tool
+// server would stop while a dispatcher still calls it.
 //
-// Each child inherits the read end of its own pipe. The supervisor writes a byte when its drain begins, and
-// closes the pipe when this child is to stop. A child that gets a signal reads the pipe first. If nothing
-// arrives within announceTimeout, the signal was for this child alone. _app/shutdown.py does the same in Python.
+// Each child inherits the read end of its own pipe. The supervisor writes a byte when its drain begins, and closes the
+// pipe when this child is to stop. A child that gets a signal and then reads the byte waits for the pipe to close. If
+// no byte arrives within announceTimeout, the signal was for this child alone, and it stops. _app/shutdown.py does the
+// same in Python.
 const (
 	stopPipeVariable = "_LEASEHOLD_STOP_PIPE"
 	announceTimeout  = time.Second
