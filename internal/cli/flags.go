@@ -70,8 +70,8 @@ func newChoice[T ~string](target *T, name string, choices ...T) *choiceFlag {
 	return &choiceFlag{name, namesOf(choices), func() string { return string(*target) }, func(text string) { *target = T(text) }}
 }
 
-// addChoice adds a flag that refuses other values, and lists its choices in help and completion.
-// Its default is the current value of target.
+// addChoice adds a flag that accepts only one of choices, or an empty value. Help and completion list the choices. The
+// default is the current value of target.
 func addChoice[T ~string](flags *pflag.FlagSet, target *T, name, usage string, choices ...T) {
 	f := newChoice(target, name, choices...)
 	flags.Var(f, name, usage+": "+strings.Join(f.choices, ", "))

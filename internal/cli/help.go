@@ -22,8 +22,7 @@ come from --config or LEASEHOLD_CONFIG, and from the environment. In the folder
 of "leasehold dev", its configuration is the default. With --server, most task,
 run, operation, schedule, queue and tool commands use a console's API instead.`
 
-// arrangeHelp groups the commands in the help of root, and puts the details that a new user does
-// not need at its end.
+// arrangeHelp groups the commands in root's help, and appends the sections on connections and exit codes.
 func arrangeHelp(root *cobra.Command) {
 	root.SetUsageTemplate(root.UsageTemplate() + "{{if not .HasParent}}\n" + connectionHelp + "\n\n" + exitHelp + "\n{{end}}")
 	for _, group := range []struct {

@@ -142,8 +142,8 @@ func (e *env) withService(f func(ctx context.Context, l ledger, args []string) e
 	return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })
 }
 
-// withDatabaseFirst is withLedger for a command that ignored config.ServerVariable in earlier releases.
-// For compatibility, a configured database still wins over that variable, though not over --server.
+// withDatabaseFirst is withLedger for a command that ignored config.ServerVariable in earlier releases. For
+// compatibility, the command still ignores that variable if a database is configured. --server always applies.
 func (e *env) withDatabaseFirst(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
 	return func(cmd *cobra.Command, args []string) error {
 		if e.server == "" && e.remote() != "" && e.hasDatabase() {

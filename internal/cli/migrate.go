@@ -133,8 +133,8 @@ const (
 	schemaPollTimeout = 10 * time.Second
 )
 
-// awaitSchema polls until the schema is usable or never will be, or until wait has passed. It also
-// retries errors, typically from a database that has not started yet.
+// awaitSchema polls until this program can use the schema, the schema proves too new for it, or wait has passed. It
+// also polls again after an error, typically from a database that has not started yet.
 func (e *env) awaitSchema(ctx context.Context, dsn string, wait time.Duration) (migrations.State, error) {
 	until, stop := context.WithTimeout(ctx, wait)
 	defer stop()

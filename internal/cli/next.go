@@ -27,8 +27,8 @@ var inspectors = map[string]struct{ show, list string }{
 	"failover":  {show: "failover status"},
 }
 
-// nextStep returns advice for err from the command at path, or "". It never advises repeating an
-// action that may have taken effect.
+// nextStep returns advice on what to do after the command named path failed with err, or "". If the action's outcome is
+// unknown, the advice is to check it before retrying.
 func nextStep(err error, path string) string {
 	_, noun, _ := strings.Cut(path, " ")
 	noun, _, _ = strings.Cut(noun, " ")

@@ -254,8 +254,8 @@ disagrees is reported as a contradiction.`,
 	})
 }
 
-// resultWarning returns the warning of control.Service.CheckResult. The API client does not return the
-// server's warning, so with --server the only warning is for a missing result.
+// resultWarning returns the warning of control.Service.CheckResult for a decision that an operation succeeded. The API
+// client does not return the server's warning, so with --server the only warning is for a missing result.
 func resultWarning(ctx context.Context, st ledger, d store.Decision) (string, error) {
 	service, direct := st.(*control.Service)
 	switch {

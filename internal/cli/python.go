@@ -21,8 +21,9 @@ func pythonCommand(ctx context.Context, args ...string) *exec.Cmd {
 	return exec.CommandContext(ctx, findPython(), append([]string{"-u", "-m", "leasehold"}, args...)...)
 }
 
-// findPython returns the Python to run. That is normally the python3 on PATH. If this program is installed in a
-// virtual environment and none is active, it is the python3 of this program's environment.
+// findPython returns the Python to run, normally the python3 on PATH. It returns the python3 beside this program
+// instead if this program is in a virtual environment, VIRTUAL_ENV is unset, and the python3 on PATH is not in a
+// virtual environment.
 func findPython() string {
 	const python = "python3"
 	if own := venvFolder(os.Args[0]); own != "" && os.Getenv("VIRTUAL_ENV") == "" && venvFolder(python) == "" {
@@ -31,8 +32,8 @@ func findPython() string {
 	return python
 }
 
-// venvFolder returns the folder of a program if that folder is in a virtual environment, or else "". It does not resolve a symbolic
-// link to the program, because pipx links into its own environment, which lacks the app's dependencies.
+// venvFolder returns the folder of a program if that folder is in a virtual environment, or else "". It does not follow
+// a symbolic link to the program. A link made by pipx leads to an environment that lacks the app's dependencies.
 func venvFolder(program string) string {
 	path, lookErr := exec.LookPath(program)
 	folder, absErr := filepath.Abs(filepath.Dir(path))

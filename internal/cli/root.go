@@ -129,8 +129,8 @@ func defaultActor() string {
 // devConfigFile is where `leasehold dev` leaves its configuration.
 const devConfigFile = ".leasehold/leasehold.yaml"
 
-// file returns the configuration file to use: the given one, or else that of `leasehold dev` in
-// this directory, or else none.
+// file returns the value of --config if that flag, LEASEHOLD_CONFIG or LEASEHOLD_DATABASE_DSN is set. Otherwise it
+// returns the configuration file of `leasehold dev` in this directory, or "" if there is none.
 func (e *env) file() string {
 	if e.configFile != "" || os.Getenv("LEASEHOLD_CONFIG") != "" || os.Getenv("LEASEHOLD_DATABASE_DSN") != "" {
 		return e.configFile

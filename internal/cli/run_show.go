@@ -67,8 +67,8 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 	if d.RunView, _, err = findRun(ctx, l, id); err != nil {
 		return err
 	}
-	// Include the history by default in JSON, and in unfiltered output that is not a table, because scripts read it there.
-	// Unfiltered TSV omits the steps, because they would shift the rows that scripts read by position.
+	// Scripts expect the history, so it is always in JSON, and in other non-table output unless the steps are filtered.
+	// TSV has the steps only if they are filtered, because they would shift the rows that scripts read by position.
 	filtered := q != store.StepQuery{}
 	history = history || e.output == "json" || !e.table() && !filtered
 	if e.output != "tsv" || filtered {

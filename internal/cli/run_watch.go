@@ -199,8 +199,9 @@ const (
 	shown       = 3
 )
 
-// readHistory reads the run before its history, so that the history of an ended run is complete.
-// Operation journals can still grow, because late responses are kept as evidence.
+// readHistory updates the watch with the run's state and new history. It reads the state first, so that if the run has
+// ended, the history is complete. Only the journals of its operations can still grow, because late responses are kept
+// as evidence.
 func (w *runWatch) readHistory(ctx context.Context) error {
 	run, err := w.st.GetRun(ctx, w.id)
 	if err != nil {

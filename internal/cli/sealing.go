@@ -8,9 +8,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
 )
 
-// policyConfig returns the tools, data policies and keys. It loads them once, when control.New first calls it, and never rereads
-// the files. Kubernetes updates mounted files before the dispatchers restart, so a console that reread them could use a key
-// or rule that the dispatchers still lack.
+// policyConfig returns the configuration that supplies the tools, data policies and keys. It reads the files only on
+// the first call. Kubernetes updates mounted files before the dispatchers restart, so a console that reread them could
+// use a key or rule that the dispatchers still lack.
 func (e *env) policyConfig() (*config.Config, error) {
 	p := &e.policy
 	p.once.Do(func() {

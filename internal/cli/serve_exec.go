@@ -116,8 +116,9 @@ func (s *installation) loadFor(role config.Role, set []string) (*config.Config, 
 	return config.Load(o)
 }
 
-// requireServeExec refuses a command that runs in the environment of `serve` without `serve exec`, as when an operator pastes
-// it from a message. The command would connect as the database's owner and know no tools, so an audit would query no service.
+// requireServeExec refuses a command that has the secret of `serve` in its environment, but neither runs under `serve
+// exec` nor has a configuration file. Such a command would connect as the database's owner and know no tools, so
+// `failover audit` would query no service.
 func (e *env) requireServeExec() error {
 	if e.served != nil || e.file() != "" || e.appFile() != "" || os.Getenv(config.SecretVariable)+os.Getenv(config.SecretFileVariable) == "" {
 		return nil

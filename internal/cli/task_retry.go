@@ -119,8 +119,8 @@ func retryNote(s store.RetryStep) string {
 	return ""
 }
 
-// listRisks prints the effects that a retry would repeat. For each failed step that would run again,
-// it also prints the steps that followed the failure.
+// listRisks prints the effects that a retry would repeat, and the steps that would rely on an undone effect. For each
+// failed step that would run again, it also prints the steps that followed the failure.
 func (e *env) listRisks(r store.RetryTask, plan store.RetryPlan) {
 	for _, step := range plan.Steps {
 		if step.Outdated && step.Action == "keep_failure" {

@@ -78,8 +78,8 @@ func (e *env) jsonFlag(flag, text string) ([]byte, error) {
 	return []byte(text), nil
 }
 
-// traceParent returns TRACEPARENT if it is valid. An invalid value may be meant
-// for another program, so it is only a warning.
+// traceParent returns the environment variable TRACEPARENT. If the value is invalid, it warns and returns "" rather
+// than failing, because the value may be meant for another program.
 func (e *env) traceParent() string {
 	parent := os.Getenv("TRACEPARENT")
 	if err := protocol.ValidateTraceParent(parent); parent != "" && err != nil {

@@ -93,8 +93,8 @@ type listedTool struct {
 	listedLimits
 }
 
-// recoverySteps are the reconciler's actions for an unknown operation of a live run: the first, and
-// the one after a query finds nothing.
+// recoverySteps are the reconciler's actions for an unknown operation of a live run. If First is a query, IfAbsent is
+// the action after that query finds no effect.
 type recoverySteps struct {
 	First    tools.Action `json:"first"`
 	IfAbsent tools.Action `json:"if_absent,omitempty"`
@@ -184,8 +184,8 @@ func (e *env) sayRules(fleet rules.Fleet) {
 	}
 }
 
-// toolState returns the paused tools and the fleet's rules. The tool list is useful without a database,
-// so the caller only displays an error.
+// toolState returns the paused tools and the fleet's rules. The caller displays an error from it but does not fail,
+// because the tool list is useful without a database.
 func (e *env) toolState(ctx context.Context) (map[string]store.ToolPause, rules.Fleet, error) {
 	st, err := e.open(ctx)
 	if err != nil {

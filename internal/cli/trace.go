@@ -13,8 +13,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// traceEnd exports the root span of a run that this command ended. Without a tracer it does
-// nothing. Errors go to said, because they must not fail the cancellation.
+// traceEnd exports the root span of a run that this command ended. Without a tracer it does nothing. It passes errors
+// to said instead of returning them, because they must not fail the command that cancelled the run.
 func traceEnd(ctx context.Context, t *tracing.Tracer, st *store.Store, id protocol.RunID, said func(error)) {
 	if t == nil {
 		return

@@ -20,8 +20,9 @@ func (t Tool) PolicyWith(adopted []rules.Field) *datapolicy.Policy {
 		maps.Copy(p.Result, t.Data.Result)
 		p.Evidence = t.Data.Evidence
 	}
-	// Skip adopted rules for the evidence. Operators' views already hide evidence fields that are marked omit-from-logs.
-	// And any rule in p.Evidence would turn off the default, which encrypts or masks the whole response.
+	// Adopt only the rules for the request and the result. Adding any rule to p.Evidence would turn off the default for
+	// evidence, which encrypts or masks the whole response. Operators' views hide the evidence fields that are marked
+	// omit-from-logs even without adoption.
 	parts := map[string]map[string]datapolicy.Action{"request": p.Request, "result": p.Result}
 	for _, f := range adopted {
 		if part := parts[f.Part]; part != nil && part[f.Field] != datapolicy.ActionEncrypt {

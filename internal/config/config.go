@@ -7,9 +7,8 @@ package config
 
 import "time"
 
-// Config is the whole configuration. Field comments are the source of
-// docs/reference/configuration.md. Each field is a key, an environment variable and a
-// --set flag, except Models, Notify and Tools, which only the file can set.
+// Config is the whole configuration. docs/reference/configuration.md is generated from the field comments. Each setting
+// can be given in the file, as an environment variable or with --set. Only the file can set Models, Notify and Tools.
 type Config struct {
 	Database   Database   `yaml:"database"`
 	Worker     Worker     `yaml:"worker"`
@@ -43,8 +42,8 @@ type Database struct {
 	// Timeout per connection attempt at startup. The process retries and is unready meanwhile.
 	// Each host also has the DSN's `connect_timeout`: by default 5 s, or 2 s if there are several.
 	ConnectTimeout time.Duration `yaml:"connect_timeout"`
-	// Have `serve` and the Helm chart send the passwords of their logins as text, over TLS, for a service
-	// that refuses SCRAM verifiers. The server may log them.
+	// Makes `serve` and the Helm chart send plain passwords, over TLS, when they create logins. Use it if the database
+	// service refuses hashed passwords (SCRAM verifiers). The server may log the passwords.
 	PlainPasswords bool `yaml:"plain_passwords"`
 	// Text that a pooler needs after the name of each login that `serve` or the Helm chart creates, such as `.PROJECT`.
 	LoginSuffix string `yaml:"login_suffix"`
@@ -181,9 +180,9 @@ type Callbacks struct {
 
 // Contract configures durability and failover. It must match in all processes.
 type Contract struct {
-	// `asynchronous`: a failover can lose commits. `synchronous`: claims need a confirming
-	// standby. `platform`: the provider keeps every commit through its own failovers; needs a
-	// witness. One reconciler raises the level for all; `leasehold failover durability` lowers it.
+	// `asynchronous`: a failover can lose commits. `synchronous`: a standby must confirm each claim. `platform`: the
+	// provider keeps every commit through its own failovers; needs a witness. A higher level on any one reconciler
+	// applies to the whole fleet. `leasehold failover durability` lowers the level.
 	Durability string `yaml:"durability"`
 	// Shared file that records database progress, to detect restored copies and old primaries.
 	// Needs cross-machine file locks.
@@ -209,10 +208,10 @@ func (c Contract) hasWitness() bool { return c.WitnessFile != "" || c.WitnessCon
 
 // Retention configures archiving and purging. Tasks with unresolved work are always kept.
 type Retention struct {
-	// Such as "tenant=acme workflow=report queue=bulk after=30d purge_after=90d". Selectors are
-	// optional; the first match wins. `after` archives and `purge_after` deletes; a rule needs one or both.
-	// They are at least 1h, and count from the last run's end. `require_export=true` needs both, and purges
-	// only what a verified export holds. `after=never` or no match keeps the task.
+	// Rules such as "tenant=acme workflow=report queue=bulk after=30d purge_after=90d". `tenant`, `workflow` and
+	// `queue` are optional, and the first matching rule applies. `after` archives and `purge_after` deletes; a rule
+	// needs one or both. Each is at least 1h, and counts from the last run's end. `require_export=true` needs both
+	// durations, and purges only what a verified export holds. `after=never` or no match keeps the task.
 	Rules []string `yaml:"rules"`
 	// How long a purged task's id and outcome are kept; 0 means forever. After that, submitting the
 	// task again repeats its effects.

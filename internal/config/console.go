@@ -26,8 +26,8 @@ type Console struct {
 	Tokens Secret `yaml:"tokens"`
 	// File with tokens.
 	TokensFile string `yaml:"tokens_file"`
-	// One 32-byte base64 key per line. The first encrypts; all decrypt. Removing one ends its
-	// sessions. Without keys, sessions are local to one process.
+	// Keys for session cookies: one 32-byte base64 key per line. The first encrypts; all decrypt. Removing a key ends
+	// the sessions that it encrypted. Without keys, sessions are local to one process.
 	CookieKeys Secret `yaml:"cookie_keys"`
 	// File with cookie_keys.
 	CookieKeysFile string `yaml:"cookie_keys_file"`
@@ -55,8 +55,8 @@ type ConsoleOIDC struct {
 	Scopes []string `yaml:"scopes"`
 	// Claim that names the user in the audit log.
 	NameClaim string `yaml:"name_claim"`
-	// Text or list claim of the id token, or else of userinfo, mapped to roles.
-	// The highest wins; no match denies access.
+	// Claim whose text or list of values gives a user's role. It is read from the id token, or else from userinfo. The
+	// highest matching role applies. A user with no match is refused.
 	RoleClaim string `yaml:"role_claim"`
 	// Claim values for viewers.
 	Viewers []string `yaml:"viewers"`
@@ -64,8 +64,8 @@ type ConsoleOIDC struct {
 	Operators []string `yaml:"operators"`
 	// Claim values for admins.
 	Admins []string `yaml:"admins"`
-	// Text or list claim with the tenants that a user is limited to. A user without one is refused.
-	// Empty means that no user is limited.
+	// Claim whose text or list of values names the tenants that a user is limited to. A user with no tenant is refused,
+	// unless `all_tenants` applies. If this setting is empty, no user is limited.
 	TenantClaim string `yaml:"tenant_claim"`
 	// Values of role_claim whose users are not limited by tenant_claim.
 	AllTenants []string `yaml:"all_tenants"`

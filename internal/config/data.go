@@ -135,8 +135,8 @@ func (c *Config) keys(ctx context.Context, source datapolicy.Source, p *problems
 	return keys
 }
 
-// ReadSealKeys reads the files of the seal and digest keysets once, so that later changes of them have no
-// effect. A file that cannot be read is reported when its keys are needed.
+// ReadSealKeys copies the seal and digest keysets from their files into c, so that later changes to the files have no
+// effect. A file that cannot be read is tried again when its keys are needed, and any error is reported then.
 func (c *Config) ReadSealKeys() {
 	read := func(text *Secret, file *string) {
 		if *file == "" {

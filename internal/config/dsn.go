@@ -5,8 +5,8 @@ import (
 	"regexp"
 )
 
-// splitPassword matches a URL whose password has an unescaped @ or /, so that its rest is parsed as
-// the host, the database or a parameter name. An @ in a plain database name or a value is valid.
+// splitPassword matches a URL whose password has an unescaped @ or /. The rest of such a password would be parsed as
+// the host, the database or a parameter name. An @ in a plain database name or in a parameter's value is valid.
 var splitPassword = regexp.MustCompile(`^postgres(?:ql)?://(?:` +
 	`[^@/]*@[^/?]*(?:@|\?[^=]*@)|` + // in the host, or a parameter name
 	`[^/]*:[^/]*/[^?]*@[^?]*[:/]|` + // in the database, and followed by a port or path

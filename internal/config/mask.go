@@ -107,8 +107,8 @@ func maskQuery(raw string) string {
 }
 
 // MaskCall masks the query parameters, headers and body fields of an HTTP request whose names suggest a secret. It
-// changes address and header in place, and returns the masked body. A secret may come from the configuration file,
-// which the approver who previews the call cannot read.
+// changes address and header in place, and returns the masked body. Without masking, a call's preview could show an
+// approver secrets from the configuration file.
 func MaskCall(address *url.URL, header map[string][]string, body []byte) string {
 	address.RawQuery = maskQuery(address.RawQuery)
 	for name := range header {

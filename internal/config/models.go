@@ -200,8 +200,8 @@ func (c *Config) CheckFallbacks(linked map[string]agent.Model) error {
 	return errors.Join(errs...)
 }
 
-// EffectiveModels returns the models section as YAML. A secret under an unusual name passes validation,
-// so it masks the values of all headers, and of the query except for api-version.
+// EffectiveModels returns the models section as YAML. It masks the values of all headers, and of all query parameters
+// except api-version, because validation does not catch a secret under an unusual name.
 func (c *Config) EffectiveModels() (string, error) {
 	list := slices.Clone(c.Models)
 	for i := range list {

@@ -159,8 +159,8 @@ func (t Tool) IsOverride() bool { return t.pattern != "" }
 // SharesSlots reports whether t is an override that uses the slots, rate and metrics of its server.
 func (t Tool) SharesSlots() bool { return t.sharesSlots }
 
-// maskOverrides masks only the adapter's settings. A tool's name or a field of a data policy may
-// look like the key of a secret.
+// maskOverrides masks secrets only in the config section of each override. Elsewhere, a tool's name or a field of a
+// data policy could be mistaken for the key of a secret.
 func maskOverrides(n *yaml.Node) *yaml.Node {
 	if n == nil || n.Kind != yaml.MappingNode {
 		return nil

@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// BuildRegistry builds the configured tools. Each config section is decoded strictly into its
-// factory's settings. The error is an *Error with the problems of all tools. The caller must close
-// the registry.
+// BuildRegistry builds the configured tools. Each config section is decoded strictly into its factory's settings. If
+// any tools cannot be built, the error is an *Error with the problems of all of them. The caller must close the
+// registry.
 func BuildRegistry(c *Config, factories []tools.Factory, deps tools.Deps) (*tools.Registry, error) {
 	byKind, err := kinds(factories)
 	if err != nil {

@@ -10,8 +10,8 @@ const masked = "***"
 
 // Secret is a text that prints as *** in fmt (every verb), slog, JSON and YAML.
 type Secret struct {
-	// text is a pointer because fmt prints unexported fields without calling their methods. A
-	// Secret in an unexported field then shows only an address.
+	// text is a pointer so that fmt prints only an address for a Secret in another struct's unexported field. fmt
+	// cannot call the masking methods of such a Secret.
 	text *string
 }
 

@@ -96,8 +96,9 @@ const LocalToolsVariable = EnvPrefix + "SERVE_LOCAL_TOOLS"
 // logicalOrigin replaces the origin in LocalToolsVariable when a tool's settings are digested. Nothing connects to it.
 const logicalOrigin = "http://serve.invalid"
 
-// withLogicalOrigin gives a tool of the app the same url on every replica of `leasehold serve`, whatever its port. With different urls,
-// a reconciler would conclude that another replica's unknown calls went to a different service, and would leave them to an operator.
+// withLogicalOrigin replaces the local address in the url of an app's tool with logicalOrigin. The url is then the same
+// on every replica of `leasehold serve`, whatever the app's port. With different urls, a reconciler would conclude that
+// another replica's unknown calls went to a different service, and would leave them to an operator.
 func (t Tool) withLogicalOrigin() Tool {
 	if t.localOrigin == "" || t.Config == nil {
 		return t
@@ -120,8 +121,8 @@ var (
 	wholeURL  = regexp.MustCompile(`^[^#]*`)
 )
 
-// writeSettings writes the named settings that have a value. The digest of this text is stored with
-// operations, so a new setting that is not used must add nothing.
+// writeSettings writes to w the nonzero settings in v that names lists. It skips zero values so that adding a setting
+// to an adapter does not change the digests of this text, which are stored with operations.
 func writeSettings(w io.Writer, v reflect.Value, path string, names []string, urlPart *regexp.Regexp) {
 	named := slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(path+".", name+".") })
 	switch {

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/control"
 )
 
-// answerForm has the fields of a question's answer. They follow the question's example, which is the
+// answerForm has the form fields for answering a question. They are derived from the question's example, which is the
 // zero value of the type that the workflow expects.
 type answerForm struct {
 	// Fields is empty if the answer can only be entered as JSON.

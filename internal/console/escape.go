@@ -7,12 +7,13 @@ import (
 	"github.com/leasehold/leasehold/internal/text/textfmt"
 )
 
-// formTag matches the tags whose values a browser sends back. Templates escape < and > in data, so
-// only their own tags match.
+// formTag matches the tags whose values a browser sends back. It cannot match user data, because templates escape < and
+// > in data.
 var formTag = regexp.MustCompile(`<(?:input|option|button)\b[^>]*>`)
 
-// escapeInvisible makes the invisible and direction characters of a rendered page visible. Otherwise
-// an operator could approve a request that reads differently from what is sent.
+// escapeInvisible escapes the invisible and text-direction characters of a rendered page. Otherwise an operator could
+// approve a request that reads differently from what is sent. Tags that match formTag are left as they are, so that
+// forms send back the original values.
 func escapeInvisible(page string) string {
 	const layout = "\t\n\r"
 	var b strings.Builder

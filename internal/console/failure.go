@@ -9,9 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// failureRewrites shorten errors of package workflow for display. Each pattern matches the ids at the start of a message,
-// and the exception class that a Python app puts before them. The messages cannot be reworded in package workflow: a
-// workflow may have copied one into a recorded request, which would then differ on replay.
+// failureRewrites shorten errors of package workflow for display. Each pattern matches the ids in a message, and any
+// exception class that a Python app puts before them. The messages cannot be reworded in package workflow: a workflow
+// may have copied one into a recorded request, which would then differ on replay.
 var failureRewrites = []struct {
 	pattern *regexp.Regexp
 	text    string
@@ -24,8 +24,8 @@ var failureRewrites = []struct {
 
 const callPrefix = `(?:\b(?:Call|Repeat)Error: )?step "[^"]*": tool "([^"]*)": operation \S+ `
 
-// wrappedReason matches a response in an error that is only {"error": "..."} or {"reason": "..."}, so
-// that a page can show the text alone.
+// wrappedReason matches the part of an error message that quotes a response of the form {"error": "..."} or {"reason":
+// "..."}. It captures the string, so that a page can show it without the JSON object.
 var wrappedReason = regexp.MustCompile(`(?:rejected|absent): \{"(?:error|reason)": ?("(?:[^"\\]|\\.)+")\}`)
 
 // rejectedCall matches the error of a rejected call, and captures its operation.

@@ -21,8 +21,8 @@ func livePath(run store.RunView) string {
 	return "/live?" + url.Values{"task": {string(run.TaskID)}, "cursor": {control.StreamAfter(run)}}.Encode()
 }
 
-// live notifies a page of each new sample, and the page reloads itself with the user's current
-// permissions. A run's page also gets its task's events here, because a browser allows only six
+// live streams an event to a page after each new sample. The page then reloads itself with the user's current
+// permissions. For a run's page, the same stream carries the task's events, because a browser allows only six
 // connections to a host.
 func (c *Console) live(q *request) error {
 	ticks, stop, ok := c.samples.subscribe()

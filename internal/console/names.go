@@ -9,7 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// names has the ancestry of the children and undos on a page. Their ids are made from run ids, which tell a reader nothing.
+// names holds the ancestry of the child tasks and undo tasks on a page, to give them readable names. Their own ids are
+// made from run ids, which tell a reader nothing.
 type names map[protocol.TaskID]dbquery.Ancestry
 
 // Of returns a name such as "undo of cluster-7 › web-2": the root's id, and the step id of each child.

@@ -51,8 +51,9 @@ type cardPage struct {
 	Running string
 }
 
-// Repeatable reports whether the page offers to allow a repeat. It does for a succeeded operation with once_within, and for a repeat
-// that was stopped. The second case is needed because the original may be archived, and its page then does not know of once_within.
+// Repeatable reports whether the page offers to allow a repeat. It does for a succeeded operation with once_within,
+// unless a repeat is already allowed. It also does for an operation that was stopped as a repeat, because the original
+// may be archived, and an archived operation's page does not know of once_within.
 func (p cardPage) Repeatable() bool {
 	o := p.Operation
 	return o.Repeats != "" && o.Hold == "" || p.Promises.OnceWithinMS > 0 && o.Status == protocol.OperationSucceeded && !o.RepeatAllowed
@@ -153,7 +154,8 @@ func (c *Console) operation(q *request) error {
 	return q.showNamed("operation", p, o.TaskID)
 }
 
-// addRun adds the operation's run to its page. If there is a decision to make, it adds the turns before the call.
+// addRun adds the operation's run to its page. If the operator has a decision to make, it also adds the agent's turns
+// that preceded the call.
 func (c *Console) addRun(q *request, p *cardPage) error {
 	o := p.Operation
 	task, err := c.Control.GetTask(q.Context(), o.TaskID)

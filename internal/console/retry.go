@@ -17,8 +17,8 @@ type retryOffer struct {
 	Task  protocol.TaskID
 	Run   protocol.RunID
 	Fresh bool
-	// Chosen has the ids of the ticked steps, or is nil until the operator has chosen. The form adds an
-	// empty value, so that choosing no step is not nil.
+	// Chosen has the ids of the ticked steps, or is nil until the operator has chosen. The form always submits an extra
+	// empty value, so Chosen is not nil if the operator ticks no step.
 	Chosen []string
 	// Compensated reports that the task cannot resume.
 	Compensated bool

@@ -100,8 +100,9 @@ func (c *Console) run(q *request) error {
 	return q.showNamed("run", p, append(p.Family.tasks(), run.TaskID)...)
 }
 
-// effectsOfEnded reads the family's effects for the page of an ended run. For a succeeded run, the steps already show its
-// own calls, so the effects are read only if it has children and the family is small. The task's page always lists them.
+// effectsOfEnded reads the family's effects for the page of an ended run. The steps of a run that succeeded and has no
+// compensation already show its own effects. For such a run, it reads the effects only if the steps include a child and
+// the family is small enough for CountEffects. The task's page always lists them.
 func (c *Console) effectsOfEnded(q *request, run store.RunView, steps stepTable) (effectTable, error) {
 	if run.Status == protocol.RunSucceeded && run.CompensatedBy == nil {
 		if !slices.ContainsFunc(steps.Rows, func(r stepRow) bool { return r.Kind == "child" }) {

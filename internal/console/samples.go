@@ -75,8 +75,8 @@ func (s *samples) take(ctx context.Context) error {
 	return nil
 }
 
-// now returns the latest sample, or the zero sample. Samples cover all tenants, so a limited caller
-// gets only the state of the gate.
+// now returns the latest sample, or the zero sample. Samples cover all tenants, so a caller who is limited to some
+// tenants gets only the state of the gate.
 func (s *samples) now(ctx context.Context) sample {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -102,8 +102,8 @@ func (s *samples) all(ctx context.Context) []sample {
 // maxStreams limits the number of live pages. Further pages must be reloaded manually.
 const maxStreams = 200
 
-// subscribe returns a channel that is notified of each sample and closed at shutdown. It returns
-// false if there are too many subscribers.
+// subscribe returns a channel that is notified of each sample and closed at shutdown, and a function that unsubscribes.
+// It returns false after shutdown, or if there are too many subscribers.
 func (s *samples) subscribe() (<-chan struct{}, func(), bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -50,8 +50,8 @@ func causeLink(r store.RunView, allTenants bool) *tab {
 	return nil
 }
 
-// causeTone returns the colour of a cause: bad if something is broken, none if the run is only queued, and
-// warn for any other wait.
+// causeTone returns the CSS class that colours a cause: "bad" if something is broken, "calm" if the run only waits for
+// a limit, and "warn" for any other wait.
 func causeTone(kind store.CauseKind) string {
 	switch kind { //nolint:exhaustive // the other kinds are faults
 	case store.CauseLimit:

@@ -20,8 +20,9 @@ type Approval struct {
 	Request json.RawMessage `json:"request"`
 	// Digest identifies Request. Keep it with what you show, and send it with the decision.
 	Digest string `json:"request_digest"`
-	// Holds says why the call waits. "approval" is the ordinary reason. With "intent" its effect may exist
-	// already, and an approval accepts that risk. With "failover" or "lookup" it also waits for a recovery.
+	// Holds says why the call waits. "approval" is the ordinary reason. "intent" means that the call's effect may exist
+	// already, and an approval accepts that risk. "failover" and "lookup" mean that the call also waits for the
+	// recovery from a failover or restore.
 	Holds     []string  `json:"holds" nullable:"false"`
 	CreatedAt time.Time `json:"created_at"`
 }
@@ -61,8 +62,9 @@ func (s *Service) Approvals(ctx context.Context, tool string, p store.Page) (Pag
 	return page, nil
 }
 
-// AwaitsOnlyRecovery reports whether a call is held only because a failover or restore may have lost the record of
-// its send. Such a call is not offered for approval, because an approver cannot know whether it was already sent.
+// AwaitsOnlyRecovery reports whether a call has the hold "failover", but neither "approval" nor "intent". A failover or
+// restore may have lost the record that such a call was sent. It is not offered for approval, because an approver
+// cannot know whether it was sent.
 func AwaitsOnlyRecovery(o store.OperationView) bool {
 	return slices.Contains(o.Holds, "failover") && !slices.Contains(o.Holds, "approval") && !slices.Contains(o.Holds, "intent")
 }

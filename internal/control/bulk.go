@@ -42,8 +42,8 @@ func CheckBulk(r store.BulkRequest) error {
 	return CheckReason(r.Actor)
 }
 
-// ApplyBulk cancels, retries or continues one batch of runs. Each run has its own transaction and audit
-// entry. Batches go from newest to oldest, so they never reach a run that an earlier one started.
+// ApplyBulk cancels, retries or continues one batch of runs. Each run has its own transaction and audit entry. Batches
+// go from the newest run to the oldest, so a later batch never includes a run that an earlier batch created by a retry.
 func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error) {
 	if err := CheckBulk(r); err != nil {
 		return store.BulkBatch{}, err
@@ -102,7 +102,8 @@ func (s *Service) cancelContinued(ctx context.Context, r store.BulkRequest) (ite
 	return items, err
 }
 
-// continuedPast returns up to a page of matching runs that were created after the cursor, for tasks that were created before it.
+// continuedPast returns up to a page of matching runs that are newer than the cursor, and that descend through
+// continue-as-new from a run that is not.
 func (s *Service) continuedPast(ctx context.Context, r store.BulkRequest) ([]store.RunView, error) {
 	cursor := r.Filter.After.At
 	r.Filter.After = store.Cursor{}

@@ -151,17 +151,16 @@ func Compute(l Load) (Plan, error) {
 	return p, nil
 }
 
-// WithLargerWorkers returns l with enough slots that three workers hold its runs, or with the most that a worker can have.
-// It returns false if l needs few workers already, or if they cannot be larger.
+// WithLargerWorkers returns l with enough slots per worker for three workers to hold its runs, up to maxSlots. It
+// returns false if l already needs at most manyWorkers workers, or already has maxSlots.
 func (l Load) WithLargerWorkers() (Load, bool) {
 	better := l.Runs > manyWorkers*l.Slots && l.Slots < maxSlots
 	l.Slots = min(100*ceil(float64(l.Runs)/3/100), maxSlots)
 	return l, better
 }
 
-// leases computes the worker's timing. A lease must survive this worst case: after a renewal,
-// Missed renewals fail, the process pauses just before the next one, and that one takes its full
-// timeout.
+// leases computes the worker's timing. A lease must survive this worst case: after a successful renewal, l.Missed
+// renewals fail, the process then pauses for l.Pause, and the next renewal takes its full timeout.
 func leases(l Load) (Settings, error) {
 	var s Settings
 	// A heartbeat may wait for two rounds of its worker's renewals, which are made one batch at a time.
