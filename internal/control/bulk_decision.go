@@ -157,8 +157,9 @@ func unreadCount(o store.OperationView) int {
 	return o.UnreadMessages.Total
 }
 
-// Apply decides one batch from the start of items, sets their outcomes and returns their number.
-// It returns an error only if that is not specific to an operation.
+// Apply decides items in order until the time limit of one batch is reached, and sets the outcome of each item that it
+// handles. It returns how many it has handled. A failure that concerns only one operation is reported in that item's
+// outcome, and not as the error.
 func (b *BulkDecision) Apply(ctx context.Context, d Decider, items []DecisionItem) (int, error) {
 	if err := cmp.Or(b.Check(false), require(len(items) > 0, "items", "must list operations from a dry run")); err != nil {
 		return 0, err

@@ -47,9 +47,10 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 	return fmt.Errorf("%w: %s: decide it by id", protocol.ErrNotAllowed, why)
 }
 
-// checkUnamended refuses bulk approval of a call whose request may ignore an operator's amendment of an earlier call. It refuses
-// every call of an undo run, of a run with an amended call, and of a retry that follows an amendment. checkRoutine's test for a
-// "hold" event is not enough, because older releases wrote no such event for these calls.
+// checkUnamended refuses bulk approval of a call whose request may ignore an operator's amendment of an earlier call.
+// It refuses every call of an undo run, of a run with an amended call, and of a resuming retry whose family may have an
+// amendment. checkRoutine's test for a "hold" event is not enough, because older releases wrote no such event for these
+// calls.
 func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	// A workflow can also undo a call in its own run.
 	cancelled, err := d.ListOperations(ctx, store.OperationFilter{RunID: run.RunID, Status: protocol.OperationCancelled}, store.Page{Limit: All})

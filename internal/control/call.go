@@ -94,8 +94,8 @@ func (s *Service) exposedTool(ctx context.Context, name string) (Tool, bool) {
 	return Tool{}, false
 }
 
-// StartCall returns the call of the request's intent, and creates one if there is none. It does not wait.
-// After an error it is safe to make the same request again.
+// StartCall returns the call that has the request's intent, and creates one if there is none. For a read-only tool it
+// always creates a call. It does not wait for the outcome. After an error it is safe to make the same request again.
 func (s *Service) StartCall(ctx context.Context, r CallRequest, by store.Actor) (Call, error) {
 	tool, ok := s.exposedTool(ctx, r.Tool)
 	if !ok {
@@ -284,8 +284,8 @@ func (s *Service) AwaitCall(ctx context.Context, tenant, id string, until time.T
 	return c, err
 }
 
-// awaitCallEnd waits until the call is no longer open, or until the given time. If a poll found the
-// end, it also returns that poll's state.
+// awaitCallEnd waits until the call is no longer open, or until the given time, and returns the call. If the watcher's
+// poll found that the call had ended, the returned watchState is that poll's. Otherwise it is zero.
 func (s *Service) awaitCallEnd(ctx context.Context, tenant, id string, until time.Time) (dbquery.CallView, watchState, error) {
 	waiting, stop := context.WithDeadline(ctx, until)
 	defer stop()
@@ -333,8 +333,8 @@ func (s *Service) addDocuments(ctx context.Context, c *Call) error {
 	return nil
 }
 
-// toolError returns the last error text of an unknown or failed call. If an ordinary task already had an operation with the same
-// intent, the call refers to that operation. toolError then returns "", because the error may quote that task's hidden values.
+// toolError returns the last error text of an unknown or failed call. It returns "" if the call refers to another
+// task's operation with the same intent, because that operation's error may quote the other task's hidden values.
 func (s *Service) toolError(ctx context.Context, v dbquery.CallView) (string, error) {
 	if v.Status != CallUnknown && v.Status != CallFailed || v.OperationID == "" || v.RunID.IsZero() || v.Stopped {
 		return "", nil

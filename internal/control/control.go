@@ -25,8 +25,8 @@ type Options struct {
 	Tools []Tool
 	// Config returns the configuration that holds the tools' data policies.
 	Config func() (*config.Config, error)
-	// LacksTools is set if the Python app could not be imported. Config may then omit the app's undo
-	// tools, and the data rules that they inherit from the tools that they undo.
+	// LacksTools is set if the Python app could not be imported. Config may then omit the app's undo tools. It may also
+	// omit their data rules, which each undo tool inherits from the tool that it undoes.
 	LacksTools bool
 	// Cancelled is called after a run has been cancelled.
 	Cancelled func(context.Context, protocol.RunID)

@@ -12,8 +12,9 @@ import (
 // turnsBeforeCall is the number of turns that StepsBeforeCall returns.
 const turnsBeforeCall = 3
 
-// StepsBeforeCall returns the masked steps of an agent's turn that requested a call, and of the two
-// turns before it, with the user's messages that they answer. It returns none if no turn of the run requested the call.
+// StepsBeforeCall returns the masked steps around an agent's call. Of the agent's turns, it keeps only the one that
+// requested the call and the two before that. Of the user's messages, it keeps those that these turns answer. It
+// returns no steps if no turn of the run requested the call.
 func (s *Service) StepsBeforeCall(ctx context.Context, run store.RunView, call protocol.StepID) ([]store.StepView, error) {
 	if run.Workflow == planWorkflow {
 		return nil, nil

@@ -139,8 +139,8 @@ func (s *Service) AllowRepeat(ctx context.Context, id protocol.OperationID, by s
 	return s.store.AllowRepeat(ctx, id, by)
 }
 
-// QueryDoubts makes the reconcilers look up unknown operations at once. It covers those in ids or, if
-// ids is empty, all of a tool. An empty tool means every tool.
+// QueryDoubts makes the reconcilers look up unknown operations at once. It covers the operations in ids. If ids is
+// empty, it covers all unknown operations of tool, or of every tool if tool is empty too.
 func (s *Service) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by store.Actor) (store.Queried, error) {
 	if err := CheckReason(by); err != nil {
 		return store.Queried{}, err

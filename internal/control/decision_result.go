@@ -10,8 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// CheckResult checks the result with which an operation is to be marked succeeded. The error wraps ErrNotAllowed if a workflow or an
-// undo would then read a field that the result lacks. warning is set if that is possible but not certain.
+// CheckResult checks the result with which an operation is to be marked succeeded. The error wraps ErrNotAllowed if the
+// result lacks a field that a workflow or an undo requires. warning is set instead if a field that they read is null,
+// or is missing but may not be needed.
 func (s *Service) CheckResult(ctx context.Context, id protocol.OperationID, result json.RawMessage) (warning string, err error) {
 	ctx, err = s.admitOperation(ctx, id)
 	if err != nil {

@@ -44,8 +44,8 @@ type maintenance interface {
 	ListCanaries(ctx context.Context) ([]store.Canary, error)
 }
 
-// ReleaseCaughtUp lifts the holds that a failover or restore has put on a tool's calls, or on all calls
-// if tool is empty. It leaves out the tasks that have not yet redone the work whose commits were lost.
+// ReleaseCaughtUp lifts the holds that a failover or restore has put on a tool's calls, or on all calls if tool is
+// empty. It keeps the holds of tasks that have not yet redone the work whose commits were lost.
 func (s *Service) ReleaseCaughtUp(ctx context.Context, tool string, despiteAudit bool, by store.Actor) (dbquery.Release, error) {
 	return s.Recovery.ReleaseCaughtUp(ctx, tool, despiteAudit, by.Name, by.Reason)
 }

@@ -28,8 +28,8 @@ type responseMask struct {
 	found *datapolicy.Copies
 }
 
-// cutEvidence redacts the family's hidden values in evidence. It also hides resultFields in the raw
-// response, which can contain them even if the call stored no result.
+// cutEvidence redacts the family's hidden values in evidence. It also hides resultFields in the service's raw response
+// at /answer, because that response can contain those fields even if the call stored no result.
 func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string) json.RawMessage {
 	evidence = m.cut(evidence) // first, because a hidden value is no longer recognized once a part of it is redacted
 	response, err := protocol.Lookup(evidence, "/answer")
@@ -48,8 +48,8 @@ func (m familyMask) cutEvidence(evidence json.RawMessage, resultFields ...string
 	return mask.found.Cut(masked)
 }
 
-// text redacts the JSON tokens of a text and keeps its layout. If the JSON breaks off inside an object
-// or array, text hides the rest when that may contain a hidden value.
+// text redacts the JSON tokens of a text and keeps its layout. If parsing fails inside an object or array, the method
+// hides the unparsed remainder when that may contain a hidden value.
 func (m responseMask) text(text string) string {
 	var b strings.Builder
 	d := jsontext.NewDecoder(strings.NewReader(text), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))

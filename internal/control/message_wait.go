@@ -10,8 +10,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// messageWaitsFor returns the cause, such as a pending approval, that an operator must resolve before the agent reads the message g. It
-// returns "" for an interrupt and for other signals. A failed read also gives "", because the result is only advice.
+// messageWaitsFor returns the cause, such as a pending approval, that an operator must resolve before the agent reads
+// the message g. It returns "" if there is no such cause, if the message is an interrupt, or if g is not a message to
+// an agent. A failed read also gives "", because the result is only advice.
 func (s *Service) messageWaitsFor(ctx context.Context, g store.Signal) store.CauseKind {
 	var m struct{ Interrupt bool }
 	if g.Name != string(agent.NextMessage) || json.Unmarshal(g.Data, &m) != nil || m.Interrupt {

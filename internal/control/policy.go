@@ -59,8 +59,8 @@ func (s *Service) protectRequest(ctx context.Context, id protocol.OperationID, e
 	return body, checkStillEncrypted(op, body)
 }
 
-// checkStillEncrypted refuses an edited request that has a plain value in a field that is stored
-// encrypted. That happens if this process lacks the rule that encrypts the field.
+// checkStillEncrypted refuses an edited request that has a plain value in a field that is stored encrypted. Such a
+// value remains if this process lacks the keys or the rule to encrypt the field.
 func checkStillEncrypted(op store.OperationView, edited json.RawMessage) error {
 	_, err := protocol.ReplaceEach(op.Request, func(pointer string, stored json.RawMessage) (json.RawMessage, error) {
 		if _, sealed := protocol.ParseSealed(stored); !sealed {
@@ -91,8 +91,9 @@ func restoreRequest(op store.OperationView, family familyMask, edited json.RawMe
 	return datapolicy.Restore(op.Request, edited, fields...)
 }
 
-// restoreCopies restores the strings in which a hidden value was shown as ***. It refuses such a
-// string if the operator has changed or moved it, because the tool would get the asterisks.
+// restoreCopies returns edited with the stored value in place of each string that contains ***, which is how a hidden
+// value was shown. It returns an error if the operator has changed, moved or added such a string, because the tool
+// would get the asterisks.
 func restoreCopies(stored, shown, edited json.RawMessage) (json.RawMessage, error) {
 	return protocol.ReplaceEach(edited, func(pointer string, value json.RawMessage) (json.RawMessage, error) {
 		var text, before string
@@ -120,8 +121,8 @@ func (s *Service) protectResult(ctx context.Context, id protocol.OperationID, re
 		return result, err
 	}
 	result = guard.Keep(id, tools.Outcome{Kind: tools.Succeeded, Result: result}).Result
-	// Encryption is randomized. A second operator who confirms a proposal must send its
-	// ciphertext, or the database would see a different decision.
+	// Encryption is randomized. When a second operator confirms a proposal with the same result, reuse the proposal's
+	// ciphertext. Otherwise the database would see a different decision.
 	if op.Proposal != nil {
 		if proposed, err := protocol.Lookup(op.Proposal.Content, "/result"); err == nil && sameDigest(result, proposed) {
 			return proposed, nil

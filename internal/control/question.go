@@ -24,8 +24,8 @@ func (s *Service) RevealQuestion(ctx context.Context, run protocol.RunID, step p
 	return s.store.RevealQuestion(ctx, run, step, by)
 }
 
-// CheckSignalData explains what to send if data is not JSON. example is that of the question
-// that the signal answers, or nil. Empty data is valid, and means null.
+// CheckSignalData returns an error that explains what to send if data is not JSON. example is the sample answer of the
+// question that the signal answers, or nil. Empty data is valid, and means null.
 func CheckSignalData(data, example json.RawMessage) error {
 	if len(data) == 0 || json.Valid(data) {
 		return nil

@@ -56,8 +56,8 @@ func describeMasked(r dbquery.Response, family familyMask) string {
 	return r.Describe()
 }
 
-// maskEvidence redacts evidence, given its operation's hidden fields and the results that it may repeat.
-// It needs no request, because the family's hidden values include the operation's own.
+// maskEvidence redacts evidence. hidden lists the operation's hidden fields, and results are the results whose hidden
+// values the evidence may repeat. The request is not needed, because family already covers the request's hidden values.
 func maskEvidence(evidence, hidden json.RawMessage, results []json.RawMessage, family familyMask) json.RawMessage {
 	events := make([]store.OperationEvent, 0, len(results)+1)
 	for _, result := range results {

@@ -81,8 +81,8 @@ type RunQuery struct {
 
 	TaskID protocol.TaskID
 	Before time.Time
-	// Roots leaves out children, undos and the succeeded tasks of schedules. Of the other filters, only Status,
-	// Tenant and Since then apply.
+	// Roots leaves out children, undos and succeeded tasks that a schedule created. If it is set, the only other
+	// filters that apply are Status, Tenant and Since.
 	Roots bool
 }
 

@@ -26,9 +26,9 @@ var (
 
 type callerKey struct{}
 
-// WithCaller returns the context for the calls of an authenticated user. If the user is a submitter or
-// has a scope, the store refuses that context with ErrForbidden. A method of Service lifts the
-// refusal only after it has applied the scope, so a method that ignores scopes reveals nothing.
+// WithCaller returns the context in which to serve an authenticated user. If the user is a submitter or has a scope,
+// the store refuses that context with ErrForbidden. A method of Service lifts the refusal only after it has applied the
+// scope, so a method that ignores scopes reveals nothing.
 //
 // A context without a caller has no limits. It is for those who hold the database's credentials.
 func WithCaller(ctx context.Context, p access.Person) context.Context {
@@ -102,8 +102,8 @@ func (s *Service) admitWork(ctx context.Context, task protocol.TaskID, run proto
 	return open, nil
 }
 
-// findInScope reads the run, or the task if run is zero. The error wraps ErrNotFound unless the
-// caller's scope covers it. A submitter's scope covers the work that it could have created.
+// findInScope reads the run, or the task if run is zero. The error wraps ErrNotFound if that run or task does not
+// exist, or is outside the caller's scope. A submitter's scope covers the work that the submitter could have created.
 func (s *Service) findInScope(ctx context.Context, task protocol.TaskID, run protocol.RunID) (dbquery.ScopeView, error) {
 	tasks, runs, absent := []protocol.TaskID{task}, []protocol.RunID(nil), fmt.Errorf("task %q: %w", task, protocol.ErrNotFound)
 	if !run.IsZero() {

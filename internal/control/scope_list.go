@@ -53,8 +53,9 @@ func (l scopedList[T]) page(p store.Page) (Page[T], error) {
 		if reads < maxScopedReads && !page.Partial {
 			continue
 		}
-		// The scan stopped at a row that may be another tenant's. To avoid revealing that row's id, the next cursor has only its time.
-		// If the last returned row has the same time, use that row's position instead, so that it is not listed twice.
+		// The scan stopped at a row that may be another tenant's. To avoid revealing that row's id, the next cursor
+		// takes only the row's time. If the last returned row has the same time, use the returned row's position
+		// instead, so that it is not listed twice.
 		if n := len(kept); n > 0 && l.position(kept[n-1]).At.Equal(p.After.At) {
 			return Page[T]{kept, l.position(kept[n-1]), true}, nil
 		}

@@ -14,8 +14,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/compensation"
 )
 
-// AdmitNewTask refuses a task outside the caller's scope. If t.Tenant is empty and the caller has one tenant, it sets t.Tenant to that.
-// CreateTasks calls it too. Call it yourself before you encrypt t, because the encryption depends on the tenant.
+// AdmitNewTask refuses a task outside the caller's scope. If t.Tenant is empty and the caller has one tenant, it sets
+// t.Tenant to that. CreateTasks calls AdmitNewTask itself. If you encrypt t first, call AdmitNewTask before you do,
+// because the encryption depends on the tenant.
 func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 	c := callerOf(ctx)
 	if !c.limited {
@@ -41,8 +42,8 @@ func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 	return c.checkTools(t.Workflow, t.Input)
 }
 
-// admitCancel returns an unlimited context if the caller, whose name is actor, may cancel the task.
-// The facts that it reads never change, so it needs no lock.
+// admitCancel returns a context without the caller's limits if the caller, whose name is actor, may cancel the task. It
+// needs no lock, because the facts that it checks, such as the task's tenant and creator, never change.
 func (s *Service) admitCancel(ctx context.Context, id protocol.TaskID, actor string) (context.Context, error) {
 	c := callerOf(ctx)
 	if !c.submitter {
@@ -71,8 +72,9 @@ func (s *Service) mayUnmask(ctx context.Context, id protocol.TaskID) (bool, erro
 	return err == nil && isSubmittedBy(task, c.name), err
 }
 
-// isSubmittedBy reports whether the user name has submitted the task directly. It is false for a child or a compensation, although those
-// inherit their creator. Otherwise a submitter could cancel an undo, or read a result that a child returns only to its parent.
+// isSubmittedBy reports whether the user called name has submitted the task directly. It is false for a compensation
+// and for a task with a reserved id, such as a child, even if that user is recorded as the creator. Otherwise a
+// submitter could cancel an undo, or read a result that a child returns only to its parent.
 func isSubmittedBy(task dbquery.ScopeView, name string) bool {
 	return task.Creator == name && task.Workflow != compensation.Name && !hasReservedPrefix(task.TaskID)
 }
@@ -92,8 +94,8 @@ func (c caller) admitTenant(tenant string) (string, error) {
 // maxAgentDepth bounds the work of checkAgentTools, which parses the input once for each level.
 const maxAgentDepth = 16
 
-// checkTools checks the tools that the input of a built-in workflow names. The code of any other
-// workflow chooses its own tools.
+// checkTools returns an error if the input of a built-in workflow names a tool that the caller may not use. Other
+// workflows are not checked, because their code chooses their tools.
 func (c caller) checkTools(workflow string, input json.RawMessage) error {
 	switch {
 	case c.Tools == "":
@@ -186,8 +188,9 @@ func (s *Service) builtInInput(ctx context.Context, v dbquery.ScopeView) (json.R
 	return run.Input, ignoreAbsent(err)
 }
 
-// members returns the value of every key in objects that equals name, ignoring case. A scope check must see them all. A worker's
-// encoding/json ignores case and takes the last match, and the database reorders keys, so either "tool" or "Tool" may be used.
+// members returns the value of every key in objects that equals name, ignoring case. A scope check must see all of
+// these values, because it cannot tell whether a worker will use "tool" or "Tool". The worker's encoding/json ignores
+// case and takes the last match, and the database reorders keys.
 func members(name string, objects ...json.RawMessage) (found []json.RawMessage) {
 	for _, object := range objects {
 		for key, value := range decodeObject(object) {

@@ -67,8 +67,8 @@ func (s *Service) Questions(ctx context.Context, p store.Page) (Page[store.OpenQ
 	return ReadPage(p, store.OpenQuestion.Cursor, func(p store.Page) ([]store.OpenQuestion, error) { return s.ListQuestions(ctx, p) })
 }
 
-// maskQuestion hides the texts of a question that workflow code may have built from a hidden field. It keeps q.Text for
-// a top-level task of the workflow "plan", whose question is written literally in its input.
+// maskQuestion hides q.Text and q.Problem if private is set, because workflow code may have built them from a hidden
+// field. It keeps q.Text for a top-level task of the workflow "plan", whose question is written literally in its input.
 func maskQuestion(q *protocol.Question, task protocol.TaskID, workflow string, private bool) {
 	literal := workflow == planWorkflow && !task.IsChild()
 	q.Text, q.Problem = maskText(q.Text, private && !literal), maskText(q.Problem, private)

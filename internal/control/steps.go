@@ -21,8 +21,8 @@ const DefaultStepPage = 200
 // maxListedOutput is the size in bytes of the largest output in a list of steps.
 const maxListedOutput = 16 << 10
 
-// RunSteps returns a page of a run's steps, including those of the runs that it resumes. Each
-// call reads all their journal entries, but only the page's outputs.
+// RunSteps returns a page of a run's steps, including those of the runs that it resumes. It reads all journal entries
+// of these runs for every page, but loads outputs only for the steps on the page.
 func (s *Service) RunSteps(ctx context.Context, id protocol.RunID, q store.StepQuery) (store.StepPage, error) {
 	ctx, err := s.admitRun(ctx, id)
 	if err != nil {

@@ -23,8 +23,8 @@ type step struct {
 	// run is the last run that worked on the step.
 	run    protocol.RunID
 	source dbquery.StepSource
-	// noted is set for a wait for a signal that has its own journal entry for its start. Unlike other
-	// waits, it stays open when another step begins.
+	// noted is set if the step waits for a signal, and a journal entry records the start of that wait. Unlike other
+	// waits, such a wait stays open when another step begins.
 	noted bool
 	// firstOperation is the call's original operation. An amendment replaces OperationID, but not this.
 	firstOperation protocol.OperationID
@@ -176,7 +176,8 @@ func (b *stepBuilder) begin(e store.JournalEntry, kind string, start time.Time) 
 	return b.restart(st, e, kind, start)
 }
 
-// restart clears the outcome of st, or adds a step if st is nil. Within one run, a step keeps its start.
+// restart resets st to a new step of the given kind for journal entry e, or appends such a step if st is nil. If st
+// last ran in e's run, it keeps its start time and the argument start is ignored.
 func (b *stepBuilder) restart(st *step, e store.JournalEntry, kind string, start time.Time) *step {
 	if st == nil {
 		st = b.append(store.StepView{})

@@ -56,8 +56,8 @@ func (s *Service) CallDetails(ctx context.Context, steps []store.StepView) (map[
 	return details, nil
 }
 
-// FailedCallErrors returns the masked errors that the steps of failed operations show. They can say more than a
-// workflow's error, which never has the detail of an adapter's outcome.
+// FailedCallErrors returns, for each failed operation, the masked error that its step shows. That text can say more
+// than the workflow's error, which never includes the detail that the adapter reported.
 func (s *Service) FailedCallErrors(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]string, error) {
 	ctx, ids, err := admitOperations(ctx, ids)
 	if err != nil || len(ids) == 0 {

@@ -53,8 +53,8 @@ func (b *stepBuilder) addSelect(e store.JournalEntry, winner protocol.StepID, se
 	}
 }
 
-// signalStep returns the step that waits for a signal. Older releases named the step only if it
-// asked a question, so id may be empty until the signal is received.
+// signalStep starts or restarts the step that waits for the signal name, and returns it. Older releases journaled the
+// id of a waiting step only if it asked a question, so id may be empty until the signal is received.
 func (b *stepBuilder) signalStep(e store.JournalEntry, name string, id protocol.StepID) *step {
 	st := b.byID[id]
 	if last := b.signals[name]; st == nil && last != nil && (last.StepID == "" || id == "" && last.FinishedAt.IsZero()) {
@@ -123,8 +123,8 @@ func (b *stepBuilder) addBuffered(name string, count int) {
 	st.Detail = fmt.Sprintf("%d sent and not received", count)
 }
 
-// endWaits ends the waits for signals, because the run went on or ended with e. A wait with its own
-// start entry (step.noted) ends only if the argument noted is set.
+// endWaits ends the open waits for signals with status, because journal entry e shows that the run went on or ended. A
+// wait with its own start entry (step.noted) ends only if the argument noted is set.
 func (b *stepBuilder) endWaits(e store.JournalEntry, status store.StepStatus, noted bool) {
 	for name, st := range b.waiting {
 		if noted || !st.noted {

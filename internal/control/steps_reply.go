@@ -14,8 +14,8 @@ type stepReply struct {
 	Failure, Error string
 	Hidden         bool
 
-	// These fields are set only for a request of a Python app's agent framework. Limit names the limit
-	// that kept it from being sent, if any.
+	// These fields are set only for a model request from a Python app's agent framework. Limit names the limit that
+	// kept the request from being sent, if any.
 	Conversation, Limit string
 	CallsTools          bool `json:"calls_tools"`
 }

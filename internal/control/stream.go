@@ -36,8 +36,8 @@ type Stream struct {
 	// seen is the task's state as polled before the last read of events, or zero. As long as polls return
 	// the same state, there are no new events to read.
 	seen watchState
-	// private stays set once the task is known to be masked. inspected is the last run whose
-	// input has been checked for that.
+	// private is set once the task is known to have hidden fields, and is never cleared. inspected is the run that the
+	// stream was reading when checkPrivacy last looked for such fields.
 	private   bool
 	inspected protocol.RunID
 	// stepsSeen is the task's state at the last read of its steps. stepsPause is the earliest time of the next read.
@@ -109,8 +109,8 @@ func (st *Stream) Polls(ctx context.Context) iter.Seq2[[]store.TaskEvent, error]
 	}
 }
 
-// drain yields the last poll, whose error was err, and polls until nothing is left to read. It reports
-// whether the stream goes on.
+// drain yields the events of the last poll together with err, that poll's error. It then polls and yields until nothing
+// is left to read. It reports whether the stream goes on.
 func (st *Stream) drain(ctx context.Context, err error, yield func([]store.TaskEvent, error) bool) bool {
 	for ctx.Err() == nil && yield(st.events, err) && !st.at.Ended && !errors.Is(err, protocol.ErrNotFound) {
 		if err != nil {
@@ -128,8 +128,8 @@ func (st *Stream) pollInSlot(ctx context.Context) error {
 	return st.service.readInSlot(unlimited(ctx), st.poll)
 }
 
-// readInSlot calls read when fewer than cap(s.streamReads) others are reading. read must use one
-// connection at a time, and must not take another slot.
+// readInSlot waits for a free slot in s.streamReads, and calls read while it holds that slot. streamReadTimeout limits
+// the wait and the read together. read must use one connection at a time, and must not take another slot.
 func (s *Service) readInSlot(ctx context.Context, read func(context.Context) error) error {
 	ctx, stop := context.WithTimeout(ctx, streamReadTimeout)
 	defer stop()
@@ -142,8 +142,8 @@ func (s *Service) readInSlot(ctx context.Context, read func(context.Context) err
 	}
 }
 
-// TaskEvents yields the events of OpenStream. An error ends the sequence. Once the stream is open, it
-// waits for the database through an outage.
+// TaskEvents opens a stream as OpenStream does, and yields its events. A yielded error ends the sequence. Once the
+// stream is open, failed polls are retried instead of yielded, so the sequence outlasts a database outage.
 func (s *Service) TaskEvents(ctx context.Context, id protocol.TaskID, cursor string) iter.Seq2[store.TaskEvent, error] {
 	return func(yield func(store.TaskEvent, error) bool) {
 		st, err := s.OpenStream(ctx, id, cursor)
@@ -214,8 +214,8 @@ func (st *Stream) read(ctx context.Context) error {
 		// Read no streamed text while run.More is set: the reply that completes the reader's draft may be among the unread entries.
 		st.at.Revision = r.Revision
 		if !run.More {
-			// Each journal write ends the run's streamed text. A concurrent step then streams its text again
-			// under the same id, so the reader must discard its draft.
+			// Each journal write ends the run's streamed text. A step that is still running then streams its text again
+			// under the same step id, so the reader must discard its draft (the text that it has received so far).
 			restarted = r.Revision != at.Revision && at.Draft != draft{} && i+1 < len(records)
 			if restarted {
 				st.discard()

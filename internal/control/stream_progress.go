@@ -13,8 +13,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// The end of a call or a sleep writes no entry to the run's journal, so step and cause events cannot be read from it.
-// Instead, the cursor records the statuses that the reader was last sent, and each poll sends those that have changed.
+// When a call or a sleep ends, nothing is written to the run's journal, so step and cause events cannot be read from
+// the journal. Instead, the cursor records the statuses that the reader was last sent, and each poll sends those that
+// have changed.
 
 const (
 	// maxStreamedSteps is the number of a run's steps that have events.

@@ -81,8 +81,8 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 	return out, err
 }
 
-// HastenRuns makes runs that new code may help available to workers now. These are blocked runs, runs whose worker lacked
-// something such as a tool, and runs that wait to retry after a failed attempt.
+// HastenRuns ends the wait of the runs that newly deployed code may help, so that workers can take them now. These are
+// blocked runs, runs whose worker lacked something such as a tool, and runs that wait to retry after a failed attempt.
 func (s *Service) HastenRuns(ctx context.Context, by store.Actor) error {
 	_, err := dbquery.HastenRuns(ctx, s.store.Pool(), by.Name, by.Reason)
 	return err
@@ -194,8 +194,8 @@ func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error
 		}
 		for i := range f.Operations {
 			o := &f.Operations[i]
-			// When a dispatcher pauses a tool, the reason is the error of a call of any run. It may quote hidden
-			// values that are not known here.
+			// When a dispatcher pauses a tool, the pause's reason is the error of a call, which may belong to any run.
+			// That error may quote hidden values that are not known here, so drop the reason instead of redacting it.
 			if !o.Pause.ByOperator && (s.sharesPauseWithPrivateTool(o.Tool) || slices.Contains(privateRuns, f.RunID)) {
 				o.Pause.Reason = ""
 			}

@@ -76,7 +76,8 @@ func (s *Service) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Ru
 	return s.store.RetryTask(ctx, r)
 }
 
-// ChosenSteps returns the steps of a retry for the values of a flag or a form. An empty value chooses no step.
+// ChosenSteps converts the values of a flag or a form to store.RetryTask.Steps. It returns nil if values is nil. It
+// skips empty strings, so a single "" gives an empty list, which chooses no step.
 func ChosenSteps(values []string) *[]protocol.StepID {
 	if values == nil {
 		return nil

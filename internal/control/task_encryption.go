@@ -42,8 +42,9 @@ func (s *Service) lacksEncryption(ctx context.Context, t store.NewTask) bool {
 	return lacks
 }
 
-// adoptEncryption encrypts the fields of plans that the fleet's rules encrypt and this process's own rules do not. It
-// leaves a plan unchanged if that fails or would change its meaning. The database then decides whether to accept the plan.
+// adoptEncryption encrypts, in each plan among tasks, the fields that the fleet's rules encrypt and this process's own
+// rules do not. It leaves a plan unchanged if the encryption fails or would change the plan's meaning. The database
+// then decides whether to accept the plan.
 func (s *Service) adoptEncryption(ctx context.Context, tasks []store.NewTask) {
 	inForce, _ := s.rules.Recent(ctx)
 	sealer := s.adoptingSealer(ctx, inForce)

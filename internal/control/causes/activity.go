@@ -11,7 +11,8 @@ func InProgress(status protocol.OperationStatus, basis, attention string) bool {
 	return status == protocol.OperationUnknown && basis == "in_progress" && attention == ""
 }
 
-// Activity describes what a run is doing. It starts from why, the run's store.RunView.Why, and names the call that the run waits for.
+// Activity describes what a run is doing. It returns why, the run's store.RunView.Why, unless the run waits for a
+// remote job, or is an undo that waits for a call's outcome. In those cases the text names the call's tool.
 func (d Diagnosis) Activity(f dbquery.RunFacts, why string) string {
 	job, found := d.awaitedJob(f)
 	switch call := f.UndoWaitsFor; {
@@ -41,8 +42,8 @@ func (d Diagnosis) awaitedJob(f dbquery.RunFacts) (dbquery.OperationFacts, bool)
 	return dbquery.OperationFacts{}, false
 }
 
-// undoPrefix returns the words that introduce the call id in a summary, if a compensation run waits
-// for that call of another run. It returns "" for a run's own call.
+// undoPrefix returns "undo waits for step STEP: " if f is a compensation run that waits for a call, and the operation
+// id belongs to another run. Otherwise it returns "".
 func undoPrefix(f dbquery.RunFacts, id protocol.OperationID) string {
 	call, err := protocol.ParseOperationID(id)
 	if f.UndoWaitsFor == nil || err != nil || call.RunID == f.RunID {

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// blockedCause returns the cause of a blocked run. Its advice begins with the remedies that send no
-// call, such as a rollback. It mentions `run continue` only together with what that would do.
+// blockedCause returns the cause of a blocked run. Its advice begins with the remedies that send no call, such as a
+// rollback. Wherever the advice mentions `run continue`, it also says what that command would do.
 func blockedCause(f dbquery.RunFacts) *store.Cause {
 	m := *f.Blocked
 	d := cmp.Or(f.BlockedDetail, &protocol.MismatchDetail{})

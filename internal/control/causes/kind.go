@@ -1,5 +1,5 @@
-// Package causes works out why live runs are not moving. The Stuck page, the metrics of stuck runs, their
-// alert and the stuck event all derive from its list of kinds.
+// Package causes works out why live runs are not moving. The package's list of cause kinds defines what appears on the
+// Stuck page, in the metrics and the alert for stuck runs, and in the "stuck" notification event.
 //
 // A cause is advice. No run or operation changes because of one.
 package causes

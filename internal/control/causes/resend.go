@@ -47,8 +47,9 @@ func resendSummary(o dbquery.OperationFacts) string {
 	return fmt.Sprintf("call to %s keeps being resent (attempt %d)", o.Tool, o.Attempts)
 }
 
-// resendAdvice returns the advice for a call that keeps being resent. The rule that it suggests matches
-// the response's body as well as its status, because a temporary fault can have the same status.
+// resendAdvice returns the advice for a call that keeps being resent. For an HTTP response, it suggests a rule that
+// classifies the response as a rejection. That rule matches the body as well as the status, because a temporary fault
+// can have the same status.
 func resendAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
 	if isOfOtherRelease(o) {
 		return "The call is sent once the tools' process has the caller's signature. So finish the rollout, or deploy a tool that has the request's fields. " +

@@ -141,7 +141,8 @@ func progressCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CauseNoProgress, step.Since, fmt.Sprintf("step %s has been running for %s", step.StepID, age(f.Now, step.Since)), hung)
 	case f.Executing && f.Now.Sub(f.UpdatedAt) >= longStep:
 		return newCause(store.CauseNoProgress, f.UpdatedAt, "has finished no step for "+age(f.Now, f.UpdatedAt), hung)
-	// Report an unreceived signal only if its name resembles the awaited one. Any other signal may just have arrived before its wait.
+	// Report an unreceived signal only if its name resembles the awaited one. A signal with an unrelated name may be
+	// meant for a later wait of the workflow.
 	case signal != nil && f.Now.Sub(signal.Since) >= patience && textfmt.Nearest(signal.Name, []string{signal.Awaited}) != "":
 		return newCause(store.CauseNoProgress, signal.Since, fmt.Sprintf("waits for signal %s, but was sent %s", signal.Awaited, signal.Name),
 			"If the name is misspelt, send the signal again.")

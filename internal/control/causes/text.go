@@ -45,8 +45,8 @@ func OneLine(text string) string {
 	return string(line)
 }
 
-// ToolError returns the error text with which a tool left an outcome unknown, or "". Senders store none
-// for a tool with a data policy.
+// ToolError returns the error text in the evidence doc, with which a tool left an outcome unknown. It returns "" if
+// there is no such text. Senders do not store the text for a tool with a data policy.
 func ToolError(doc json.RawMessage) string {
 	var e struct {
 		Text string `json:"error_text"`
