@@ -60,8 +60,8 @@ func (s *Service) linkCalls(ctx context.Context, turns []*store.StepView, all []
 	return nil
 }
 
-// stepsAround widens the range of the given turns to points where no tool call is open for a match.
-// Matching within that range gives the same result however the steps are split into pages.
+// stepsAround returns the part of all that contains the given turns. It extends that part at both ends until no tool
+// call is open for a match. So the matches do not depend on how the steps are split into pages.
 func stepsAround(turns []*store.StepView, all []*step) []*step {
 	open := map[string]bool{}
 	start := 0
@@ -107,8 +107,8 @@ func matchOperation(open []*requestedCall, st *step, request json.RawMessage) {
 	fits := func(c *requestedCall) bool { return c.Target == st.Target && includes(request, c.Arguments) }
 	i := slices.IndexFunc(open, func(c *requestedCall) bool { return c.steps == nil && fits(c) })
 	if i < 0 {
-		// Each call that fits already has a step, so workflow code made one of these operations itself. It is
-		// not known which, so mark those calls as ambiguous.
+		// Every call that fits already has a step. So either st or one of those steps came from workflow code, not from
+		// the model. It is not known which, so add st as a second candidate, which makes those calls ambiguous.
 		for _, c := range open {
 			if fits(c) {
 				c.steps = append(c.steps, st.StepID)

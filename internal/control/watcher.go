@@ -39,7 +39,8 @@ type watcher struct {
 	watches map[*watch]bool
 	running bool
 	// notified has the names from notifications that are not yet matched with a watch. Matching waits until the current
-	// poll ends. That poll may have missed the change, or may be the first to learn the names of a watch's subject.
+	// poll ends, for two reasons. The poll may have read the database before the notified change. And a new watch
+	// learns the names of its subject only from a poll.
 	notified map[string]bool
 }
 
@@ -231,8 +232,8 @@ func (c *watch) interval() time.Duration {
 	}
 }
 
-// Run listens for notifications until ctx ends, on a connection outside the pool. Without it, streams,
-// long polls and calls learn of a change by polling alone.
+// Run listens for notifications until ctx ends, on connections outside the pool. If Run is not called, streams, long
+// polls and calls learn of a change by polling alone.
 func (s *Service) Run(ctx context.Context) error {
 	var listeners sync.WaitGroup
 	for _, channel := range []string{dbconn.ChannelProgress, store.ChannelResults} {
@@ -244,8 +245,8 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) listen(ctx context.Context, channel string) {
 	loops.Listen(ctx, slog.New(slog.DiscardHandler), store.ErrNoHints, func() error {
-		// Ignore a notification that names no run or operation, because it would make every client due at
-		// once. Regular polls find that change.
+		// A notification that names no run or operation has no effect here, because the only alternative is to make
+		// every client due at once. Regular polls find that change.
 		return s.store.Listen(ctx, channel, func(h store.Hint) { s.watcher.notify(h.Names()) })
 	})
 }

@@ -11,9 +11,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Read streams a task file and calls add with each prepared task until it finds a
-// mistake. Mistakes are returned as joined *document.Error values. An error of
-// add ends the read and is returned as it is.
+// Read streams a task file and calls add with each prepared task. After the first mistake, it only collects further
+// mistakes, and returns them as joined *document.Error values. If add fails, Read stops and returns that error
+// unchanged.
 func Read(name string, r io.Reader, p Preparer, add func(store.NewTask) error) error {
 	var errs []error
 	for value, err := range document.Values(name, r) {

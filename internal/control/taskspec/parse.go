@@ -21,9 +21,8 @@ import (
 // maxProblems limits how many mistakes are reported at once.
 const maxProblems = 20
 
-// Parse reads one task from JSON and checks the names, types and ranges of its
-// fields. Names are case-insensitive, and null stands for the default.
-// [Problems] lists the mistakes in its error.
+// Parse reads one task from JSON and checks the names, types and ranges of its fields. Names are case-insensitive, and
+// null stands for the default. Pass the returned error to [Problems] to list the mistakes.
 func Parse(raw []byte) (store.NewTask, error) {
 	var t store.NewTask
 	err := parseFields(raw, []string{"task_id", "workflow"}, func(name string, value jsontext.Value) error {

@@ -56,8 +56,8 @@ func (p Preparer) Prepare(t *store.NewTask) error {
 	return errors.Join(errs...)
 }
 
-// checkRequests passes each request of a plan to CheckRequest. At submission, a mistake is found before any step has had
-// an effect, and while the values are still unencrypted. The worker checks each call again.
+// checkRequests passes each request of a plan to CheckRequest. Checking at submission finds a mistake before any step
+// has had an effect, and while the values are still unencrypted. The worker checks each call again.
 func (p Preparer) checkRequests(input json.RawMessage) error {
 	type call struct {
 		Tool       string

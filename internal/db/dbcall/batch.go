@@ -16,7 +16,8 @@ const (
 	// timeoutHalvings is how many times one timeout halves the batch size. Halving only once would take many slow timeouts to
 	// reach a size that works.
 	timeoutHalvings = 3
-	// splitCalls is for how many calls a loop serves only half of the tenants, after even its smallest batch has timed out.
+	// splitCalls is the number of successful calls in which a loop serves only half of the tenants, after even its
+	// smallest batch has timed out.
 	splitCalls = 12
 
 	queryCanceled = "57014"
@@ -88,8 +89,9 @@ func (s batchSize) after(err error, quick bool) batchSize {
 	return s
 }
 
-// begin returns the batch size for an attempt, and a function to call with the attempt's error. If the batch is reduced, begin
-// sets c.ServerLimit so that the server cancels the statement just before the deadline of ctx.
+// begin returns the batch size for an attempt, and a function to call with the attempt's error. If the batch is reduced
+// and c.ServerLimit is zero, begin sets that limit so that the server cancels the statement just before the deadline of
+// ctx.
 func (b *Batches) begin(ctx context.Context, c *Call) (size batchSize, end func(error)) {
 	if b == nil {
 		return size, func(error) {}

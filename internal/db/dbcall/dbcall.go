@@ -108,8 +108,8 @@ func Retried(verb, sql string, args ...any) Call {
 	return Call{Verb: verb, SQL: sql, Args: args, Idempotent: true, Timeout: Timeout}
 }
 
-// Query runs c and collects its rows. It retries errors that prove that nothing was written, and
-// lost replies if c is idempotent. The error wraps ErrOutcomeUnknown if c may have been committed.
+// Query runs c and collects its rows. It retries [Retryable] errors, and also lost replies if c is idempotent. The
+// error wraps ErrOutcomeUnknown if c may have been committed.
 func Query[T any](ctx context.Context, pool *pgxpool.Pool, c Call, scan pgx.RowToFunc[T]) ([]T, error) {
 	if err := dbconn.Refusal(ctx); err != nil {
 		return nil, err
@@ -160,9 +160,9 @@ func Query[T any](ctx context.Context, pool *pgxpool.Pool, c Call, scan pgx.RowT
 
 const barrierSQL = `SELECT leasehold.commit_barrier()::text`
 
-// Barrier makes an acknowledged commit, which proves that all earlier commits are equally durable.
-// A write that is found after a lost reply may exist only on this server: reads do not wait for the
-// standby, and a cancelled replication wait leaves its commit visible.
+// Barrier commits a transaction and waits for its acknowledgement, which proves that all earlier commits are equally
+// durable. That proof is needed when a retry finds the write of an attempt whose reply was lost. The write may exist
+// only on this server: reads do not wait for the standby, and a cancelled replication wait leaves its commit visible.
 func Barrier(ctx context.Context, pool *pgxpool.Pool) error {
 	if _, err := Attempt(ctx, pool, Call{SQL: barrierSQL, Timeout: Timeout}, pgx.RowTo[string]); err != nil {
 		return fmt.Errorf("confirm durability: %w", notConfirmed{err})

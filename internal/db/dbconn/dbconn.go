@@ -25,8 +25,8 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 )
 
-// Default connect timeouts, for each address. They let a process reach a new primary within 10 s.
-// A single host gets longer, because giving up on it does not lead to another one.
+// Default connect timeouts, for each address. They let a process reach a new primary within 10 s. The timeout is longer
+// with a single host, because there is no other host to try.
 const (
 	singleHostTimeout = 5 * time.Second
 	multiHostTimeout  = 2 * time.Second

@@ -16,8 +16,8 @@ import (
 // errReplaced is the error of a connection that a [Monitor] has closed.
 const errReplaced = Reason("the server stopped responding, and another primary has replaced it")
 
-// link tracks the sockets of one connection. Those include the socket of a cancel request: pgx
-// sends one after an I/O error, and keeps the connection's pool slot for up to 15 s until it ends.
+// link tracks the sockets of one connection. Those include the socket of the cancel request that pgx sends after an I/O
+// error. pgx keeps the connection's pool slot until that request ends, for up to 15 s.
 type link struct {
 	server    string // the primary's start time; set before the link joins its monitor
 	listening atomic.Bool

@@ -60,8 +60,8 @@ func Option(dsn, key string) string {
 	return value
 }
 
-// ReplaceOption changes an option of a valid dsn to a value that needs no quoting, and returns its old value.
-// It does not add a missing option.
+// ReplaceOption returns dsn with the option key set to value, and also returns the option's old value. It does not add
+// a missing option. dsn must be valid, and value must need no quoting.
 func ReplaceOption(dsn, key, value string) (replaced, old string) {
 	if m := urlParts.FindStringSubmatch(dsn); m != nil {
 		options := strings.Split(m[3], "&")

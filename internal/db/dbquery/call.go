@@ -64,15 +64,17 @@ type CallQuery struct {
 	Receipt string
 }
 
-// FoundCall has either the existing call that a [CallQuery] matches, or the id of the task to create for it. It is zero if
-// CallQuery.Receipt belongs to no call with the request's intent, or if the tool forbids repeats.
+// FoundCall has either the existing call that a [CallQuery] matches, or the id of the task to create for it. It is zero
+// if CallQuery.Receipt is set but refused: the receipt belongs to no call with the request's intent, or the tool
+// forbids repeats.
 type FoundCall struct {
 	Existing *CallView
 	NextTask protocol.TaskID
 	// Follows is the operation that the new call repeats on purpose, as named by CallQuery.Receipt.
 	Follows protocol.OperationID
-	// Approval reports that the new call needs an approval: it follows a refused call, it is a repeat under
-	// `repeat: approve`, or an operator may have amended the same request in a call that is now purged.
+	// Approval reports that the new call needs an approval, for one of three reasons. An operator has denied a call
+	// with this intent, or marked it compensated, within the last hour. Or the call is a repeat under `repeat:
+	// approve`. Or an operator may have amended the same request in a call that is now purged.
 	Approval bool
 }
 

@@ -16,8 +16,8 @@ const callDocumentsSQL = `SELECT coalesce(
   FROM unnest($1::uuid[], $2::bigint[], $3::text[]) WITH ORDINALITY q(run_id, revision, operation_id, n)
   ORDER BY q.n`
 
-// CallDocuments returns for each source the calls of a model's reply, the request of an operation, or nil.
-// They are only for comparison with each other: they are unmasked, and in their stored form.
+// CallDocuments returns one document for each source: the tool calls in a model's reply, the request of an operation,
+// or nil. The documents are unmasked and in their stored form, so use them only for comparison with each other.
 func CallDocuments(ctx context.Context, pool *pgxpool.Pool, sources []StepSource) ([]json.RawMessage, error) {
 	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read calls and requests", callDocumentsSQL,
 		mapSlice(sources, func(s StepSource) string { return s.RunID.String() }),

@@ -77,8 +77,8 @@ const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
   WHERE j.kind IN ('step', 'plan', 'note', 'event') AND j.payload -> 'shapes' ? n.name
   ORDER BY w.depth, n.rank, j.revision DESC LIMIT 1`
 
-// ReadShapeOfWriter returns the fields of the type that wrote the input of run, or the result of child. One of
-// the two must be zero. It returns nil if they are not known.
+// ReadShapeOfWriter returns the fields of the type that wrote the input of run, or the result of child. Either run or
+// child must be zero. It returns nil if the fields are not known.
 func ReadShapeOfWriter(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID, child protocol.TaskID, edition int) ([]string, error) {
 	call := dbcall.Retried("read the writer's shape", readShapeOfWriterSQL, uuid.UUID(run), string(child), edition)
 	rows, err := dbcall.Query(ctx, pool, byKey(call), pgx.RowTo[[]string])

@@ -14,8 +14,8 @@ const CountRunsSQL = `SELECT t.status, count(*) FILTER (
         AND ` + runMatches + ` AND NOT ($9::boolean AND ` + isChild + `) AND (NOT $10::boolean OR ` + isRoot + `)), count(*) = t.most
   FROM ` + runCandidates + ` GROUP BY t.status, t.most`
 
-// CountOperationsSQL is CountRunsSQL for the operations of tool $1 and the tenants $2. It reads at
-// most $3 operations of an open status, and $4 of a final one. Each branch matches a partial index.
+// CountOperationsSQL is CountRunsSQL for the operations of tool $1 and the tenants $2. Each branch of the union matches
+// a partial index. It reads at most $3 open operations from each branch, and $4 operations of each final status.
 const CountOperationsSQL = `SELECT o.status, count(*) FILTER (WHERE ` + operationMatches + `), count(*) >= min(o.most) FROM (
     (` + countedOperations + ` x.status = 'prepared' AND x.hold IS NULL AND x.approved_until IS NULL LIMIT $3) UNION ALL
     (` + countedOperations + ` x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL) LIMIT $3) UNION ALL

@@ -50,8 +50,9 @@ const (
 	dropLoginFormat    = `REVOKE CONNECT ON DATABASE %1$I FROM %2$I; DROP ROLE %2$I;`
 )
 
-// The statement first takes an advisory lock, because PostgreSQL fails one of two concurrent grants on a database. The lock's key
-// is "login" in ASCII. The script that creates a login (migrations/login.go) takes the same lock.
+// loginStatementsSQL builds a script that applies the format $1 to each login in $2. The script first takes an advisory
+// lock, because PostgreSQL fails one of two concurrent grants on a database. The lock's key is "login" in ASCII. The
+// script that creates a login (migrations/login.go) takes the same lock.
 const loginStatementsSQL = `-- name: LoginStatements
 SELECT 'SELECT pg_advisory_xact_lock(465725516142);' || coalesce(string_agg(format($1::text, current_database(), name), ''), '')
 FROM unnest($2::text[]) AS name`

@@ -95,7 +95,7 @@ type Minute struct {
 	Takeovers int64 `json:"takeovers"`
 }
 
-// Throughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
+// Throughput returns the counts for each of the last 60 minutes, oldest first. It counts at most 10,000 runs of each
 // status, and the takeovers of the newest 2,000 runs.
 func Throughput(ctx context.Context, pool *pgxpool.Pool) ([]Minute, error) {
 	return dbcall.Query(ctx, pool, dbcall.Retried("read the throughput", ThroughputSQL), pgx.RowToStructByPos[Minute])

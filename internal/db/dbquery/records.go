@@ -72,9 +72,11 @@ func StepOutputs(ctx context.Context, pool *pgxpool.Pool, sources []StepSource, 
 	})
 }
 
-// StreamRecords returns the records for a task's stream that follow the revision after in run. They come from one snapshot, and are
-// unmasked. If the task has no such run, it reads the task's oldest run from the start. offset is how many bytes of streamed text
-// the caller already has from the attempt that epoch and step identify. The kinds and payloads are not a stable format.
+// StreamRecords returns the next records of a task's stream. The arguments run and after are the run and revision that
+// the caller has reached. If the task has no such run, it reads the task's oldest run from the start. offset is how
+// many bytes of streamed text the caller already has from the attempt that epoch and step identify.
+//
+// The records come from one snapshot, and are unmasked. Their kinds and payloads are not a stable format.
 func StreamRecords[R ~record](
 	ctx context.Context, pool *pgxpool.Pool, task protocol.TaskID, run protocol.RunID, after protocol.Revision, epoch protocol.Epoch, step protocol.StepID, offset int,
 ) ([]R, error) {

@@ -187,8 +187,8 @@ type Release struct {
 
 const releaseSQL = `SELECT r.* FROM leasehold.release_failover_holds_v3($1, $2, $3, $4) r`
 
-// ReleaseCaughtUp lifts the failover holds of a tool, or of all tools if it is empty. It leaves out the families that may still
-// repeat steps of the lost history (see [Lag]).
+// ReleaseCaughtUp lifts the failover holds on the calls of tool, or of all tools if tool is "". It leaves out the
+// families that may still repeat steps of the lost history (see [Lag]).
 func (d Recovery) ReleaseCaughtUp(ctx context.Context, tool string, despiteAudit bool, actor, reason string) (Release, error) {
 	release := dbcall.Retried("release failover holds", releaseSQL, tool, despiteAudit, actor, reason)
 	release.Idempotent = false // a retry could release calls that the operator has not seen

@@ -102,9 +102,10 @@ func (d Lookups) Record(ctx context.Context, l Lookup, o LookupOutcome) error {
 
 const advanceRecoverySQL = `SELECT leasehold.advance_recovery($1)`
 
-// Advance checks the next batch of tasks under recovery, beginning after the task id in after. It takes finished families out of
-// the recovery. It also releases a family's held calls once an operator has stated that none was sent in the lost history.
-// It returns the value of after for the next call, or "" at the end.
+// Advance checks the next batch of tasks under recovery, beginning after the task id in after. It takes finished
+// families out of the recovery. It also releases a family's held calls once an operator has stated that none was sent
+// in the lost history. It does nothing until the lost inputs are confirmed (see Progress.Confirmed). It returns the
+// value of after for the next call, or "" at the end.
 func (d Lookups) Advance(ctx context.Context, after string) (string, error) {
 	return first(queryRecovery(ctx, Recovery{d.Pool}, dbcall.Retried("advance the recovery", advanceRecoverySQL, after), pgx.RowTo[string]))
 }

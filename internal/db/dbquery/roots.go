@@ -17,8 +17,8 @@ import (
 const isRoot = `NOT (starts_with(x.task_id, 'child/') AND ` + isChild + ` OR starts_with(x.task_id, 'compensate/')
       OR x.status = 'succeeded' AND x.task_id ~ '^schedule/.+/[0-9T:-]{19}Z$')`
 
-// The index scans of the statuses are merged in order, so they stop when the page is full. The row at the scan limit
-// is returned too, because the next page starts there.
+// rootRunsSQL merges one index scan for each status in order, so the scans stop when the page is full. It examines at
+// most $4 runs. It returns run number $4 even if that run does not match, because the next page starts there.
 const rootRunsSQL = `SELECT w.run_id, w.created_at, w.matches, w.n = $4 FROM (
     SELECT x.run_id, x.created_at, ` + isRoot + ` AND $6 IN ('', x.tenant_id) AS matches,
       row_number() OVER (ORDER BY x.created_at DESC, x.run_id DESC ROWS UNBOUNDED PRECEDING) AS n

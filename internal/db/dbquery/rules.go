@@ -99,16 +99,16 @@ func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, ro
 
 const renewReportSQL = `SELECT leasehold.renew_report(@id, @role, @ttl)`
 
-// RenewReport extends a process's report, and returns what [ReportRules] does. It returns nil if the report is missing or has
-// expired, so the process must call ReportRules again.
+// RenewReport extends a process's report, and returns the same keys as [ReportRules]. It returns nil if the report is
+// missing, has expired or is about to expire. The process must then call ReportRules again.
 func RenewReport(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, role string, ttl time.Duration) ([]string, error) {
 	return queryValue[[]string](ctx, pool, "renew the report", renewReportSQL, pgx.NamedArgs{"id": id.String(), "role": role, "ttl": ttl.Milliseconds()})
 }
 
 const dismissReportsSQL = `SELECT leasehold.dismiss_reports(@process, @tool, @intents, @dry, @actor, @reason)`
 
-// DismissReports drops the rule reports of a process, or else the stale reports of a tool.
-// It returns the rules that are then no longer in force.
+// DismissReports drops the rule reports of process. If process is "", it drops the stale reports of tool. It returns
+// the resulting changes to the rules in force.
 func DismissReports[T any](ctx context.Context, pool *pgxpool.Pool, process, tool string, changeIntents, dryRun bool, actor, reason string) (T, error) {
 	return queryValue[T](ctx, pool, "dismiss reports", dismissReportsSQL, pgx.NamedArgs{
 		"process": process, "tool": tool, "intents": changeIntents, "dry": dryRun, "actor": actor, "reason": reason,

@@ -24,8 +24,8 @@ type Database interface {
 
 const measureRunsSQL = `SELECT leasehold.measure_runs($1, $2)`
 
-// MeasureRuns estimates the bytes that Store.ReadRuns would read for each run, in order. It stops after
-// the run with which their sum reaches limit.
+// MeasureRuns estimates the bytes that Store.ReadRuns would read for each run, in order. It stops once the sum of the
+// estimates reaches limit. The result includes the run that reached the limit.
 func MeasureRuns(ctx context.Context, db Database, runs []protocol.RunID, limit int64) ([]int64, error) {
 	ids := make([]string, len(runs))
 	for i, run := range runs {

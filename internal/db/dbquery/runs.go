@@ -110,8 +110,8 @@ const TaskRunsSQL = `WITH page AS MATERIALIZED (
       AND ($8::jsonb IS NULL OR EXISTS (SELECT FROM leasehold.agent_tasks k WHERE k.task_id = $2 AND k.labels @> $8))
     ORDER BY x.created_at DESC, x.run_id DESC LIMIT $7)` + noEdge + readRuns
 
-// NamedTasksRunsSQL reads a page of the live runs of the tasks $11. Its other parameters are those
-// of RunsSQL, and $5 limits the runs of each task.
+// NamedTasksRunsSQL reads a page of the unarchived runs of the tasks $11. Its other parameters are those of RunsSQL,
+// and $5 limits the runs of each task.
 const NamedTasksRunsSQL = `WITH page AS MATERIALIZED (
     SELECT w.run_id FROM unnest($11::text[]) i(id) CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
