@@ -9,8 +9,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-// Listen calls listen, and again after each lost connection, until ctx ends. It returns no error, because notifications
-// only reduce latency: polling finds the same work. After the error unsupported, as behind a pooler, it tries once a minute.
+// Listen calls listen, and calls it again after each lost connection, until ctx ends. It returns no error, because
+// notifications only reduce latency: polling finds the same work. If listen returns the error given as unsupported, as
+// it does behind a connection pooler, Listen retries only about once a minute.
 func Listen(ctx context.Context, log *slog.Logger, unsupported error, listen func() error) {
 	for ctx.Err() == nil {
 		pause := time.Second

@@ -26,8 +26,8 @@ const (
 // action answers a tool call. It returns the reply so far with an error, if it has one.
 type action func(ctx context.Context, v visit, arguments json.RawMessage) (reply, error)
 
-// handle applies the rate limit and the time limit. Every failure is a tool error, because clients do
-// not show a protocol error to their model.
+// handle wraps act in the rate limit and the time limit. It reports every failure in the tool's result instead of as an
+// MCP protocol error, because clients do not show a protocol error to their model.
 func (s *Server) handle(limiter *rate.Limiter, act action) mcp.ToolHandler {
 	return func(ctx context.Context, req *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
 		if !limiter.Allow() {

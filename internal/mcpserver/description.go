@@ -38,8 +38,8 @@ type description struct {
 	// call is the open call that asks the server, or "".
 	call    string
 	askedAt time.Time
-	// unconfirmed is the id of a RequestDescription that returned an error, and may still have created its
-	// call. The next request reuses the id, so that it creates no second call.
+	// unconfirmed is the id that was passed to a RequestDescription which returned an error. That request may still
+	// have created a call. The next request reuses the id, so that it creates no second call.
 	unconfirmed uuid.UUID
 }
 
@@ -130,8 +130,8 @@ func withDescription(t control.Tool, result json.RawMessage) (*tool, error) {
 	return &tool{Tool: t, schema: schema, listed: listing(t)}, nil
 }
 
-// listDescriptions completes a list of tools. It leaves out a tool whose schema is not known yet, because a
-// model would guess the arguments.
+// listDescriptions is middleware that adds the descriptions from the tools' own servers to an MCP tool list. It leaves
+// out a tool whose schema is not known yet, because a model would guess the arguments.
 func (s *Server) listDescriptions(next mcp.MethodHandler) mcp.MethodHandler {
 	return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
 		result, err := next(ctx, method, req)

@@ -13,8 +13,9 @@ import (
 // maxBlocks is the number of content blocks that may follow a reply's text.
 const maxBlocks = 10
 
-// detachMedia extracts the images, audio and embedded resources from a masked result. It returns the result with a note in place
-// of each item, and the items as content blocks. An item whose data was masked cannot be decoded, and stays in the result.
+// detachMedia extracts the images, audio and embedded resources from a masked result. It returns the result with a
+// placeholder for each item, and the first maxBlocks items as content blocks. An item whose data was masked cannot be
+// decoded, and stays in the result.
 func detachMedia(result json.RawMessage) (json.RawMessage, []mcp.Content) {
 	if !bytes.Contains(result, []byte(`"mimeType"`)) && !bytes.Contains(result, []byte(`"uri"`)) {
 		return result, nil

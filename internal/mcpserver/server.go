@@ -1,7 +1,7 @@
 // Package mcpserver offers exposed tools to outside agents, as an MCP server over stateless streamable HTTP.
 //
-// A retried MCP request has no stable id. A call is therefore identified only by its intent in the
-// ledger, and any replica can answer any request. The package does not make the caller's own loop durable.
+// A retried MCP request has no stable id. A call is therefore identified only by its intent in the ledger. Any replica
+// can answer any request. The package does not make the outside agent's own loop durable.
 package mcpserver
 
 import (

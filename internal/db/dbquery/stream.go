@@ -1,12 +1,13 @@
 package dbquery
 
-// StreamRecordsSQL reads the next 64 journal entries of run $2 of task $1 after revision $3. It returns, in order:
-//   - the replies, messages and values among those entries;
-//   - one row of the kind "run", with the last revision that it has read;
+// StreamRecordsSQL reads the next 64 journal entries of run $2 of task $1 after revision $3. If the task has no such
+// run, it reads the task's first run from the start. It returns, in order:
+//   - the replies, messages and published values among those entries;
+//   - one row of the kind "run", with the last revision that the query has read;
 //   - if that is the run's latest revision, the chunks of text that are being streamed.
 //
-// The caller already has $6 bytes of the text of the attempt with epoch $4 and step $5, so those chunks begin at byte $6.
-// If no chunk ends at that byte, the text has been replaced, and the chunks begin at 0.
+// The caller already has $6 bytes of the text of the attempt with epoch $4 and step $5, so that attempt's chunks begin
+// at byte $6. If no chunk ends at that byte, the text has been replaced, and the chunks begin at 0.
 const StreamRecordsSQL = `WITH named AS MATERIALIZED (SELECT * FROM ` + streamRuns + ` WHERE x.run_id = $2 AND x.task_id = $1),
   run AS MATERIALIZED (
     SELECT x.*, least(x.revision, x.after + 64) AS through FROM (
@@ -61,9 +62,10 @@ const streamMessage = `SELECT jsonb_build_object('text', d.data -> 'text', 'end'
                         (SELECT x.key FROM leasehold.archived_run_events x WHERE x.task_id = $1 AND x.event_id = d.id)))
       FROM (SELECT j.payload #> '{received,data}', (j.payload #>> '{received,event_id}')::bigint) d(data, id)`
 
-// nextRun selects the run that follows a finished run r, unless r is its task's active run. If no run has a later creation time,
-// as after the clock was set back, it selects the active run. 'fresh' is true for a retry that starts with an empty journal. A
-// run that continue-as-new has created is not fresh, and is recognized by a created_at that equals r.finished_at.
+// nextRun selects the run that follows a finished run r, or nothing if r is its task's active run. If no run has a
+// later creation time, as after the clock was set back, it selects the active run. 'fresh' is true for a retry that
+// starts with an empty journal. A run that continue-as-new has created is not fresh. Such a run is recognized by a
+// created_at that equals r.finished_at.
 const nextRun = `SELECT jsonb_build_object('run_id', n.run_id, 'fresh', n.resumed_from IS NULL AND n.created_at <> r.finished_at)
       FROM leasehold.agent_tasks t CROSS JOIN LATERAL (
         (SELECT x.*, 1 AS choice FROM ` + streamRuns + `

@@ -59,8 +59,8 @@ type ValueSearch struct {
 
 const publishedValueSQL = `SELECT run_id, revision, status, entry FROM leasehold.published_value($1, $2, $3, $4)`
 
-// FindValue returns a task's latest published value of a name. last is the result of an earlier
-// search, or zero. Journal entries that last has covered are not read again.
+// FindValue returns the latest value that a task has published under name. The argument last is the result of an
+// earlier search, or zero. Journal entries that the earlier search has covered are not read again.
 func FindValue(ctx context.Context, pool *pgxpool.Pool, task protocol.TaskID, name string, last ValueSearch) (s ValueSearch, err error) {
 	err = dbconn.With(ctx, pool, func(conn *pgxpool.Conn) error {
 		return conn.QueryRow(ctx, publishedValueSQL, string(task), name, uuid.UUID(last.Run), int64(last.Revision)).

@@ -19,8 +19,9 @@ const (
 	newestTasks = ` ORDER BY t.created_at DESC, t.task_id DESC`
 )
 
-// TasksSQL reads a page of the tasks from ($1, $2) back to ($4, $5) that have the labels $6. The coalesce keeps the planner from
-// using the index on labels, which would read every matching task and not just one page.
+// TasksSQL reads up to $3 tasks that have the labels $6, newest first. Their (created_at, task_id) is less than ($1,
+// $2) and at least ($4, $5). The coalesce keeps the planner from using the index on labels, which would read every
+// matching task and not just one page.
 const TasksSQL = `WITH page AS MATERIALIZED (
     SELECT * FROM leasehold.agent_tasks t
     WHERE ` + tasksBefore + ` AND t.created_at >= $4 AND (t.created_at <> $4 OR t.task_id >= $5)

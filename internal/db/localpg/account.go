@@ -66,8 +66,8 @@ func (a account) own(paths ...string) error {
 	return nil
 }
 
-// canReach returns an error if the account cannot enter path. It tries as that account, because
-// mode bits do not show ACLs and root can enter anything.
+// canReach returns an error if the account cannot enter path. It runs cd as that account, because mode bits do not show
+// ACLs and root can enter anything. It checks nothing if the account is the program's own.
 func (a account) canReach(ctx context.Context, path string) error {
 	if !a.switched {
 		return nil

@@ -43,9 +43,9 @@ type FindOptions struct {
 	CacheDir string
 }
 
-// Find locates server binaries. Without a configured directory, it searches PATH, the Debian, Red
-// Hat and Homebrew directories and the download cache, and finally downloads. The error says why
-// each candidate was rejected.
+// Find locates server binaries. Without a configured directory, it searches PATH, the Debian, Red Hat and Homebrew
+// directories and the download cache. If that fails, it downloads binaries, unless opts.NoFetch is set. The error says
+// why each candidate was rejected.
 func Find(ctx context.Context, opts FindOptions) (Binaries, error) {
 	acct, err := serverAccount()
 	if err != nil {
@@ -148,8 +148,8 @@ func majorInPath(path string) int {
 
 var versionLine = regexp.MustCompile(`\(PostgreSQL\) (([0-9]+)\S*)`)
 
-// inspect runs both programs as the server's user. This detects a missing file or shared library, a
-// wrong architecture and an inaccessible directory.
+// inspect runs initdb and postgres from dir with --version, as the server's user. This detects a missing file or shared
+// library, a wrong architecture and an inaccessible directory.
 func inspect(ctx context.Context, acct account, dir string, major int) (Binaries, error) {
 	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()

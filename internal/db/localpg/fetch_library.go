@@ -48,8 +48,8 @@ func fromRepository(ctx context.Context, cache string, major int, repository str
 	if repository != "" {
 		config = config.BinaryRepositoryURL(repository)
 	}
-	// The library cannot download without starting a server. As root, the start always fails after
-	// the download, so judge success by the files.
+	// The library cannot download without starting a server. As root, the start always fails after the download. So
+	// check the downloaded files instead of relying on startErr.
 	database := embeddedpostgres.NewDatabase(config)
 	startErr := database.Start()
 	if startErr == nil {

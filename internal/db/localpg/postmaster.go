@@ -50,9 +50,9 @@ func awaitPredecessor(ctx context.Context, data string) error {
 	}
 }
 
-// servesData reports whether a process is the postmaster of data, which would be its working
-// directory. Only Linux exposes that. Elsewhere any process named postgres counts, which errs on
-// the side of keeping the pid file.
+// servesData reports whether process pid is the postmaster of the data directory. On Linux, it checks that data is the
+// process's working directory. If that cannot be read, as on other systems, any process named postgres counts. This
+// errs on the side of keeping the pid file.
 func servesData(ctx context.Context, pid int, data string) bool {
 	if err := syscall.Kill(pid, 0); errors.Is(err, syscall.ESRCH) {
 		return false

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
 
-// IsWait reports whether a finding says only that a task waits for a signal, which may have been lost. Every task that waits for
-// a signal gets this finding, so it is no evidence of a loss.
+// IsWait reports whether a finding says only that a task waits for a signal. That signal may have been sent in the lost
+// history. But every waiting task gets this finding, so the finding is no evidence of a loss.
 func (d *Difference) IsWait() bool { return d.Verdict == auditSignal }
 
 // Remedies returns advice for the operator: one line for each kind of finding that "failover questions" does not ask about.

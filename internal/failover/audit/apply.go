@@ -23,8 +23,8 @@ func (a *Auditor) judgeListed(ctx context.Context) error {
 	for _, step := range applyOrder(a.found) {
 		d, effect := step.finding, *step.finding.effect
 		tool, _ := a.reg.Get(d.Tool)
-		// A listed result may contain a protected value from the request. Drop it here: lookUp, which has the request, stores it
-		// later.
+		// If the tool has a data policy, a listed result or remote id may contain a protected value from the request.
+		// So drop both here. Later, lookUp can apply the policy and store the result, because it has the request.
 		if settings, _ := a.cfg.Tool(d.Tool); settings.Data != nil {
 			effect.Result, effect.RemoteID = "", ""
 		}
@@ -53,8 +53,9 @@ func (a *Auditor) judgeListed(ctx context.Context) error {
 	return nil
 }
 
-// judge passes a found effect to the database, which applies it unless this is a dry run, and notes the verdict in d. It drops
-// a result that lacks a field which the workflow will read.
+// judge passes a found effect to the database, and notes the database's verdict in d. The database applies the effect
+// unless this is a dry run. If the effect's result lacks a field that the workflow will read, judge passes the effect
+// without its result.
 func (a *Auditor) judge(ctx context.Context, d *Difference, effect store.ListedEffect) error {
 	var unusable error
 	if effect.Result != nil {
@@ -86,11 +87,15 @@ type auditStep struct {
 	keepOnly bool
 }
 
-// applyOrder orders the listed effects in three passes. The first only stores the effects of prepared operations (keepOnly). The
-// second stores the orphans, which are effects without an operation. Without the first pass, an orphan with the same once_within
-// intent would make a prepared operation count as its repeat. The third pass marks the known operations as succeeded. It comes
-// last because their runs then continue, and would send their next calls again unless the effects of those calls were already
-// stored as orphans.
+// applyOrder orders the listed effects in three passes.
+//
+// The first pass only stores the effects that have an intent and a prepared operation (keepOnly). Otherwise an orphan
+// with the same once_within intent would make that operation count as a repeat.
+//
+// The second pass stores the orphans, which are effects without an operation.
+//
+// The third pass marks the known operations as succeeded, so that their runs continue. It comes last because a run
+// would send its next call again unless that call's effect were already stored as an orphan.
 func applyOrder(found []*Difference) []auditStep {
 	var prepared, orphans, known []auditStep
 	for _, d := range found {

@@ -1,7 +1,7 @@
-// Package audit compares the records of remote services with the ledger, after a restore or a failover that
-// lost commits. It reads each tool's list, and looks up the held calls by their tool's query.
+// Package audit compares the records of remote services with the ledger, after a restore or a failover that lost
+// commits. It reads each tool's list of effects, and looks up the held calls with their tool's query.
 //
-// It sends no call. An effect that it does not find never fails an operation.
+// It sends no tool call. It never fails an operation, even if it does not find the operation's effect.
 package audit
 
 import (
@@ -141,8 +141,8 @@ func New(ctx context.Context, o Options) (*Auditor, error) {
 	return a, err
 }
 
-// SetPeriod makes the audit list the effects of the last since. Unless the operator has chosen that duration, it extends the
-// period back to the start of the lost history.
+// SetPeriod makes the audit list the effects from the duration since ago until now. chosen says that the operator has
+// set that duration. If chosen is false and a recovery is unfinished, the period is extended to cover the lost history.
 func (a *Auditor) SetPeriod(since time.Duration, chosen bool) {
 	const clockMargin = 10 * time.Minute
 	a.since = time.Now().Add(-since)

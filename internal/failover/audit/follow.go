@@ -15,8 +15,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// followHeldCalls looks up every held call. Marking a call succeeded lets its run register the next one. So unless this is a
-// dry run, it repeats the lookups until no run is moving, or none has made progress for the duration wait.
+// followHeldCalls looks up every held call. Marking a call succeeded lets its run register the next one. So unless this
+// is a dry run, followHeldCalls repeats the lookups. It stops when no run can continue without an operator, or when
+// none has made progress for the duration wait.
 func (a *Auditor) followHeldCalls(ctx context.Context, wait time.Duration) error {
 	const shortestPause = 100 * time.Millisecond
 	fewest := math.MaxInt
@@ -85,8 +86,8 @@ func (a *Auditor) conclude(ctx context.Context, waitUntil time.Time) error {
 	return err
 }
 
-// lookUpUndo asks a service whether the undo of a standing effect was sent in the lost history. If the service has the undo,
-// lookUpUndo records it as a lost effect. That record keeps the task's calls on hold.
+// lookUpUndo asks a service whether the undo of a standing effect was sent in the lost history. If the service has the
+// undo, lookUpUndo records it as a lost effect, unless this is a dry run. That record keeps the task's calls on hold.
 func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitUntil time.Time) error {
 	d := &Difference{Verdict: auditUndo, Task: e.Task, Operation: e.Operation, Tool: e.Subject}
 	a.found = append(a.found, d)
@@ -132,8 +133,9 @@ func (l *lookup) openUndo(e dbquery.PossibleEvent) error {
 	return l.open(e.Subject, e.Undo.ID)
 }
 
-// recordShown tells the database which held calls this audit has looked up, so that "failover release" may release them.
-// It also updates the report: if an effect was only stored ("keep") but its operation has since succeeded, the action becomes "record".
+// recordShown tells the database which held calls this audit has looked up, so that "failover release" may release
+// them. It omits calls whose lookup must be repeated (pending). It also updates the report: if an effect was only
+// stored ("keep") but its operation has since succeeded, the action becomes "record".
 func (a *Auditor) recordShown(ctx context.Context) error {
 	var shown []string
 	var kept []protocol.OperationID

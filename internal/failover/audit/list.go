@@ -55,8 +55,8 @@ func (a *Auditor) RecordLists(ctx context.Context) error {
 	return a.st.RecordLists(ctx, listed, cleared)
 }
 
-// unauditable returns the tools that cannot be listed from here. It includes tools that have open
-// operations but are missing from this configuration, which an audit would otherwise silently skip.
+// unauditable returns findings for the tools whose effects cannot be listed with this configuration. That includes
+// tools that have open operations but are not configured, which an audit would otherwise silently skip.
 func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) ([]*Difference, error) {
 	used, failed := st.OpenTools(ctx)
 	names := append(reg.Names(), used...)

@@ -23,8 +23,8 @@ import (
 // maxUnanswered is the number of failed queries in a row after which a tool is taken to be down.
 const maxUnanswered = 5
 
-// lookUpHeldCalls looks up the held calls that are new or due again. It returns how many it has recorded,
-// and how many must be queried again after their tool's settle window.
+// lookUpHeldCalls looks up the held calls that this audit has not looked up yet, and those whose next query is due. It
+// returns how many it has recorded as succeeded, and how many must be queried again after their tool's settle window.
 func (a *Auditor) lookUpHeldCalls(ctx context.Context) (recorded, settling int, err error) {
 	names, err := a.st.OpenTools(ctx)
 	slices.Sort(names)
@@ -292,8 +292,8 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 		return outcome
 	}
 	l.unanswered[name]++
-	// An audit stores no evidence, so put the tool's own error text into the returned error. Omit it if the tool has a data
-	// policy, because the text may contain protected values.
+	// An audit stores no evidence, so put the tool's own error text into l.failed, which Run returns. Omit the text if
+	// the tool has a data policy, because it may contain protected values.
 	var evidence struct{ Error string }
 	if l.tool.Guard == nil {
 		_ = json.Unmarshal(outcome.Answer, &evidence) // not every adapter has this member
@@ -302,8 +302,9 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 	return outcome
 }
 
-// absent reports a call that the service does not have. The call is not failed: it stays held, and is sent after "failover
-// release".
+// absent sets the finding of a call that the service does not have. The call is not failed: it stays held, and is sent
+// after "failover release". If the call may have been sent with other tool settings, its absence proves nothing, so the
+// verdict is MayHaveHappened.
 func (l *lookup) absent(verdict, detail string) {
 	l.finding.Verdict = verdict
 	l.finding.Detail = detail

@@ -59,9 +59,9 @@ type session struct {
 	loaded time.Time
 }
 
-// New returns a client for "NAME" or "NAMESPACE/NAME". If kubeconfig is empty, it finds
-// credentials and the default namespace as kubectl does: in KUBECONFIG, ~/.kube/config or the
-// Pod's service account. It reloads them every minute and after each failure.
+// New returns a client for "NAME" or "NAMESPACE/NAME". If kubeconfig is empty, the client finds credentials and the
+// default namespace as kubectl does: in KUBECONFIG, ~/.kube/config or the Pod's service account. It reloads them every
+// minute, and after any failure other than a conflict or a response with Retry-After.
 func New(name, kubeconfig string) *Client { return &Client{name: name, kubeconfig: kubeconfig} }
 
 // Object is one version of the ConfigMap.
@@ -120,8 +120,8 @@ func (c *Client) Set(ctx context.Context, o Object, key, value string) error {
 	return nil
 }
 
-// do sends no request before the time that the server has named. After status 429, it repeats the
-// request once if ctx allows.
+// do sends a request, after waiting out any delay from an earlier Retry-After header. If the response has status 429
+// and that header, do repeats the request once if ctx allows.
 func (c *Client) do(ctx context.Context, method string, body []byte) (response []byte, err error) {
 	for range 2 {
 		if err := c.awaitRetryAfter(ctx); err != nil {
@@ -252,8 +252,9 @@ func (s *session) do(ctx context.Context, method string, body []byte) ([]byte, e
 	var status struct{ Message string }
 	_ = json.Unmarshal(body, &status) // a proxy's error page has no message
 	err = fmt.Errorf("%s returned %s: %.300s", req.URL.Redacted(), resp.Status, status.Message)
-	// The API server gives the delay in seconds. After a 5xx, an update may have been applied, and
-	// repeating it would report a conflict. So only the next call waits.
+	// Retry-After gives the delay in seconds. After a 5xx, an update may have been applied, and repeating it would
+	// report a conflict. So only a request with status 429 is repeated. Otherwise the delay just applies to later
+	// requests.
 	seconds, _ := strconv.Atoi(resp.Header.Get("Retry-After"))
 	if seconds <= 0 {
 		return nil, err

@@ -20,8 +20,8 @@ const (
 	configMapTimeout = 15 * time.Second
 )
 
-// ConfigMap is a witness in a Kubernetes ConfigMap, which must exist. Its methods wait for the
-// API server, so watchers and keepers use it through a mirror.
+// ConfigMap is a witness in a Kubernetes ConfigMap, which must exist. Its methods wait for the API server, so a Watcher
+// or Keeper uses it through a mirror, which calls it in the background.
 type ConfigMap struct{ client *configmap.Client }
 
 // NewConfigMap returns the witness in a ConfigMap. See [configmap.New] for the arguments.

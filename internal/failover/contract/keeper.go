@@ -108,8 +108,8 @@ func (k *Keeper) beat(ctx context.Context) bool {
 	return true
 }
 
-// supersede closes the gate of an old primary. This protects processes that have not seen the new
-// incarnation; this process already rejects the old one.
+// supersede closes the gate of an old primary. This protects processes that have not seen the new incarnation. This
+// process already rejects the old primary.
 func (k *Keeper) supersede(ctx context.Context, r Report) {
 	if k.closed == k.highWater.Incarnation {
 		return
@@ -164,8 +164,9 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 		return
 	}
 	loss := Missing(r.Contract, k.highWater)
-	// Acknowledging opens the gate, so do not acknowledge if an operator has restricted it. The exception is a drained gate: the
-	// operator closed that in order to switch servers, and expects it to open on the new one.
+	// Acknowledging a failover opens the gate, so do not acknowledge if an operator has restricted the gate. The
+	// exception is a gate that is closed and drained: the operator closed it in order to switch servers, and expects it
+	// to open on the new server.
 	restricted := r.Contract.State != "open" && !r.Contract.Drained
 	if result != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone || restricted {
 		k.awaitOperator(ctx, r, string(result))
@@ -181,7 +182,8 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	k.acknowledge(ctx, r.Contract, loss)
 }
 
-// awaitOperator logs that the gate stays closed until an operator acts. answer is the reason, and is not logged twice in a row.
+// awaitOperator logs that the gate stays closed until an operator acts. answer is the reason. It logs nothing if the
+// reason equals the one that it logged last.
 func (k *Keeper) awaitOperator(ctx context.Context, r Report, answer string) {
 	if answer == k.lastLogged {
 		return

@@ -52,9 +52,10 @@ func (d direct) confirm(context.Context) (store.Beat, error) { return d.Read() }
 
 // mirror exchanges heartbeats with a remote witness in the background.
 //
-// Only some heartbeats are written to the remote witness. So while heartbeats continue, the stored one is marked Lagging, which means
-// that later ones may exist. A database without the stored heartbeat has lost commits. A database with a Lagging heartbeat may still
-// have lost later commits. When the heartbeats stop, each keeper stores its last one without the mark.
+// Only some heartbeats are written to the remote witness. So while heartbeats continue, the stored one is marked
+// Lagging, which means that later ones may exist. A database without the stored heartbeat has lost commits. If the
+// stored heartbeat is Lagging, even a database that has it may have lost later commits. When the heartbeats stop, each
+// keeper stores its last one without the mark.
 type mirror struct {
 	remote   remote
 	interval time.Duration
@@ -84,9 +85,9 @@ func newMirror(r remote, interval time.Duration, log *slog.Logger) *mirror {
 func (m *mirror) Read() (store.Beat, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	// A stored heartbeat without Lagging tells every reader that no later one was committed. While the witness is unreachable,
-	// this process cannot set Lagging on it. So return the error, which stops the keeper's heartbeats. Otherwise a failover
-	// could lose the later ones and still be judged lossless.
+	// A stored heartbeat without Lagging tells every reader that no later one was committed. While the witness is
+	// unreachable, this process cannot set Lagging on that heartbeat. So return m.err, which stops the keeper's
+	// heartbeats. Otherwise a failover could lose the later heartbeats and still be judged lossless.
 	claimsLast := m.own.Number > 0 && !m.stored.Lagging
 	if m.synced.IsZero() || claimsLast || time.Since(m.synced) > outageGrace {
 		return m.stored, m.err

@@ -148,11 +148,13 @@ func Reserve(w Witness, seen protocol.Incarnation) (protocol.Incarnation, store.
 	return reserve(w, highWater, max(seen, highWater.Incarnation)+1)
 }
 
-// reserveSuccessor is Reserve for reconcilers, several of which may see the same failover. Concurrent callers get the same
-// incarnation, and the database accepts one of them. A later caller gets ErrConflict. If it reserved a still higher incarnation,
-// every process would treat the reopened database as an old primary.
+// reserveSuccessor is Reserve for reconcilers, several of which may see the same failover. Concurrent callers get the
+// same incarnation, and the database accepts one caller's acknowledgement. A later caller gets ErrConflict. If that
+// caller reserved a still higher incarnation instead, every process would treat the reopened database as an old
+// primary.
 //
-// judged is the heartbeat against which the caller has ruled out loss. A later heartbeat in the witness also gives ErrConflict.
+// judged is the heartbeat against which the caller has ruled out loss. A later heartbeat in the witness also gives
+// ErrConflict.
 func reserveSuccessor(w Witness, seen protocol.Incarnation, judged store.Beat) (protocol.Incarnation, store.Beat, error) {
 	if w == nil {
 		return Reserve(nil, seen)

@@ -88,8 +88,8 @@ func (p *Provider) Stop(ctx context.Context) error {
 	return nil
 }
 
-// reporting logs and counts failed exports. It returns nil for them, because the SDK would pass the
-// error to a process-wide handler.
+// reporting is an exporter that logs and counts failed exports. Its ExportSpans returns nil even after a failure,
+// because the SDK would pass the error to a process-wide handler.
 type reporting struct {
 	sdk.SpanExporter
 

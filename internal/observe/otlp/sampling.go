@@ -25,9 +25,9 @@ type Sampling struct {
 	dropped float64 // the share of runs that the environment's sampler drops
 }
 
-// NewSampling traces one run in oneIn, or fewer if OTEL_SDK_DISABLED, OTEL_TRACES_EXPORTER or
-// OTEL_TRACES_SAMPLER say so. As the OpenTelemetry specification requires, it ignores values that
-// it does not recognize. It returns them as a warning, and the Sampling is valid in any case.
+// NewSampling traces one run in oneIn, or fewer if OTEL_SDK_DISABLED, OTEL_TRACES_EXPORTER or OTEL_TRACES_SAMPLER say
+// so. As the OpenTelemetry specification requires, it ignores values that it does not recognize. The returned warning
+// names those values. The Sampling is valid even with a warning.
 func NewSampling(oneIn int, getenv func(string) string) (s Sampling, warning error) {
 	value := func(name string) string { return strings.ToLower(strings.TrimSpace(getenv(name))) }
 	ignore := func(name string) {
@@ -65,8 +65,8 @@ func NewSampling(oneIn int, getenv func(string) string) (s Sampling, warning err
 	return s, warning
 }
 
-// Keeps reports whether a trace is exported. The ratio uses the same bits as [tracing.OneIn], so
-// the lower of the two rates applies.
+// Keeps reports whether a trace is exported. The environment's sampling ratio tests the same bits of id as
+// [tracing.OneIn]. So the lower of the two rates applies, and not their product.
 func (s Sampling) Keeps(id trace.TraceID) bool {
 	const space = 1 << 56
 	return !s.Disabled && tracing.OneIn(s.oneIn, id) && binary.BigEndian.Uint64(id[8:])%space < uint64((1-s.dropped)*space)

@@ -14,9 +14,9 @@ import (
 
 // Health tracks a process's liveness and readiness.
 //
-// A process is live if its loops make progress. It is ready if the database responds, the schema is
-// compatible and the gate is open. A restart can fix only the former. If a database outage failed
-// liveness, every process would be restarting when the database came back.
+// A process is live if its loops make progress. It is ready if the database responds, the schema is compatible and the
+// gate is not closed. A restart can restore only liveness. If a database outage failed liveness, every process would be
+// restarting when the database came back.
 type Health struct {
 	now func() time.Time
 

@@ -56,8 +56,8 @@ func histogramOpts(name, help string, buckets []float64) prometheus.HistogramOpt
 	}
 }
 
-// observe records a duration, with trace as its exemplar unless it is "". OpenMetrics shows the
-// newest exemplar of each bucket, which links a slow bucket to a slow run.
+// observe records a duration. If trace is not empty, that trace id becomes the exemplar. OpenMetrics shows the newest
+// exemplar of each bucket, which links a slow bucket to a slow run.
 func observe(o prometheus.Observer, took time.Duration, trace string) {
 	if e, ok := o.(prometheus.ExemplarObserver); ok && trace != "" {
 		e.ObserveWithExemplar(took.Seconds(), prometheus.Labels{KeyTraceID: trace})

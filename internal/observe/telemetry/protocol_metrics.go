@@ -22,9 +22,8 @@ type Metrics struct {
 // tool name, so names from the database must not become labels.
 const OtherTool = "other"
 
-// NewMetrics registers the metrics of the protocol. The outcomes and reasons
-// that are known beforehand start at zero, so that a first occurrence shows as
-// an increase.
+// NewMetrics registers the core metrics. The series of each known outcome and reason starts at zero, so that a first
+// occurrence shows as an increase.
 func NewMetrics(r prometheus.Registerer, toolNames ...string) *Metrics {
 	m := &Metrics{
 		acquired: counters(r, "lease_acquire_total",
