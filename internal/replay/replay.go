@@ -57,8 +57,8 @@ var (
 
 // ReadOnly is a workflow.EventBackend that stops the execution at its first new step or wait. A sleep ends at once.
 type ReadOnly struct {
-	// Adopts lets the replay of a task retry continue when the retry takes over a child task of the earlier run. A takeover writes a
-	// journal entry, and without Adopts that write would stop the replay like any new step.
+	// Adopts lets the replay of a task retry continue when the retry adopts a child task of the earlier run. An
+	// adoption writes a journal entry, and without Adopts that write would stop the replay like any new step.
 	Adopts bool
 }
 

@@ -237,8 +237,8 @@ type ReadyRuns struct {
 	Runs            int64
 }
 
-// horizonNamedAbove is the age, in transactions, above which the metric names the session that holds back vacuum. It is also
-// the alert's threshold. Naming younger holders would create a series for every login that ever had the oldest snapshot.
+// horizonNamedAbove is the age, in transactions, above which the metric names what holds back vacuum. It is also the
+// alert's threshold. Without it, every login that ever had the oldest snapshot would get a series.
 const horizonNamedAbove = 10_000
 
 // Measured sets the gauges of the ledger.

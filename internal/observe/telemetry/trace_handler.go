@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// traceHandler adds a top-level trace_id to each record that has run_id or operation_id. The trace
-// id derives from either, so logging needs no context.
+// traceHandler adds a top-level trace_id to each log record that has run_id or operation_id. Either id determines the
+// trace id, so a caller need not pass a context.Context that carries a trace.
 type traceHandler struct {
 	slog.Handler
 

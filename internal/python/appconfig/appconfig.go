@@ -219,8 +219,8 @@ func keepLoopbackModels(list *yaml.Node) {
 	})
 }
 
-// keepLedgerRules removes the capabilities that need support from the real service, such as a lookup. A stub has class none, so
-// it keeps only the rules that Leasehold enforces itself.
+// keepLedgerRules removes the capabilities that need support from the real service, such as a lookup. The stub that
+// replaces a tool in a test has class none, so it can keep only the rules that Leasehold enforces itself.
 func keepLedgerRules(capabilities *yaml.Node) {
 	keys := []string{"approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request"}
 	var readOnly bool

@@ -6,8 +6,8 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// These functions edit nodes, because decoding would round long numbers and lose comments. They leave
-// a node of the wrong kind as it is, for the configuration's own checks.
+// These functions edit YAML nodes, because decoding the file into Go values would round long numbers and lose comments.
+// They leave a node of the wrong kind unchanged, so that the configuration's validation reports it.
 
 func text(value string) *yaml.Node {
 	return &yaml.Node{Kind: yaml.ScalarNode, Tag: "!!str", Value: value}
@@ -43,8 +43,8 @@ func set(n *yaml.Node, key string, value *yaml.Node) {
 	}
 }
 
-// ensure gives a key a value unless it has one, and returns the key's node. An existing node is copied
-// first, so that editing it does not change the YAML aliases that share it.
+// ensure sets key to value if the key is missing or null, and returns the key's value node. An existing node is
+// replaced by a shallow copy, so that editing it does not change the YAML aliases that share the original.
 func ensure(n *yaml.Node, key string, value *yaml.Node) *yaml.Node {
 	if own := *get(n, key); !own.IsZero() && own.ShortTag() != "!!null" {
 		own.Content = slices.Clone(own.Content)

@@ -54,9 +54,9 @@ type attempt struct {
 // maxPrefetchPause is the longest backoff for which a run.all keeps its worker's slot. A longer one parks the run.
 const maxPrefetchPause = 30 * time.Second
 
-// prefetchFunction runs a step's function early (see overlap.go), and returns its last error. In a run.all it also makes the
-// retries, with the backoff of workflow.Policy. The engine serves one step at a time, so if it made the retries, the backoffs
-// of all the steps would add up.
+// prefetchFunction runs a step's function early (see overlap.go), and returns the error of its last attempt. In a
+// run.all it also retries the function, as long as the backoff is at most maxPrefetchPause. Leaving those retries to
+// the engine would add up the backoffs of all the steps, because the engine serves one step at a time.
 func (e *execution) prefetchFunction(ctx context.Context, r *doRequest) error {
 	first := r.Retry.Backoff.duration()
 	for pause := first; ; pause = min(2*pause, 100*first) {

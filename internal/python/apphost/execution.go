@@ -216,22 +216,24 @@ func (e *execution) read() {
 func (e *execution) readRaise(m *raiseMessage) {
 	exception := &m.Raised
 	if e.offersProtected.Load() {
-		// An agent framework's error may quote the tool arguments that it refused. The console and the API mask a task's data
-		// only after its first call of a tool with data rules. That call may not have happened, so drop the text here.
+		// An agent framework's error may quote the tool arguments that the framework refused. The console and the API
+		// mask a task's data only after the task has called a tool with data rules. The task may not have done so yet,
+		// so drop the text here.
 		exception.Message = "its text is not stored, because it may quote a value that has a data rule"
 		exception.Traceback = ""
 	}
 	if exception.Abandoned && len(exception.Causes) == 0 && e.caughtUp.Load() {
-		// The code has cancelled an open request and then raised. End the attempt now. If the exception waited
-		// behind that request, an approval could still send the call that the code has given up.
+		// The code has cancelled an open request and then raised an exception. End the attempt now. If the exception
+		// were queued behind that request, an operator could still approve the cancelled call, which would then be
+		// sent.
 		e.worker.Interrupt(&hosting.DecidedError{Err: exception.ofWorkflow(nil), Permanent: exception.Permanent})
 		return
 	}
 	e.requests.put(m)
 }
 
-// send writes an order to the app. It ignores a broken connection, which read reports instead: read may first find a
-// shutdownMessage, and the run is then parked without using an attempt.
+// send writes an order to the app. It ignores a broken connection, and leaves it to e.read to report. e.read may find a
+// shutdownMessage before the break, and the run is then parked without using an attempt.
 func (e *execution) send(o order) {
 	if err := e.conn.send(o); errors.Is(err, errOversized) {
 		e.disconnect(err)

@@ -72,8 +72,8 @@ func decodeAs[T any, M interface {
 	return m, json.Unmarshal(line, m)
 }
 
-// opOf returns the member "op" of a JSON object, or "". It reads no further than that member. The app writes it
-// first, so a large value is not parsed here as well.
+// opOf returns the member "op" of a JSON object, or "". It stops reading after that member. The app writes "op" first,
+// so opOf does not have to parse the large values that may follow.
 func opOf(line []byte) string {
 	members := json.NewDecoder(bytes.NewReader(line))
 	// Decoding the whole line reports invalid JSON, so no error is needed here.
@@ -182,7 +182,8 @@ type modelCall struct {
 	relay.Request
 }
 
-// toolsRequest asks for the configured tools that match Name, as a list of relay.Tool. The ids of its steps begin with its ID.
+// toolsRequest asks for the configured tools that match Name, as a list of relay.Tool. The request's ID is the prefix
+// of the step ids under which the list is journaled.
 type toolsRequest struct {
 	header
 
@@ -191,8 +192,8 @@ type toolsRequest struct {
 
 func (r *toolsRequest) steps() []protocol.StepID { return relay.ToolSteps(r.ID) }
 
-// listedCallRequest calls the tool Name, which run.tools has listed, with the arguments Text that a model wrote. If they fit
-// the tool's schema, checkListedCall turns the request into a callRequest with ForModel set.
+// listedCallRequest calls the tool Name, which run.tools has listed. Text has the arguments as a model wrote them. If
+// they fit the tool's schema, checkListedCall turns the request into a callRequest with ForModel set.
 type listedCallRequest struct {
 	header
 
@@ -361,9 +362,9 @@ type raiseMessage struct {
 	Unread bool `json:"unread"`
 }
 
-// restartMessage says that the framework's HTTP client has stopped waiting for the reply to the model request Ref. The worker
-// journals that reply and replays the workflow, so that the client gets it at once. If the execution has journaled nothing, a
-// replay cannot help, and the run is blocked with the reason Misuse.
+// restartMessage says that the framework's HTTP client has stopped waiting for the reply to the model request Ref. The
+// worker journals that reply and replays the workflow, so that the client gets the reply at once. If the execution has
+// journaled nothing, a replay cannot help, and the run is blocked with the mismatch in Misuse.
 type restartMessage struct {
 	unrecorded
 

@@ -77,8 +77,8 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 		}
 	}
 	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps {
-		// Raise the timeout in the workflow too, besides telling the model. Older releases only told the model. Patched returns
-		// false for the steps that they journaled, so their runs replay unchanged.
+		// Besides telling the model of the timeout, raise it in the workflow. Older releases only told the model.
+		// Patched returns false for a call that such a release journaled, so its run replays unchanged.
 		raises, err := e.run.Patched(root, string(r.ID)+"/timeout")
 		if err != nil {
 			return nil, err

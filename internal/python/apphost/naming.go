@@ -37,9 +37,10 @@ func (r *callRequest) hasToolOf(id protocol.StepID) bool {
 	return strings.HasPrefix(string(id), r.Name+":")
 }
 
-// endedUnregistered reports whether id is a recorded call with r's request that ended without an
-// operation, as when its timeout had already passed. No request is stored for it, so the digest in the
-// id is compared. Without this match, r would get the outcome of the next call with the same request.
+// endedUnregistered reports whether id is a recorded call that has r's request and ended without an operation. That
+// happens, for example, if the call's timeout had already passed. No request is stored for such a call, so the digest
+// in id is compared with r's. Without this match, r would get the outcome of the next recorded call with the same
+// request.
 func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	if n.engine.Registered(id) || n.given[id] {
 		return false
@@ -47,9 +48,9 @@ func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	return strings.HasPrefix(string(id), r.Name+":"+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
 }
 
-// name returns the step id for a call that has none. If the request matches a recorded call, name returns the recorded id, even if
-// a change of the data rules has since changed the digest. name also returns the recorded id if asChanged has already given it to
-// another call. The run then blocks, whereas a new id would send the recorded request again.
+// name returns the step id for a call that has none. If the request matches a recorded call, name returns the recorded
+// id, even if new data rules give the request another digest. It does so even if asChanged has already given that id to
+// another call. The duplicate id then blocks the run, whereas a new id would send the recorded request again.
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
 		if r.hasToolOf(id) && (n.engine.Requested(id, r.Name, r.Value, r.History) || n.endedUnregistered(id, r)) {
@@ -90,8 +91,8 @@ func (n *naming) asChanged(r *callRequest, isAhead func(protocol.StepID) bool) p
 	if n.engine.Registered(r.ID) {
 		return r.ID // r is a recorded call that an operator has let the run skip, so it is not new
 	}
-	// Also consider the recorded calls that an operator has let the run skip (ExcusedAhead). An operator who allows one new call lets
-	// the run skip the recorded calls that follow. That does not allow the run to send one of those calls with a changed request.
+	// Also consider ExcusedAhead. When an operator allows one new call, the run may skip the recorded calls that follow
+	// it. That is no permission to send one of those calls with a changed request.
 	ahead := slices.DeleteFunc(n.engine.Skipped(), func(id protocol.StepID) bool { return !isAhead(id) })
 	for _, id := range append(ahead, n.engine.ExcusedAhead()...) {
 		if r.hasToolOf(id) && slices.Contains(n.unmatched, id) {

@@ -9,12 +9,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Consecutive new local steps can run concurrently. The function or model call of each starts early on
-// its own goroutine, which is called a prefetch. When that ends, its request is served like any other.
-// So the journal has these steps in order of completion, and only one goroutine uses the run.
+// Consecutive new local steps can run concurrently. The function or model call of each step starts early, on its own
+// goroutine. This early work is called a prefetch. When a prefetch ends, its request is served like any other. So the
+// journal has these steps in order of completion, and only one goroutine uses the run.
 //
-// A request that has an effect or waits is served only after all earlier ones, and no later one starts
-// before it. So a payment cannot overtake a slow safety check, and no run parks while a prefetch is running.
+// A request that has an effect or waits is served only after all earlier requests, and no later request starts before
+// it. So a payment cannot overtake a slow safety check, and no run parks while a prefetch is running.
 
 // maxPrefetches is the default concurrency of workflow.Map.
 const maxPrefetches = 16
@@ -26,9 +26,10 @@ const (
 	ready
 	// postponed work has failed. It is served once no other is running, because its retry may park the run.
 	postponed
-	// held work is a model's reply that calls a tool. It is journaled only after the prefetches that run beside it, such as a
-	// safety check. If it were journaled first and the worker died, the replay would get the reply at once, and the tool call
-	// could be sent before the repeated check ends. Holding costs no time, because the call waits for those prefetches anyway.
+	// held is the state of a model's reply that calls a tool. The reply is journaled only after the concurrent
+	// prefetches, such as a safety check. Suppose that it were journaled first and the worker died. The replay would
+	// get the reply at once, and could send the tool call before the repeated check ends. Holding the reply costs no
+	// time, because the tool call waits for those prefetches anyway.
 	held
 )
 
@@ -179,8 +180,9 @@ func (e *execution) workOf(ctx context.Context, r request, p *prefetch) func() (
 	case *doRequest:
 		return func() (bool, bool) {
 			p.err = e.prefetchFunction(ctx, r)
-			// A result that is final is served at once. A failure is final if the function has no retries and is not in a run.all.
-			// The code may react to such a failure by cancelling the other work, so it must not wait for that work.
+			// A final outcome is served without waiting for the other prefetches. A success is always final. A failure
+			// is final if the function has no retries and is not in a run.all, because the code may react to that
+			// failure by cancelling the other prefetches.
 			return p.err == nil || r.Group == "" && r.Retry.Attempts == 0, false
 		}
 	case *modelRequest:

@@ -54,8 +54,9 @@ func (s *sequence) isNew(r message) bool {
 	return r.steps() != nil && !slices.ContainsFunc(r.steps(), func(id protocol.StepID) bool { return s.rank[id] > 0 })
 }
 
-// isAhead reports whether the replay had not yet passed a recorded step when call arrived. If the replay passed a step without
-// a request for it, the step was removed from the code, and must not be matched with later calls.
+// isAhead reports whether the replay had not yet passed the recorded step when call arrived. A step that the replay
+// passed without a request for it is assumed to have been removed from the code. Such a step must not be matched with a
+// later call.
 func (s *sequence) isAhead(recorded protocol.StepID, call *callRequest) bool {
 	return s.rank[recorded] > call.passed
 }
@@ -129,8 +130,8 @@ func (s *sequence) add(m message) {
 		})
 		return
 	case *restartMessage:
-		// Keep only the model request m.Ref and the model requests that have already started. The code may
-		// have made any other request in reaction to the timeout of its model client.
+		// Keep only the model request m.Ref and the model requests that have already started. Any other request may be
+		// the code's reaction to the timeout of the framework's HTTP client.
 		s.drop(func(w message) bool {
 			model, ok := w.(*modelRequest)
 			return !ok || model.Ref != m.Ref && !isPrefetched(w)
@@ -164,8 +165,9 @@ func (s *sequence) drop(match func(message) bool) {
 	})
 }
 
-// take removes and returns the next request in order, or returns nil if it must wait for another. If the workflow has ended, or
-// expired says that patience has run out, it stops waiting for the recorded steps that have not been requested.
+// take removes and returns the next message to serve, or returns nil if none may be served yet. It stops waiting for
+// recorded steps that have not been requested if the workflow has ended, or if expired is true. The caller sets expired
+// once it has waited for the duration patience.
 func (s *sequence) take(expired bool) message {
 	if len(s.waiting) == 0 {
 		return nil
@@ -181,8 +183,9 @@ func (s *sequence) take(expired bool) message {
 			break
 		}
 		if r, ok := last.(request); ok && r.head().Alone {
-			// The code is waiting for this reply, so serve the request now. Keep expecting the recorded step: it may follow,
-			// for example once a task retry has repeated an earlier failed step.
+			// The code can request nothing else until it gets this reply, so serve the request now. Keep expecting the
+			// recorded step: the code may request it later, for example once a task retry has repeated an earlier
+			// failed step.
 			break
 		}
 		if !expired && !endsWorkflow(last) {

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// timedOutSteps has the steps that the code has stopped waiting for, and has neither read nor undone since.
-// A replay gives the code the same timeouts, so it arrives at the same set.
+// timedOutSteps has the steps for which the code's wait has timed out. A step is removed once the code gets its outcome
+// or undoes it. A replay gives the code the same timeouts, so the replay builds the same set.
 type timedOutSteps map[protocol.StepID]struct{}
 
 // noteOutcome records what the code gets from its wait for a step.

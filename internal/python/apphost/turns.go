@@ -9,9 +9,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// An agent framework can make other tool calls on a replay, as when a check in a local function fails
-// only once. The engine lets calls and local steps change places. But a recorded model reply is valid
-// only after the same calls as before, so this file checks the order of calls and replies.
+// An agent framework can make different tool calls on a replay than it first did. For example, a check in a local
+// function may fail the first time and pass on the replay. The engine lets calls and local steps change places, but a
+// recorded model reply is valid only after the same calls as before. So this file checks the order of calls and
+// replies.
 
 // notSentThen is what the model reads for a call that was not made at this point of the recorded conversation.
 const notSentThen = `"Error: the call was not executed"`
@@ -33,8 +34,9 @@ func (s *sequence) precedes(recorded, requested protocol.StepID) bool {
 	return s.rank[requested] == 0 || s.rank[recorded] < s.rank[requested]
 }
 
-// overtakenReply returns the next recorded model reply of a conversation if the call r has arrived before it, although the journal
-// has r later or not at all. Otherwise it returns "". If that reply asks for the same call, serving r now would send it twice.
+// overtakenReply returns the id of a recorded model reply that the call r has overtaken, or "". r has overtaken the
+// next reply of a conversation if r arrived before it, although the journal has r later or not at all. If that reply
+// asks for the same call, serving r now would send the call twice. Only calls with a generated id are checked.
 func (s *sequence) overtakenReply(r *callRequest) protocol.StepID {
 	for id := range s.nextTurns {
 		if r.derived && s.isAhead(id, r) && s.precedes(id, r.ID) {

@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// exposedByUndo returns a field of a new call's undo that copies a protected value and has no data rule itself, or "".
+// exposedByUndo returns the JSON Pointer of a protected value that r's undo would copy into a field without a data
+// rule. It returns "" if there is none, or if the journal already has an operation for r.
 func (e *execution) exposedByUndo(r *callRequest) string {
 	if r.Undo == nil || len(r.Undo.Copies) == 0 || e.engine.Registered(r.ID) {
 		return ""

@@ -14,11 +14,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Each line on a connection is one JSON object. The worker sends hello, and the app welcome. After that the worker
-// sends the types of orders.go, and the app those of messages.go. The worker closes the connection.
+// Each line on a connection is one JSON object. The worker sends hello, and the app replies with welcome. After that
+// the worker sends the types of orders.go, and the app those of messages.go. The worker closes the connection.
 //
-// The app's types are in clients/python/src/leasehold/_app/wire.py. A worker meets the package of another release in a
-// rolling deploy, so both sides ignore members that they do not know, and a member must keep its name and meaning.
+// The app's types are in clients/python/src/leasehold/_app/wire.py. In a rolling deploy, the worker and the Python
+// package can be of different releases. So both sides ignore JSON members that they do not know, and a member must keep
+// its name and meaning.
 
 type raw = json.RawMessage
 

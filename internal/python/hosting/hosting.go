@@ -1,5 +1,5 @@
-// Package hosting is what the engine and the worker offer to a workflow whose code runs in another process.
-// None of it is public API. Package apphost is its only user.
+// Package hosting is what the engine and the worker offer to a workflow whose code runs in another process. None of it
+// is public API. Package apphost implements such workflows.
 package hosting
 
 import (
@@ -37,15 +37,15 @@ type FieldHistory struct {
 	Aliases []string        `json:"aliases"`
 }
 
-// Step has what the engine must know about a step of an app, such as its types. A Go workflow supplies those as type
-// parameters.
+// Step has what the engine must know about a step of an app, such as its result type. A Go workflow supplies its types
+// as type parameters instead.
 type Step struct {
 	Result Type
 	// Signature and UndoSignature are set for the call of a Python function tool. They are the digests of the signatures of the
 	// tool and its undo, as the workflow's code has them.
 	Signature, UndoSignature string
-	// AttemptsEnded is set for a local step whose first attempts were started through Engine.Ahead. It has
-	// the time at which each ended, from which the following backoff counts.
+	// AttemptsEnded is set for a local step whose first attempts were started through Engine.Ahead. It has the end time
+	// of each of those attempts. The backoff after an attempt is measured from that time.
 	AttemptsEnded []time.Time
 	// Input is set for a child.
 	Input Type
@@ -98,8 +98,8 @@ type Engine interface {
 	// Ahead returns a context in which the work of a new local step can start early, on another goroutine, before the engine is
 	// asked to journal the step. It returns false if the run might not execute that step.
 	Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool)
-	// Unseen says that the code has not yet received the error of a failed local step. A task retry then
-	// does not count the steps so far as reactions to that failure.
+	// Unseen says that the code has not yet received the error of a failed local step. A task retry then does not treat
+	// the steps journaled since that failure, up to now, as reactions to it.
 	Unseen(failed protocol.StepID)
 	// RanAhead reports how long work that was started through Ahead took. Call it just before the step that journals that work.
 	RanAhead(took time.Duration)
@@ -109,9 +109,9 @@ type Engine interface {
 	End(err error)
 	// Declare describes a step to the engine. Call it before executing the step.
 	Declare(id protocol.StepID, step Step)
-	// Check returns an error if the run must not go on with a stored value that no longer fits its Python type. misfit says why
-	// the type cannot read the value. It is nil if the type reads the value but drops a field. An empty id means the run's
-	// input.
+	// Check returns an error if the run must not go on with a stored value that no longer fits its Python type. misfit
+	// says why the type cannot read the value. misfit is nil if the type reads the value but drops a field. id is the
+	// step that stored the value, or empty for the run's input.
 	Check(id protocol.StepID, value json.RawMessage, misfit error) error
 }
 

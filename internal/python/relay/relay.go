@@ -1,7 +1,8 @@
-// Package relay is how an app's agent framework reaches a configured model. Package agent implements it and
-// package apphost uses it. None of it is public API.
+// Package relay is how an app's agent framework reaches a configured model. Package agent implements it and package
+// apphost uses it. None of it is public API.
 //
-// A request is passed on with the model's name and key replaced. It is never translated to another API, nor journaled.
+// The framework's request is forwarded to the provider with the model name and the API key replaced. The request is
+// never translated to another API, nor journaled.
 package relay
 
 import (
@@ -42,8 +43,8 @@ type Conversation interface {
 	// limit on turns or tokens, it waits until the limit is raised.
 	Send(ctx context.Context, id workflow.StepID, req Request) ([]byte, error)
 	// Prefetch returns a function that makes the first model call of the next Send, or nil if that call is not allowed.
-	// The function does not use the run, so another goroutine may call it. It reports whether Send needs no further call,
-	// and whether the reply calls a tool.
+	// The function does not use the run, so another goroutine may call it. The function's result final says that Send
+	// needs no further model call, and callsTool that the reply calls a tool.
 	Prefetch(ctx context.Context, id workflow.StepID, req Request) func() (final, callsTool bool)
 }
 
@@ -54,8 +55,8 @@ type Agent interface {
 	Open(run *workflow.Run, options Options, refuse func(reason string)) Conversation
 	// Describe words the outcome of a call for a model. It leaves out the fixed arguments, which the workflow has supplied.
 	Describe(run *workflow.Run, id workflow.StepID, fixed []string, result json.RawMessage, outcome error) string
-	// Tools journals the descriptions of the configured tools that a name or a pattern matches. Its first step has one of the
-	// ids of [ToolSteps].
+	// Tools journals and returns the descriptions of the configured tools that match name, which may be a pattern. The
+	// first step that it journals has one of the ids that [ToolSteps] returns.
 	Tools(ctx context.Context, run *workflow.Run, id workflow.StepID, name string) ([]Tool, error)
 	// Encrypts reports whether any tool has an `encrypt` rule for its request.
 	Encrypts() bool
@@ -76,8 +77,8 @@ type Tool struct {
 	Check func(arguments string) (request json.RawMessage, refusal string) `json:"-"`
 }
 
-// RejectionError is a provider's refusal of a request. Code is the provider's error code, from which a framework can tell, for
-// example, that the context window is full. Journals store its fields by name.
+// RejectionError is a provider's refusal of a request. Code is the provider's error code, from which a framework can
+// tell, for example, that the context window is full. Journals store this type's fields by name.
 type RejectionError struct{ Message, Code string }
 
 func (e *RejectionError) Error() string { return e.Message }

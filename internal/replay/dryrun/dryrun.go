@@ -18,8 +18,8 @@ type Progress struct {
 	Stop string
 	// Behind has the recorded steps that the code should have reached by then, oldest first.
 	Behind []Step
-	// Retyped has a mismatch for each step whose stored result the code has not read yet, if the type that
-	// will decode that result may have had a field renamed.
+	// Retyped has a mismatch for each step whose result type may have had a field renamed since the result was stored.
+	// It covers only the results that the code has not read yet.
 	Retyped []protocol.Mismatch
 }
 

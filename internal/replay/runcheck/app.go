@@ -43,8 +43,9 @@ type appProcess struct {
 
 func (p *appProcess) has(name string) bool { return slices.Contains(p.Workflows, name) }
 
-// replay calls attempt with a workflow of the running app. If one run crashes the app or blocks its event loop, all concurrent replays
-// fail too. So after a crash or hang, replay tries the run again alone in a new process, and reports only that result.
+// replay calls attempt with a workflow of the running app. If one run crashes the app or blocks its event loop, all
+// concurrent replays fail too. So after a crash or hang, replay calls attempt again in a restarted app, while no other
+// replay runs. It returns only that second result.
 func (p *appProcess) replay(ctx context.Context, name string, attempt func(workflow.Workflow) (finding, error)) (finding, error) {
 	var found finding
 	var err error

@@ -55,8 +55,8 @@ func (r Report) Blocking() (n int) {
 	return n
 }
 
-// Group has the runs with the same finding. In its step ids, a * replaces each UUID and each word with a digit, so that runs
-// which differ only in those parts share a group.
+// Group has the runs with the same finding. Step ids are compared without their UUIDs and their words that contain a
+// digit. If the runs of a group differ in any such part, the group shows a * for each of those parts.
 type Group struct {
 	Verdict   Verdict `json:"verdict"`
 	Workflow  string  `json:"workflow"`
@@ -73,7 +73,8 @@ type Group struct {
 type Sample struct {
 	RunID  protocol.RunID  `json:"run_id"`
 	TaskID protocol.TaskID `json:"task_id"`
-	// Effects has the children, and the calls that have taken effect or still may. Those that the code has not reached come first.
+	// Effects has the run's child tasks, and its calls that have taken effect or still may. The entries that the code
+	// has not reached come first.
 	Effects     []protocol.SkippedEffect `json:"effects"`
 	MoreEffects int                      `json:"more_effects,omitempty"`
 	// Error is the first line of the code's error.

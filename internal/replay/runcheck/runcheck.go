@@ -1,9 +1,9 @@
-// Package runcheck replays live runs against code that is about to be deployed, and groups those that do not fit.
-// It runs no step's function, calls no model, and has no means to write or send. Its memory does not grow with the
-// number of runs.
+// Package runcheck replays live runs against code that is about to be deployed, and groups the runs that do not fit. It
+// runs no step's function, calls no model, and has no means to write or send. Its memory does not grow with the number
+// of runs.
 //
-// It does not see what the code does after the end of a journal, the values of encrypted fields, or an effect that
-// has moved to another run. It masks nothing: that is the job of package control.
+// It does not see what the code does after the end of a journal, the values of encrypted fields, or an effect that has
+// moved to another run. It does not mask sensitive values in its report: package control does that.
 package runcheck
 
 import (
@@ -26,8 +26,8 @@ import (
 const Concurrency = 4
 
 const (
-	// A replay may take baseTimeout, and entryTimeout for each journal entry.
-	// An app's request can spend 10 s waiting for an earlier step.
+	// A replay may take baseTimeout, plus entryTimeout for each journal entry. baseTimeout leaves room for the 10 s
+	// that package apphost may wait for a Python app to request a recorded step.
 	baseTimeout  = 30 * time.Second
 	entryTimeout = 5 * time.Millisecond
 	// maxBreakdowns is how many replays of one workflow may hang, or crash the Python app. After that, the workflow's other runs are
@@ -165,8 +165,8 @@ const (
 	errAppGone breakdownError = "the app ended during the replay"
 )
 
-// reorderings is how often a replay is repeated to see whether its steps have a fixed order. It is
-// high because a range over a Go map with two keys starts with the second only once in eight times.
+// reorderings is the most times that a replay is repeated to see whether its steps have a fixed order. It is high
+// because a range over a Go map with two keys starts with the second key only once in eight times.
 const reorderings = 100
 
 func (c *Checker) replay(ctx context.Context, wf workflow.Workflow, run Recorded) (finding, error) {

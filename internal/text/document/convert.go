@@ -17,8 +17,8 @@ var (
 	numeral = regexp.MustCompile(`^[-+]?(0[xX][\da-fA-F_]+|0[oO][0-7_]+|0[bB][01_]+|(\.\d[\d_]*|\d[\d_]*(\.[\d_]*)?)([eE][-+]?\d+)?)$`)
 )
 
-// IsHugeNumber reports whether n is an unquoted number that the library tags as text, because it is
-// beyond the range of Go's types.
+// IsHugeNumber reports whether n is an unquoted number that the YAML library tags as a string, because the number is
+// beyond the range of Go's numeric types.
 func IsHugeNumber(n *yaml.Node) bool {
 	return n.Kind == yaml.ScalarNode && n.Style == 0 && n.ShortTag() == "!!str" && numeral.MatchString(n.Value)
 }

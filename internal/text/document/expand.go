@@ -13,8 +13,8 @@ import (
 // maxNodes limits the keys and values of one YAML value after expansion.
 const maxNodes = 1_000_000
 
-// expand replaces aliases and merge keys in place, and refuses what JSON cannot
-// express. An aliased node is shared, but counts against the limits each time.
+// expand replaces aliases and merge keys in place, and refuses what JSON cannot express. An aliased node is not copied,
+// but each use of it counts against the limits on size and node count.
 func expand(n *yaml.Node) (*yaml.Node, *Error) { return new(expander).node(n) }
 
 type expander struct {

@@ -26,8 +26,8 @@ func ReadFile(name string) ([]byte, error) {
 	return ReadAll(name, f)
 }
 
-// ReadAll reads up to MaxBytes of text. It removes a byte order mark and, if the
-// mark says UTF-16, converts the text to UTF-8. Other bytes are unchanged.
+// ReadAll reads all the text of r, and returns an error if it exceeds MaxBytes. It removes a byte order mark and, if
+// the mark says UTF-16, converts the text to UTF-8. Other bytes are unchanged.
 func ReadAll(name string, r io.Reader) ([]byte, error) {
 	text, err := io.ReadAll(io.LimitReader(decodeText(r), MaxBytes+1))
 	if err != nil {
