@@ -14,8 +14,8 @@
 //
 // # Limitations
 //
-//   - There are no down migrations, and deleting a function's file does not drop the function. The
-//     first needs a new migration, and the second an entry in functions/dropped.sql.
+//   - There are no down migrations. To undo a change, add a new migration.
+//   - Deleting a function's file does not drop the function. Add an entry to functions/dropped.sql.
 //   - Two builds with the same [Protocol] overwrite each other's functions, so a release that
 //     changes anything here must raise it.
 //   - Up needs a dedicated session. Connect to PostgreSQL directly, not through a pooler in

@@ -11,14 +11,14 @@ import (
 const (
 	// splitBytes is the size at which a top-level list is split.
 	splitBytes = 256 << 10
-	// maxSeparators limits the parser's memory, which is about 200 bytes for each
-	// node. Nodes cannot be counted before they are built, but separators can.
+	// maxSeparators limits the parser's memory, which is about 200 bytes for each node. Nodes cannot be counted before
+	// they are built, so readLine counts line breaks and punctuation such as "," and ":" instead.
 	maxSeparators = 1_000_000
 )
 
-// yamlSource feeds the YAML parser, which builds each document whole in memory.
-// It limits the size of a document, and splits a long top-level list into
-// several by inserting "---" lines. The parser keeps anchors across documents.
+// yamlSource feeds the YAML parser, which builds each document whole in memory. It limits the size of a document, and
+// splits a long top-level list into several documents by inserting "---" lines. The parser keeps anchors across
+// documents.
 type yamlSource struct {
 	in  *bufio.Reader
 	out bytes.Buffer

@@ -15,7 +15,8 @@ const maxPart = 200
 
 // LatestEvidence is the newest evidence of an unknown operation, as the SQL function latest_evidence returns it.
 type LatestEvidence struct {
-	// Call is from the last send that has an outcome, and Query from the last query after it. Either may be nil.
+	// Call is the evidence of the last send that has an outcome. Query is the evidence of the last lookup after that
+	// send. Either may be nil.
 	Call  json.RawMessage `json:"call"`
 	Query json.RawMessage `json:"query"`
 	// Resent reports that the operation was sent again after the send that Call describes. That later send
@@ -68,7 +69,8 @@ func (r response) appError() string {
 	return body.Error
 }
 
-// Traceback returns the traceback in a journal entry's masked evidence, followed by the whole error. It returns "" if there is none.
+// Traceback returns the Python traceback in a journal entry's evidence, or "" if there is none. The traceback is
+// followed by the untruncated error, or by Hidden if the error is unavailable. Mask the evidence first.
 func Traceback(doc json.RawMessage) string {
 	var e entry
 	_ = json.Unmarshal(doc, &e) // members that are masked, encrypted or of another type stay empty
@@ -83,8 +85,8 @@ func Traceback(doc json.RawMessage) string {
 	return r.Traceback + "\n" + cmp.Or(r.appError(), Hidden)
 }
 
-// DescribeEvidence returns the status and the start of the body in a journal entry's evidence, or "" if it has neither.
-// The result is one line of bounded length without invisible characters.
+// DescribeEvidence returns the detail, the status and the start of the body in a journal entry's evidence, or "" if it
+// has none of them. The result is one line of bounded length without invisible characters.
 //
 // Mask the evidence first. This function truncates the body, and a truncated hidden value would no longer be recognized.
 func DescribeEvidence(doc json.RawMessage) string {

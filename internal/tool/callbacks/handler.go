@@ -153,8 +153,9 @@ func (h *handler) record(ctx context.Context, tool Tool, body []byte, s *request
 	return responseFor(string(s.stored.Outcome))
 }
 
-// fingerprinted returns the fingerprint input for a message after its data policy. It replaces
-// encrypted values with their MACs, because the ciphertext differs when the message is repeated.
+// fingerprinted returns the bytes from which a message's fingerprint is computed. The tool's data policy must already
+// have been applied to m. Encrypted values are replaced with their MACs, because the ciphertext differs when the
+// message is repeated.
 func fingerprinted(m callback.Message) ([]byte, error) {
 	result, err := protocol.ReplaceSealed(m.Result, func(s protocol.Sealed) (json.RawMessage, error) {
 		return json.Marshal(s.MAC)

@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 )
 
-// Query takes the place of the settings in a call of Describe on httptool's factory. Describe then
-// fills in Call and Unsent. It sends nothing and reads no secrets.
+// Query asks for a preview of Request. Pass a *Query, instead of the tool's settings, to Describe of httptool's
+// factory. Describe then fills in Call and Unsent. It sends nothing and reads no secrets.
 type Query[Settings any] struct {
 	Settings *Settings
 	Request  tools.Request

@@ -1,6 +1,6 @@
-// Package intentkey reads a tool's intent_key: one JSON Pointer, or several as in "/charge, /amount".
-// Released programs accept that text in an operation's stored capabilities, because it is a valid pointer too.
-// The SQL function value_at_pointer splits it in the same way.
+// Package intentkey reads a tool's intent_key: one JSON Pointer, or several as in "/charge, /amount". Such a list is
+// also a valid single pointer, so released programs accept it in an operation's stored capabilities. The SQL function
+// value_at_pointer splits the list in the same way.
 package intentkey
 
 import (

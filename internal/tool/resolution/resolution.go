@@ -52,8 +52,9 @@ func CoversAll(basis tools.Kind, delivered int, noneExecuted bool) bool {
 	return delivered <= 1
 }
 
-// WeighLate considers a response that arrived after its claim was lost, or a callback. late is its status, or empty
-// if there is none. If that response does not decide the operation, the round goes on with the returned facts.
+// WeighLate reports whether a late response decides an unknown operation. That is a callback, or a response that
+// arrived after its claim was lost. late is the response's status, or empty if there is none. If decides is false, the
+// round goes on with the returned facts.
 func WeighLate(c tools.Capabilities, f tools.Facts, late protocol.OperationStatus) (_ tools.Facts, _ Decision, decides bool) {
 	switch {
 	case late == protocol.OperationSucceeded:
@@ -109,8 +110,9 @@ func AfterSend(response tools.Kind) Decision {
 	return Decision{Status: protocol.OperationUnknown, Basis: response}
 }
 
-// AfterRefusal returns the decision to store when the database has refused a final decision with the given
-// basis. The operation stays unknown, and a later round tries again. After many rounds it also enters the inbox.
+// AfterRefusal returns the decision to store when the database has refused a final decision with the given basis. The
+// operation stays unknown, and a later round tries again. Once rounds reaches [tools.RoundsBeforePerson], the operation
+// also enters the inbox.
 func AfterRefusal(basis tools.Kind, rounds int) Decision {
 	open := Decision{Status: protocol.OperationUnknown, Basis: basis}
 	if rounds >= tools.RoundsBeforePerson {
@@ -143,7 +145,7 @@ func (c LongCall) Window() time.Duration {
 	if c.Response == tools.NotSent || c.Response == tools.NotExecuted {
 		acts = min(c.MaxRequest, c.UsualTTL)
 	}
-	// Add the time that would remain of a claim of the usual length. With such a claim, the wait before a resend starts only when
-	// the claim expires. A lengthened claim must not allow an earlier resend than that.
+	// Add the time that would remain of a claim of the usual length. Under a usual claim, the wait before a resend
+	// starts only when the claim expires. A lengthened claim must not allow an earlier resend than a usual one would.
 	return max(0, c.UsualTTL-c.Took) + acts
 }

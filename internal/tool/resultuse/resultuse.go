@@ -25,8 +25,8 @@ type use struct {
 	reader  string
 	// required is set if a result that lacks this part is refused. Otherwise it only causes a warning.
 	required bool
-	// typed marks a field of the Go type into which a workflow decodes the result. The service may omit that field, so a
-	// required typed use refuses only a null result.
+	// typed marks a field of the Go type into which a workflow decodes the result. The service may omit that field. So
+	// even if required is set, Check refuses only a result that is null as a whole.
 	typed bool
 }
 

@@ -40,8 +40,9 @@ func EncryptedPointers(fields []Field) (pointers []string) {
 	return pointers
 }
 
-// satisfies reports whether t has a data rule for f's field that is at least as strong as f. Any rule satisfies actionOmit, which
-// only keeps a value out of the log. Mask and encrypt satisfy each other, because neither stores plain text.
+// satisfies reports whether t has a data rule for f's field that is at least as strong as f. If f's action is
+// actionOmit, which only keeps a value out of the log, any rule is strong enough. Mask and encrypt satisfy each other,
+// because neither stores plain text.
 func (t Tool) satisfies(f Field) bool {
 	return slices.ContainsFunc(t.Protected, func(own Field) bool {
 		return own.Part == f.Part && own.Field == f.Field && (f.Action == actionOmit || own.Action != actionOmit)

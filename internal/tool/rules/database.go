@@ -30,7 +30,8 @@ func On(pool *pgxpool.Pool) *Database {
 	return &Database{pool: pool, compiled: map[string]*schemas.Schema{}}
 }
 
-// Recent returns the rules that were in force at most a second ago. With an error, it returns the last known ones.
+// Recent returns the rules that were in force at most a second ago. If they cannot be read, it returns the error and
+// the last known rules.
 func (d *Database) Recent(ctx context.Context) (InForce, error) {
 	if d.pool == nil {
 		return InForce{Edition: 1}, nil
@@ -77,8 +78,8 @@ func (d *Database) Fleet(ctx context.Context) (Fleet, error) {
 	return dbquery.FleetRules[Fleet](ctx, d.pool)
 }
 
-// HiddenTasks returns those of tasks whose data must be masked entirely, because it may contain a protected value. tools
-// names the tools that have hidden fields in the caller's own configuration.
+// HiddenTasks returns the subset of tasks whose data must be masked entirely, because it may contain a protected value.
+// tools names the tools that have hidden fields in the caller's own configuration.
 func (d *Database) HiddenTasks(ctx context.Context, tasks []protocol.TaskID, tools []string) ([]protocol.TaskID, error) {
 	ids := make([]string, len(tasks))
 	for i, id := range tasks {

@@ -61,8 +61,8 @@ func (d Dismissed) Ends() (list []string) {
 	return list
 }
 
-// Dismiss drops the reports that q selects. A running process reports its rules again when it restarts. The error wraps
-// protocol.ErrNotFound if the process or the tool has no report.
+// Dismiss drops the reports that q selects. If q names a running process, its reports stay dropped until it restarts.
+// The error wraps protocol.ErrNotFound if the process or the tool has no report.
 func (d *Database) Dismiss(ctx context.Context, q Dismissal, actor, reason string) (Dismissed, error) {
 	done, err := dbquery.DismissReports[Dismissed](ctx, d.pool, q.Process, q.Tool, q.ChangeIntents, q.DryRun, actor, reason)
 	if err == nil && !done.Found {

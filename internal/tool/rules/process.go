@@ -130,8 +130,8 @@ func (p *Process) Run(ctx context.Context, log *slog.Logger, differs func(int), 
 	return err
 }
 
-// pause waits for d, and reports whether ctx is still live. It ends early after a new connection, which may be
-// to a restored database that lacks the report.
+// pause waits for d, and reports whether ctx is still live. It returns early if the pool opens a new connection, which
+// may lead to a restored database that lacks the process's report.
 func (p *Process) pause(ctx context.Context, d time.Duration) bool {
 	connections, over := p.db.pool.Stat().NewConnsCount(), time.After(d)
 	for p.db.pool.Stat().NewConnsCount() == connections {

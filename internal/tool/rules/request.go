@@ -32,28 +32,30 @@ type MisfitError struct {
 
 func (e MisfitError) Unwrap() error { return e.error }
 
-// Holds reports whether the refused call waits instead of failing. It does if the schemas have changed since its task
-// was created, or if processes disagree about them, because a rollback may yet make the request valid.
+// Holds reports whether the refused call should wait instead of failing. created is when the call's task was created.
+// The call waits if the tool's schemas have changed since then, or if a running process has no schema for the tool. In
+// both cases, a rollback may yet make the request valid.
 func (e MisfitError) Holds(created time.Time) bool {
 	return e.schemas.Disputed || e.schemas.ChangedAt.After(created)
 }
 
-// IsOfOtherSignature reports whether the refusing schemas were generated from another version of the Python function
-// than the caller's, as during a deploy. If one is from the caller's version, or all are handwritten, the request
-// itself is invalid.
+// IsOfOtherSignature reports whether the schemas that refused the request were generated from another version of the
+// Python function than the caller's, as during a deploy. callers is the signature digest of the caller's version. The
+// result is false if callers is empty, if a schema has that digest, or if all schemas are handwritten.
 func (e MisfitError) IsOfOtherSignature(callers string) bool {
 	return callers != "" && len(e.signatures) > 0 && !slices.Contains(e.signatures, callers)
 }
 
-// MappingDiffers reports whether a dispatcher builds the tool's requests with other settings than own, or
-// is of a release that does not report them.
+// MappingDiffers reports whether a dispatcher may build the tool's requests with other settings than the caller. own is
+// the caller's [Tool.Mapping]. A dispatcher whose release reports no mapping counts as different.
 func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, error) {
 	return dbquery.MappingDiffers(ctx, d.pool, tool, own)
 }
 
-// CheckRequest refuses a request that fits none of the tool's reported input schemas. During a rollout, requests for the old
-// schema and for the new one are therefore both accepted. own is the caller's schema, or empty. If draft is set, masked values
-// fit any schema. The error is a MisfitError, unless the schemas could not be read.
+// CheckRequest refuses a request that fits neither own nor any of the tool's reported input schemas. own is the
+// caller's schema, or empty. During a rollout, requests for the old schema and for the new one are both accepted. If
+// draft is set, masked values fit any schema. The error is a MisfitError, unless the schemas could not be read or
+// compiled.
 func (d *Database) CheckRequest(ctx context.Context, tool, own string, request json.RawMessage, draft bool) error {
 	_, err := d.findFit(ctx, tool, own, request, draft)
 	return err

@@ -2,8 +2,8 @@
 // The database combines the reports and enforces the result, so that a process with an older
 // configuration cannot weaken a guard.
 //
-// Released programs report nothing, and neither does a role that is started without package app.
-// Every call of this package can be repeated after a lost response.
+// Programs of the earliest releases report nothing, and neither does a role that is started without package app. Every
+// database call of this package can be repeated after a lost response.
 package rules
 
 import (
@@ -146,9 +146,10 @@ func (f InForce) For(tool string) Tool {
 	return t
 }
 
-// Missing returns a data rule that is in force for one part of a call, but absent from own, the process's rules. It
-// returns "" if there is none. part is as in [Field]. The process must apply every such rule before it stores that part,
-// because the database cannot mask or encrypt on its behalf.
+// Missing describes a data rule that is in force for one part of a call, but absent from own, the process's rules. part
+// is as in [Field]. Only mask and encrypt rules count. The process must apply them before it stores that part, because
+// the database cannot do so on its behalf. In edition 2, a difference in how intents are encrypted also counts. Missing
+// returns "" if nothing is missing.
 func (f InForce) Missing(tool, part string, own Tool) string {
 	inForce := f.For(tool)
 	for _, field := range inForce.Protected {

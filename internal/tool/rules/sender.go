@@ -20,8 +20,8 @@ type senderRules struct {
 }
 
 // AdoptAsSender lets the process claim calls that need data rules which it has not configured but can apply (see
-// [Adoptable]). The caller must then apply the rules from AdoptedFor to each call. Call AdoptAsSender before the role
-// starts.
+// [Adoptable]). The caller must then apply the rules from AdoptedFor to each call. decrypts is passed to Adoptable as
+// hasKeys. Call AdoptAsSender before the dispatcher or reconciler starts.
 func (p *Process) AdoptAsSender(decrypts bool) {
 	p.adopts = true
 	p.decrypts = decrypts
@@ -29,7 +29,8 @@ func (p *Process) AdoptAsSender(decrypts bool) {
 
 // AdoptedFor returns the data rules that a sender must apply to a stored request besides its configured ones. These are
 // the rules from [Adoptable], and an encrypt rule for each field that is stored encrypted, even if that rule is no
-// longer in force. It uses the rules that Senders last read, so it knows all those with which the call was claimed.
+// longer in force. AdoptedFor uses the rules that [Process.Senders] last read, which include all that applied when the
+// call was claimed.
 func (p *Process) AdoptedFor(tool string, request json.RawMessage) []Field {
 	stored, _ := protocol.LookupTool(p.db.forSenders.last(), tool)
 	adopted := Adoptable(stored.Tool, p.Own(tool), p.decrypts)

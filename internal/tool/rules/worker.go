@@ -42,9 +42,10 @@ func (p *Process) FleetHas(ctx context.Context, tool, model string) bool {
 	})
 }
 
-// KeysAreNew reports whether the intent_key or resource_key in own may be newer than a task with the given creation
-// time: the keys came into force after it, or a rollout of them is under way. A request that lacks the key's field
-// then waits for an operator, instead of failing a task that was valid when it was submitted.
+// KeysAreNew reports whether the intent_key or resource_key in own may be newer than a task that was created at the
+// given time. That is so if the keys came into force later, or if they differ from those in force, as during a rollout.
+// A request that lacks a key's field then waits for an operator, instead of failing a task that was valid when it was
+// submitted.
 func (p *Process) KeysAreNew(ctx context.Context, tool string, own Tool, created time.Time) bool {
 	inForce := p.InForce(ctx).For(tool)
 	if inForce.OnceWithinMS < own.OnceWithinMS || inForce.OnceWithinMS == 0 && inForce.IntentKey+inForce.ResourceKey == "" {

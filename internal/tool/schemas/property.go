@@ -21,8 +21,9 @@ func membersOf(value json.RawMessage) (members object) {
 	return members
 }
 
-// RemoveProperty returns a schema without the property at path, and the schemas that declared the property.
-// It follows local references and alternatives. A definition that other places use keeps the property.
+// RemoveProperty returns a schema without the property at path, and the schemas that declared the property. It follows
+// local references and alternatives. A referenced definition is copied before the property is removed, so its other
+// uses are unaffected.
 func RemoveProperty(schema json.RawMessage, path []string) (rest json.RawMessage, declared []json.RawMessage) {
 	r := remover{root: schema}
 	rest = r.remove(schema, path, nil)

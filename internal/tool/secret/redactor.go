@@ -76,8 +76,8 @@ func (r *Redactor) isLatest(secret string) bool {
 	return len(r.recent) > 0 && r.recent[len(r.recent)-1] == secret
 }
 
-// usualForms returns the encodings in which a part of a secret is recognized: plain, URL-escaped,
-// and JSON with and without HTML escapes.
+// usualForms returns the encodings in which Head and Tail recognize a truncated secret: plain, URL-escaped, and JSON
+// with and without HTML escapes.
 func usualForms(secret string) [][]byte {
 	forms := [][]byte{[]byte(secret), []byte(url.QueryEscape(secret))}
 	for _, escapeHTML := range []bool{true, false} {

@@ -3,9 +3,8 @@
 // Secrets are read on each use, so a rotated file takes effect without a restart. A Redactor
 // removes known secrets in plain, JSON-escaped and URL-escaped form.
 //
-// Other encodings are not recognised. Neither are secrets of fewer than six bytes, which are easy
-// to guess and would match much ordinary text. A Redactor forgets its oldest secrets once it has
-// more than a tool can use at a time.
+// Other encodings are not recognised. Neither are secrets of fewer than six bytes, which are easy to guess and would
+// match much ordinary text. A Redactor forgets its oldest secrets once it has more than maxSecrets.
 package secret
 
 import (

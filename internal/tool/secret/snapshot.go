@@ -5,8 +5,8 @@ import (
 	"sync"
 )
 
-// Snapshot remembers the secret files that a long-lived client or process was given, so that its
-// owner can replace it after a rotation. The zero value is empty. It is safe for concurrent use.
+// Snapshot remembers the secret files that a long-lived client or process was given, so that the client or process can
+// be replaced after a secret is rotated. The zero value is empty. It is safe for concurrent use.
 type Snapshot struct {
 	mu     sync.Mutex
 	values map[string]string // by file; guarded by mu

@@ -18,10 +18,11 @@ func Timeout(tool tools.Tool) time.Duration {
 	return 0
 }
 
-// ClaimLength returns how long a claim or grant for a call of the tool lasts. That is ttl if the call fits.
-// Otherwise it is one margin to start, its timeout, and one margin to store its result.
+// ClaimLength returns how long a claim or grant for a call of the tool lasts. That is ttl if the tool's timeout plus
+// margin is less than ttl. Otherwise it is the timeout plus two margins, one to start the call and one to store its
+// result, but at most LongestClaim.
 //
-// A claim is not renewed instead, because a database outage would then abort every long call.
+// Renewing a short claim is no alternative, because a database outage would then abort every long call.
 func ClaimLength(tool tools.Tool, ttl, margin time.Duration) time.Duration {
 	timeout := Timeout(tool)
 	if timeout+margin < ttl {

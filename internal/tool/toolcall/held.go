@@ -7,7 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// LostRequest rebuilds the request of a held call as it would have been sent before a failover or restore lost the record of the send.
+// LostRequest rebuilds the request of a call that may have been sent in the lost history of a failover or restore. The
+// request is that of a first attempt.
 func LostRequest(tool string, id protocol.OperationID, c dbquery.HeldCall) (tools.Request, error) {
 	return NewRequest(store.ClaimedOperation{
 		Claim: protocol.Claim{OperationID: id}, RunID: c.RunID, StepID: c.StepID, Tool: tool, Digest: c.Digest, Body: c.Body,

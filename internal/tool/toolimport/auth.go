@@ -66,8 +66,8 @@ func (e *entry) require(requirement openapi3.SecurityRequirement, base *url.URL)
 		if ref == nil || ref.Value == nil {
 			return fmt.Errorf("security scheme %q is not defined", name)
 		}
-		// Derive the variable's name from the prefix. If the OpenAPI document could choose it, a malicious document
-		// could have any secret in the environment sent to its server.
+		// Derive the environment variable's name from the user's --prefix. If the OpenAPI document could choose the
+		// name, a malicious document could have any secret in the environment sent to its server.
 		variable := "TOOL_" + strings.ToUpper(strings.NewReplacer(".", "_", "-", "_").Replace(e.Prefix))
 		if i > 0 {
 			variable += "_" + strconv.Itoa(i+1)

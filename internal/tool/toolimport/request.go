@@ -146,8 +146,8 @@ func (e *entry) addGroup(name string, fields []field) {
 	addProperty(e.input, name, group, len(group.Required) > 0)
 }
 
-// spread adds one item without a name to a list in the tool's config, such as its query. That item
-// sends every member of the call's object group under the member's own name.
+// spread adds one item without a name to a list in the tool's config, such as "params". group names an object in the
+// call's input, such as "query". The item sends every member of that object under the member's own name.
 func (e *entry) spread(list, group string) {
 	add(e.config, list, mapping("value", placeholder(slices.Contains(e.input.Required, group), group), "style", openapi3.SerializationForm))
 }

@@ -205,7 +205,7 @@ func (c *converter) schema(s *openapi3.Schema, at string, readOnly []string) *ya
 		case loosened && (key == "not" || key == "if"):
 			c.fail(at, fmt.Errorf("%q depends on a constraint that cannot be checked", key))
 		case key == "oneOf" && (loosened || s.Discriminator != nil):
-			// Convert oneOf to anyOf. The constraint or discriminator that told the alternatives apart was
+			// Convert oneOf to anyOf. A constraint or discriminator that may have told the alternatives apart was
 			// dropped, so a valid value could match two.
 			c.loosen("Several alternatives of oneOf may match", at)
 			if len(s.AnyOf) == 0 {

@@ -113,8 +113,9 @@ func addProperty(s *openapi3.Schema, name string, property *openapi3.Schema, req
 	}
 }
 
-// closeBody returns a copy of a body's schema that refuses unknown fields, unless the document explicitly allows them.
-// Otherwise a service could ignore a misspelt "amount" in a refund request, and refund the whole charge.
+// closeBody returns a copy of a body's schema that refuses unknown fields. Otherwise a service could ignore a misspelt
+// "amount" in a refund request, and refund the whole charge. The copy is unchanged if the schema allows other fields
+// (see takesAnyName) or declares no properties. closed reports whether the copy refuses unknown fields.
 func closeBody(s *openapi3.Schema) (_ *openapi3.Schema, closed bool) {
 	c := *s
 	c.Properties = maps.Clone(s.Properties)

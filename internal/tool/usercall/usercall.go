@@ -1,5 +1,5 @@
-// Package usercall guards the calls of function tools and of users' adapters. Their code uses libraries
-// that resend requests by themselves, and that quote credentials in errors.
+// Package usercall guards the calls of function tools and of users' adapters. Their code may use libraries that resend
+// requests by themselves, or that quote credentials in errors.
 package usercall
 
 import (
@@ -34,7 +34,8 @@ const resentDetail = "an HTTP request got no response, and may have taken effect
 // The tool sees only the last error. A 429 then looks like proof that nothing happened, although the first
 // request may have charged the card. Such an outcome becomes unknown.
 //
-// The guard misses a retry after a response, a write with neither a body nor a key, and requests without the call's context.
+// The guard does not detect a resend of a request that got a response. Nor does it see a write that has neither a body
+// nor an idempotency key, or a request that is made without the call's context.
 func Traced(tool tools.Tool, log *slog.Logger) Func {
 	// The built-in adapters never resend, and need not pay for a trace.
 	if tool.Capabilities.ReadOnly || slices.Contains([]string{"http", "mcp", "exec", "sql"}, tool.Kind) {

@@ -96,8 +96,8 @@ BEGIN
   END IF;
 END $$;
 
--- archive_runs archives the eligible tasks and segments among candidates, in one transaction. Locked
--- rows are left for the next pass. entries counts all moved rows.
+-- archive_runs archives the eligible tasks and segments among the candidates p_runs, in one transaction. A task or
+-- segment with a locked row is left for the next pass. entries counts all moved rows.
 CREATE OR REPLACE FUNCTION leasehold.archive_runs(
   p_runs uuid[], p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[], p_actor text,
   OUT tasks integer, OUT runs integer, OUT entries bigint

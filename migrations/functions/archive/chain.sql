@@ -10,8 +10,8 @@ BEGIN
   RETURN has_continued(p_run) OR EXISTS (SELECT FROM archived_chain_runs c WHERE c.run_id = p_run AND c.segment IS NOT NULL);
 END $$;
 
--- chain_segment returns the runs of the segment that p_run ends, or null if it ends none. The settings
--- make the loop walk the index, and not sort all earlier runs of the chain.
+-- chain_segment returns the runs of the segment that p_run ends, or null if it ends none. enable_sort is off so that
+-- the loop walks the index instead of sorting all earlier runs of the chain.
 CREATE OR REPLACE FUNCTION leasehold.chain_segment(p_run uuid) RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_sort = off AS $$
 DECLARE

@@ -8,9 +8,9 @@
 CREATE OR REPLACE FUNCTION leasehold.archive_digest_version() RETURNS smallint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$ BEGIN RETURN 3; END $$;
 
--- rows_of_runs returns the archived rows of runs, each with its own hash, so that an export can be verified without the database.
--- The SET clauses make the JSON text independent of the session's settings. p_version is the digest version, or null for runs
--- that are being archived.
+-- rows_of_runs returns the archived rows of runs, each with its own hash, so that an export can be verified without the
+-- database. The SET clauses make the JSON text independent of the session's settings. p_version is the digest version.
+-- It is null for runs that are being archived, which selects the newest version.
 --
 -- The function is PL/pgSQL so that its query plan is cached: planning costs more than execution. The plan may be made while the
 -- archive is empty, so OFFSET 0 forces a join order that also suits a large archive.

@@ -1,8 +1,7 @@
--- What archiving and purging share: the rules, the scan, the locks and the check for open work.
+-- What archiving and purging share: the retention rules, the scan, the locks and the check for open work.
 --
--- A pass lists candidate runs with retention_candidates, and gives them to archive_runs or
--- purge_runs. A candidate stands for its whole task if it is the active run, and otherwise for its
--- segment of a continue-as-new chain.
+-- A pass lists candidate runs with retention_candidates, and gives them to archive_runs or purge_runs. A candidate
+-- stands for its whole task if it is the task's active run, and otherwise for its segment of a continue-as-new chain.
 
 -- matching_rule returns the position of the first rule that matches a task, or null. An empty string
 -- in a rule matches everything.
@@ -31,7 +30,7 @@ BEGIN
 END $$;
 
 -- is_candidate reports whether a pass should list a finished run: it is its task's active run, or it ends a segment.
--- Compensation tasks are not listed, nor are child tasks in a purge.
+-- Runs of compensation tasks are never listed. A purge does not list the active run of a child task.
 CREATE OR REPLACE FUNCTION leasehold.is_candidate(p_run uuid, p_task text, p_purge boolean) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -42,12 +41,12 @@ BEGIN
     ELSE ends_segment(p_run) END;
 END $$;
 
--- retention_candidates scans the runs after p_after in id order, which is creation order, and returns
--- those that are old enough. A pass starts with a null p_after and ends when next is null. With
--- p_purge it also scans the archive, and leaves out children, which are purged with their parents.
+-- retention_candidates scans the runs after p_after in id order, which is creation order, and returns those that are
+-- old enough and pass is_candidate. A pass starts with a null p_after and ends when next is null. With p_purge it also
+-- scans the archive, and leaves out children, which are purged with their parents.
 --
--- It reads at most 1,000 runs, and stops at 100 candidates or 5,000 of their journal entries. It records
--- the ranges between the candidates, which later passes skip (range.sql).
+-- It reads at most 1,000 runs, and stops at 100 candidates or 5,000 of their journal entries. It records the id ranges
+-- between the candidates, so that later passes can skip a range until a run in it may be due (range.sql).
 CREATE OR REPLACE FUNCTION leasehold.retention_candidates(
   p_purge boolean, p_after uuid, p_limit integer, p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[],
   OUT next uuid, OUT runs uuid[]
@@ -102,8 +101,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.retention_candidates TO leasehold_reconciler, leasehold_operator;
 
--- lock_retention waits until no other transaction archives or purges, and enters the gate. The caller
--- holds no other lock yet, so the wait blocks nothing.
+-- lock_retention waits until no other transaction archives or purges. It then raises an error unless the gate allows
+-- writes. The caller holds no other lock yet, so the wait blocks nothing.
 CREATE OR REPLACE FUNCTION leasehold.lock_retention() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET lock_timeout = '0' AS $$
 BEGIN
@@ -133,8 +132,8 @@ BEGIN
   RETURN v_locked = (SELECT count(*) FROM tool_operations o WHERE o.run_id = ANY (p_runs));
 END $$;
 
--- evidence_ends_at returns when, by the tool's capabilities, no new evidence about an operation can arrive:
--- no request is in flight, queries are consistent, and the idempotency key has expired.
+-- evidence_ends_at returns the time after which no new evidence about an operation can arrive, according to the tool's
+-- capabilities. By then no request is in flight, lookups show any effect, and the idempotency key has expired.
 CREATE OR REPLACE FUNCTION leasehold.evidence_ends_at(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT greatest(
@@ -144,8 +143,9 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit 
     p.first_send_at + coalesce((p.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond')
 $$;
 
--- open_work returns why finished runs cannot be archived or purged at the time p_at, or null if they can. erase_task passes a
--- null p_at. Then neither possible late evidence nor a compensation that an operator has cancelled counts as a reason.
+-- open_work returns why finished runs cannot be archived or purged at the time p_at, or null if they can. erase_task
+-- passes a null p_at. Possible late evidence then does not count as a reason, nor does a compensation that was
+-- cancelled or stopped.
 CREATE OR REPLACE FUNCTION leasehold.open_work(p_runs uuid[], p_at timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

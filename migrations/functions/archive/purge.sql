@@ -1,4 +1,4 @@
--- Purging deletes finished work, archived or not, and keeps what stops a repeat.
+-- Purging deletes finished work, archived or not. It keeps the records that prevent the work from being repeated.
 --
 -- A family is deleted in one transaction, so no reader sees a part of it. Only the segments of a continue-as-new
 -- chain (chain.sql) go earlier, each with the descendants that its runs started. What remains:
@@ -63,8 +63,9 @@ BEGIN
     ELSE open_work(p_runs, p_at) END;
 END $$;
 
--- purge_refusal returns why the members of a task or segment are not purged under the rules, or null.
--- Each task of a family must be due under its own rule.
+-- purge_refusal returns why the retention rules do not allow purging p_tasks and p_runs, which come from purge_members.
+-- It returns null if they may be purged. Each task of a family, except a compensation task, must be due under its own
+-- rule.
 CREATE OR REPLACE FUNCTION leasehold.purge_refusal(
   p_task text, p_segment uuid, p_tasks text[], p_runs uuid[],
   p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[], p_export boolean[]
@@ -107,8 +108,9 @@ SET enable_hashjoin = off SET enable_mergejoin = off AS $$
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.why_not_purged TO leasehold_operator, leasehold_auditor;
 
--- purge_runs purges the eligible families and segments among candidates, in one transaction. A dry
--- run only counts. deferred counts the families that wait for the segments of their chains to go first.
+-- purge_runs purges the eligible families and segments among the candidates p_runs, in one transaction. A dry run only
+-- counts. deferred counts the families that were skipped because they have over 100 segments, which must be purged
+-- first.
 CREATE OR REPLACE FUNCTION leasehold.purge_runs(
   p_runs uuid[], p_tenant text[], p_workflow text[], p_queue text[], p_age_ms bigint[], p_export boolean[],
   p_dry_run boolean, p_actor text, p_reason text, OUT tasks integer, OUT runs integer, OUT deferred integer
@@ -168,9 +170,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.purge_runs TO leasehold_reconciler, leasehold_operator;
 
--- needs_record reports whether a purged task keeps its row in agent_tasks, which stops a second submission. A scheduled task
--- needs no row, because schedules.handled_until already keeps the schedule from creating it again. But the schedule's last task
--- keeps its row, to show its outcome.
+-- needs_record reports whether a purged root task keeps its row in agent_tasks. That row stops a second submission. A
+-- scheduled task needs no row, because schedules.handled_until already keeps the schedule from creating it again. But
+-- the schedule's last task keeps its row, to show its outcome.
 CREATE OR REPLACE FUNCTION leasehold.needs_record(p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -252,8 +254,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.erase_task TO leasehold_operator;
 
--- erase_notifications deletes the notifications that may have text of the tasks. If one cannot be deleted yet,
--- it deletes none and returns why.
+-- erase_notifications deletes the notifications that may quote text from the tasks p_tasks. If one cannot be deleted
+-- yet, it deletes none and returns why.
 CREATE OR REPLACE FUNCTION leasehold.erase_notifications(p_tasks text[], p_dry_run boolean) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -263,8 +265,8 @@ DECLARE
   v_runs    uuid[] := '{}';
 BEGIN
   IF NOT p_dry_run THEN
-    -- A reconciler may have read a task's error, and be about to announce it. Raising round makes its announce_events call do
-    -- nothing.
+    -- A reconciler may have read a task's error, and be about to announce it. Raising the routes' round counter makes
+    -- that reconciler's announce_events call do nothing.
     UPDATE notification_routes r SET round = r.round + 1;
     -- Record the outcomes of the notifications' deliveries before deleting the notifications. One notification can also cover
     -- events of other tasks, and those must be announced again if its delivery has failed.
