@@ -7,8 +7,9 @@ BEGIN
   UPDATE retention_state SET purging = pg_current_xact_id();
 END $$;
 
--- keep_intents keeps the operation_intents rows of those p_ops that are inside their once_within window, and deletes the others.
--- Within the window, it keeps a row even if the call had no effect: that row may link to an earlier call that holds the intent.
+-- keep_intents deletes the operation_intents rows of p_ops, except for operations that once_within has let through and
+-- whose window is still open. It keeps such a row even if the call had no effect, because the row may link to an
+-- earlier call that holds the intent.
 CREATE OR REPLACE FUNCTION leasehold.keep_intents(p_ops text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -22,10 +23,13 @@ BEGIN
   DELETE FROM operation_intents i WHERE i.operation_id = ANY (p_ops) AND i.expires_at IS NULL;
 END $$;
 
--- mark_survivors updates the tasks that depend on the runs p_runs but are not purged with them. These are continue-as-new chains
--- that lose earlier runs, and tasks whose stopped repeats copied a result of p_runs. For a chain, it saves the deduplication keys
--- of its signals, and sets effects_purged if the runs had effects. It sets hidden_purged if a task may have copied a hidden
--- value. That task's data is then masked entirely, because the copies can no longer be traced.
+-- mark_survivors updates the tasks that depend on the runs p_runs but are not purged with them. There are two kinds.
+-- One has continued as new, and loses earlier runs. The other made a call that once_within answered with a result from
+-- p_runs.
+--
+-- For the first kind, it saves the deduplication keys of the purged signals, and sets effects_purged if the runs had
+-- effects. For both kinds, it sets hidden_purged if the task may have copied a hidden value. That task's data is then
+-- masked entirely, because the copies can no longer be traced.
 CREATE OR REPLACE FUNCTION leasehold.mark_survivors(p_tasks text[], p_runs uuid[], p_ops text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -62,8 +66,8 @@ BEGIN
   UPDATE agent_tasks t SET hidden_purged = true WHERE t.task_id = ANY (v_hidden) AND t.hidden_purged IS NULL;
 END $$;
 
--- delete_members deletes locked tasks and runs from the live tables and the archive. Each task in p_records
--- keeps a reduced row in agent_tasks, its record, which stops a second submission.
+-- delete_members deletes tasks and runs from the live tables and the archive. The caller has locked them. Each task in
+-- p_records keeps a reduced row in agent_tasks, called its record, so that submitting its id again starts no new task.
 CREATE OR REPLACE FUNCTION leasehold.delete_members(p_tasks text[], p_runs uuid[], p_records text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -138,12 +142,14 @@ BEGIN
     AND j.operation_id > t.tenant_id || '/' || t.active_run_id || '/' AND j.operation_id < t.tenant_id || '/' || t.active_run_id || '0';
 END $$;
 
--- purge_audit reads the next 1,000 audit entries after p_after. It deletes two kinds: routine entries about a run that has been
--- purged, and entries about archiving or automatic purging that are older than p_longest_ms. It keeps operators' decisions. next
--- is the p_after for the next call, or null once the entries are newer than p_shortest_ms.
+-- purge_audit reads the next 1,000 audit entries after p_after. It deletes routine entries about runs that have been
+-- purged. It also deletes entries about archiving or automatic purging that are older than p_longest_ms. It keeps
+-- operators' decisions. next is the p_after for the next call. It is null at the end of the log, or if no entry read is
+-- older than p_shortest_ms.
 --
--- If at least 1,000 entries are older than p_shortest_ms, it saves its position, and later passes with the same two ages continue
--- there. After p_shortest_ms, or at most a day, they start from the beginning, to find entries whose runs have been purged since.
+-- If at least 1,000 entries are older than p_shortest_ms, it saves its position. Later scans with the same two ages
+-- continue there. The position expires after p_shortest_ms or a day, whichever is shorter. The next scan then starts
+-- from the beginning, to find entries whose runs have been purged since.
 CREATE OR REPLACE FUNCTION leasehold.purge_audit(p_after bigint, p_shortest_ms bigint, p_longest_ms bigint, OUT next bigint, OUT deleted integer)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = off SET enable_mergejoin = off AS $$
@@ -182,9 +188,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.purge_audit TO leasehold_reconciler, leasehold_operator;
 
--- expire_records deletes what a purge has kept, once it has expired: intents whose once_within window is over, and task records
--- and signal keys that are older than p_forget_ms. A p_forget_ms of 0 keeps the last two forever. It deletes up to 1,000 rows of
--- each kind, and more is true if the caller should call again.
+-- expire_records deletes what a purge has kept, once it has expired. An intent expires when its once_within window is
+-- over. Task records and signal keys expire p_forget_ms after the purge, or never if that is 0. If the caller is a
+-- reconciler, the longest such period that any reconciler has reported applies. The function deletes up to 1,000 rows
+-- of each kind. more is true if the caller should call again.
 CREATE OR REPLACE FUNCTION leasehold.expire_records(p_forget_ms bigint, p_actor text, OUT more boolean, OUT forgotten integer)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET lock_timeout = '1s' AS $$

@@ -1,11 +1,13 @@
--- Ranges of runs that a pass need not read again. They affect cost, never what may be archived or purged.
+-- Ranges of run ids that an archive or purge pass need not read again. They affect cost, never what may be archived or
+-- purged.
 --
--- For each retention rule, a range stores the earliest finish time of its runs. A pass skips the range while that time is too recent
--- for the rule's age, so a changed age needs no new scan. The stored time is never later than the scan itself. So it is also a lower
--- bound for runs that were still live, and for later runs whose derived id falls inside the range. Ranges expire after a day.
+-- For each retention rule, a range stores the earliest finish time of its runs. A pass skips the range if, for every
+-- rule, that time is more recent than the rule's age. So a range stays valid when an age is changed. The stored time is
+-- never later than the scan that recorded the range. It is therefore also a lower bound for runs that were still live,
+-- and for later runs whose derived id falls inside the range. Ranges expire after a day.
 
--- runs_to_scan returns up to 1,000 runs after p_after in id order, and skips the ranges in which nothing is due. section is
--- the last id of the skipped range before the run, or p_after.
+-- runs_to_scan returns up to 1,000 runs after p_after in id order, and skips the ranges in which nothing is due. In
+-- each row, section is the end of the last range that was skipped before that run, or p_after if none was.
 CREATE OR REPLACE FUNCTION leasehold.runs_to_scan(p_scan bytea, p_purge boolean, p_after uuid, p_age_ms bigint[]) RETURNS TABLE (
   run_id uuid, task_id text, tenant_id text, workflow text, queue text, revision bigint, created_at timestamptz, finished_at timestamptz, section uuid
 )

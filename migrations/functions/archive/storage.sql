@@ -20,9 +20,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.storage_stats TO leasehold_reconciler, leasehold_operator, leasehold_auditor;
 
--- sample_storage records the schema's size, unless that was done in the last half hour. It also deletes the rows of
--- retention_failures that are older than two days. No pass has retried those runs since, so no retention rule covers them any
--- longer.
+-- sample_storage records the schema's size, and deletes the rows of retention_failures that are older than two days.
+-- Each failed attempt to archive or purge a run refreshes its row, so such an old row means that no retention rule
+-- covers the run any longer. The function does nothing if the size was recorded in the last half hour.
 CREATE OR REPLACE FUNCTION leasehold.sample_storage() RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '5s' AS $$
 BEGIN

@@ -9,8 +9,8 @@ BEGIN
   END IF;
 END $$;
 
--- commit_durably makes this transaction wait for the disk and the standby, even if the client has
--- weakened synchronous_commit. A SET clause would be undone before the commit.
+-- commit_durably makes this transaction's commit wait for the disk and the standby, even if the client has weakened
+-- synchronous_commit. It uses set_config, because a function's SET clause is undone on return, before the commit.
 CREATE OR REPLACE FUNCTION leasehold.commit_durably() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

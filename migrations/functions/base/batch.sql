@@ -16,7 +16,7 @@ LANGUAGE sql STABLE AS $$
       = nullif(pg_catalog.current_setting('leasehold.batch_split', true), '')::integer % 2 END IS NOT FALSE
 $$;
 
--- lock_wait_ms is how long a call may wait for a row lock. Only a call with one item waits: a batch
--- would delay its other items, and could deadlock.
+-- lock_wait_ms is how long a function that handles p_items items may wait for a row lock. It is 0 unless there is
+-- exactly one item. In a batch, a wait would delay the other items, and could deadlock.
 CREATE OR REPLACE FUNCTION leasehold.lock_wait_ms(p_items integer, p_lock_timeout_ms integer) RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT CASE WHEN p_items = 1 AND p_lock_timeout_ms > 0 THEN p_lock_timeout_ms ELSE 0 END $$;

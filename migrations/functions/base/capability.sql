@@ -13,15 +13,15 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
      AND NOT coalesce((p_capabilities ->> 'read_only')::boolean, false)
 $$;
 
--- resource_of returns the value of the tool's resource_key, a JSON Pointer, in a request. It is
--- null if the tool has none or the request lacks the field. It is inlined.
+-- resource_of returns the value that the tool's resource_key, a JSON Pointer, selects in a request. The result is null
+-- if the tool has no resource_key or the request lacks the field. The function is inlined.
 CREATE OR REPLACE FUNCTION leasehold.resource_of(p_capabilities jsonb, p_body jsonb) RETURNS text
 LANGUAGE sql IMMUTABLE AS
 $$ SELECT leasehold.value_at_pointer(pg_catalog.jsonb_object_field_text(p_capabilities, 'resource_key'), p_body) $$;
 
--- lacks_intent reports whether a request has no value from which to identify its intent, although its tool needs one. With
--- once_within an empty string counts as missing. Otherwise all requests that left the field empty would count as repeats
--- of each other. The function has no SET clause, so that it is inlined.
+-- lacks_intent reports whether a request has no value from which to identify its intent, although its tool needs one.
+-- With once_within an empty string counts as missing, so that requests that leave the field empty are not taken for
+-- repeats of each other. The function has no SET clause, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.lacks_intent(p_capabilities jsonb, p_body jsonb) RETURNS boolean
 LANGUAGE sql STABLE AS $$
   SELECT CASE WHEN NOT p_capabilities ? 'once_within_ms'
@@ -35,8 +35,9 @@ CREATE OR REPLACE FUNCTION leasehold.lacks_key(p jsonb, p_body jsonb) RETURNS bo
 LANGUAGE sql STABLE AS
 $$ SELECT leasehold.lacks_intent(p, p_body) OR (p ? 'resource_key' AND leasehold.resource_of(p, p_body) IS NULL) $$;
 
--- has_other_class reports whether a sender declares another class than the capabilities stored with an operation, or does
--- not declare read_only although they do. If both have trust_annotations, read_only comes from the server and is not compared.
+-- has_other_class reports whether the class that a sender declares differs from the one in p_stored, an operation's
+-- capabilities. It is also true if p_stored has read_only and the sender does not. If both have trust_annotations,
+-- read_only comes from the MCP server and is not compared.
 CREATE OR REPLACE FUNCTION leasehold.has_other_class(p_sender jsonb, p_stored jsonb) RETURNS boolean
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT (own -> 'class' <> p_stored -> 'class'

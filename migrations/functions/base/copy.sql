@@ -1,5 +1,5 @@
--- A copy of the ledger on the same server has that server's identity, so the gate also records two OIDs.
--- A restored dump has another OID for the gate's table, and CREATE DATABASE ... TEMPLATE another for the database.
+-- A copy of the ledger on the same server has that server's identity, so the gate also records two OIDs. Restoring a
+-- dump changes the OID of the gate's table. CREATE DATABASE ... TEMPLATE changes the OID of the database.
 
 -- live_database returns the OID of this database. It cannot change within a session, so the function is declared
 -- IMMUTABLE: the planner then calls it once, and enter_gate does not read pg_database for every write.
@@ -8,8 +8,8 @@ CREATE OR REPLACE FUNCTION leasehold.live_database() RETURNS bigint
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS
 $$ SELECT d.oid::bigint FROM pg_database d WHERE d.datname = current_database() $$;
 
--- is_restored_copy reports whether this ledger is a copy that could repeat the calls of its original. A copy with
--- no task and no schedule cannot, such as a test database that is cloned from a migrated template.
+-- is_restored_copy reports whether this ledger is a copy that could repeat the calls of its original. It is false for a
+-- copy with no task and no schedule, such as a test database that is cloned from a migrated template.
 CREATE OR REPLACE FUNCTION leasehold.is_restored_copy() RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -21,9 +21,9 @@ BEGIN
     OR (SELECT count(*) FROM pg_constraint c WHERE c.conrelid IN ('agent_tasks'::regclass, 'schedules'::regclass) AND c.contype = 'p') < 2;
 END $$;
 
--- require_known_database raises an error if the server has changed or the ledger is a restored copy. A copy without tasks and
--- schedules is accepted, and its OIDs are recorded. Otherwise the caller's first task would make is_restored_copy true, which
--- closes the gate.
+-- require_known_database raises an error if the server has changed or the ledger is a restored copy. It accepts a copy
+-- without tasks and schedules, and records that copy's OIDs. If the old OIDs stayed, the copy's first task would make
+-- is_restored_copy true, which closes the gate.
 CREATE OR REPLACE FUNCTION leasehold.require_known_database() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

@@ -19,8 +19,9 @@ LANGUAGE sql IMMUTABLE AS $$
               THEN CASE WHEN leasehold.is_extended(p.journal_format) THEN 6 ELSE 4 END ELSE p.journal_format END
 $$;
 
--- first_journal_format returns the journal format of a new run. A plan or an agent whose input uses a newer feature gets a
--- higher format, so that older workers skip the run instead of failing it as invalid. It has no SET clause, so that it is inlined.
+-- first_journal_format returns the journal format of a new run. A run of the workflow 'plan' or 'agent' gets a higher
+-- format if its input uses a newer feature. Older workers then skip the run instead of failing it as invalid. The
+-- function has no SET clause, so that it is inlined.
 CREATE OR REPLACE FUNCTION leasehold.first_journal_format(p_workflow text, p_input jsonb) RETURNS integer
 LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
   SELECT CASE WHEN p_workflow = 'agent' AND (p_input ?| '{bind,approve_unless,parallel_writes,inherited}'
@@ -30,9 +31,9 @@ LANGUAGE sql IMMUTABLE PARALLEL SAFE AS $$
               WHEN p_input @? '$.steps[*].signal' THEN 2 ELSE 1 END
 $$;
 
--- fleet_edition returns the edition for decisions that belong to no run. It is the lowest edition of the live processes, or
--- of the stopped ones if none is live. Once the fleet has reached an edition, one older process does not lower it. It falls
--- only when every live process that has tools has a lower edition, and there is at least one such process.
+-- fleet_edition returns the edition for decisions that belong to no run. Normally that is the lowest edition of the
+-- live processes, or of the stopped ones if none is live. But an edition that the fleet has already reached is kept
+-- while any live process with tools has at least that edition. It is also kept while no live process has tools.
 CREATE OR REPLACE FUNCTION leasehold.fleet_edition() RETURNS integer
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT greatest(

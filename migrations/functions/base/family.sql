@@ -1,8 +1,8 @@
 -- A family is a task with all its runs and descendants. A line is a run with the runs that resume
 -- it; a fresh retry and continue-as-new each start a new line.
 --
--- These functions only read, and include archived rows. They are STABLE, so one call sees one
--- snapshot even while a member is archived or adopted.
+-- These functions only read. Except for run_ancestry and is_child_of, they also see archived runs. They are STABLE, so
+-- each sees one snapshot even while a member is archived or adopted.
 
 -- task_runs lists the runs of a task. line is the first run of the line, and depth counts from it.
 -- task_status is the status of the task's active run.
@@ -26,8 +26,9 @@ BEGIN
     WHERE r.task_id = p_task;
 END $$;
 
--- earlier_lines returns the first run of each line that has led to p_run by continue-as-new. p_run must be its task's active run.
--- These are all of the task's lines that ended in continue-as-new, because a retry can replace only the last line.
+-- earlier_lines returns the first run of each line that has led to p_run by continue-as-new. p_run must be its task's
+-- active run. Every line of the task that ended in continue-as-new has led to p_run, because a retry can replace only
+-- the last line.
 CREATE OR REPLACE FUNCTION leasehold.earlier_lines(p_run uuid) RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,8 +1,8 @@
 -- The gate stops all writes, for a switchover or because the server has changed.
 --
--- It records the server's identity, so it closes by itself after a promotion, restore or restart.
--- Timeline and start time are cheap to compare. The system identifier is read from a file, so it is
--- compared only when the gate reopens. copy.sql detects a restore within one server.
+-- It records the server's identity, so it closes by itself after a promotion, restore or restart. Timeline and start
+-- time are cheap to compare. The system identifier is read from a file, so enter_gate compares it only after it has
+-- found another difference. copy.sql detects a restore within one server.
 
 -- enter_gate raises an error unless the gate allows a write, or with p_dispatch a send.
 --
@@ -102,9 +102,9 @@ BEGIN
   END;
 END $$;
 
--- commits_blocked reports whether commits wait for a synchronous standby that is absent. Cancelling such a
--- wait would expose a commit that only this server has. The check needs the WAL functions and
--- pg_read_all_stats.
+-- commits_blocked reports whether commits wait for a synchronous standby that is absent. Cancelling such a wait would
+-- expose a commit that only this server has. The check needs the WAL functions and pg_read_all_stats, so the result is
+-- false if any feature is disabled (features.sql).
 CREATE OR REPLACE FUNCTION leasehold.commits_blocked() RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

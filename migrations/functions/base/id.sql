@@ -1,7 +1,7 @@
 -- Ids of runs, operations and undo steps. A derived id is computed from existing ids, so a replay after a lost write gets the same one.
 
--- new_run_id returns a time-ordered UUID (RFC 9562 version 7), so that new runs are adjacent in the
--- indexes. Callers cannot choose a run id. It is inlined.
+-- new_run_id returns a time-ordered UUID (RFC 9562 version 7), so that new runs are adjacent in the indexes. Clients
+-- cannot choose a run id. The function is inlined.
 CREATE OR REPLACE FUNCTION leasehold.new_run_id() RETURNS uuid
 LANGUAGE sql VOLATILE AS $$
   SELECT encode(

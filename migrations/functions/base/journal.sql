@@ -17,8 +17,9 @@ LANGUAGE sql IMMUTABLE AS $$
               WHEN p_payload ? 'child' THEN 'start' WHEN p_payload ? 'cancel' THEN 'cancel' END
 $$;
 
--- last_entry returns the journal entry that says what a run is doing. Without ROWS 1 the planner
--- expects 1,000 rows for each run of a list, and spends a second on JIT compilation.
+-- last_entry returns the kind of a run's newest journal entry, ignoring repeated checkpoints. It returns the payload
+-- only for a park or a retry. Without ROWS 1, a query that lists runs would be planned for 1,000 rows per run, and
+-- spend a second on JIT compilation.
 CREATE OR REPLACE FUNCTION leasehold.last_entry(p_run uuid) RETURNS TABLE (kind text, payload jsonb)
 LANGUAGE sql STABLE STRICT ROWS 1 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$

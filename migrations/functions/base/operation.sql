@@ -8,9 +8,9 @@ BEGIN
   RETURN coalesce((SELECT i.turn > 0 FROM operation_intents i WHERE i.operation_id = p_id), false);
 END $$;
 
--- may_have_effect reports whether an operation has an effect, or may get one. That includes a prepared operation, whose run is
--- still live. It also includes a call that once_within has never let through, because an earlier call with the same intent stands
--- in for it.
+-- may_have_effect reports whether an operation has an effect, or may get one. A prepared operation counts, because it
+-- may still be sent. A call that once_within has never let through counts whatever its status, because an earlier call
+-- with the same intent stands in for it.
 CREATE OR REPLACE FUNCTION leasehold.may_have_effect(p_id text, p_status text, p_capabilities jsonb) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -38,9 +38,10 @@ BEGIN
   RETURN coalesce((SELECT r.rules FROM rules_of(p_tool) r), p_capabilities) @> '{"sets_state":true}';
 END $$;
 
--- with_rules returns the capabilities p, made at least as strict as p_required. A new operation (p_new) gets the intent_key and
--- resource_key in force. A registered operation keeps its own keys, because it may already hold the intent or resource that they
--- select.
+-- with_rules returns the capabilities p, made at least as strict as p_required. A new operation (p_new) gets the
+-- intent_key and resource_key in force. A registered operation keeps its own keys, because it may already hold the
+-- intent or resource that they select. The exception is an operation that gains once_within here: it also gets the
+-- intent_key in force.
 --
 -- The capability 'formerly' is the original name of a renamed tool, and the tool's intents are stored under that name. So
 -- 'formerly' and intent_key are always replaced together. With trust_annotations, an MCP server can mark a tool read_only, which

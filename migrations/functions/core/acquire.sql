@@ -1,8 +1,8 @@
 -- Acquiring leases. Each acquisition has a new owner and raises the run's epoch by one.
 
--- acquire_runs_v4 takes one run from the queue for each owner, and waits for no lock. It skips
--- paused queues, and runs whose journal format is newer than p_format. With p_repeat, after a lost
--- response, it first returns the leases that these owners already hold.
+-- acquire_runs_v4 takes at most one run from the queue for each owner, and waits for no lock. It skips paused queues,
+-- and runs whose journal format is newer than p_format. The caller sets p_repeat after a lost response. If these owners
+-- then already hold leases, the function returns those and takes no others.
 --
 -- outcome: ok | busy (the run is locked or has an owner) | missing (it has ended) | admitted | mark.
 -- 'admitted' says that this call has queued runs that waited for a concurrency slot, or delivered a signal to the row's run.
@@ -162,7 +162,8 @@ BEGIN
   END LOOP;
 END $$;
 
--- acquire_lease_v2 takes the lease of one run, queued or not, and waits for up to p_lock_timeout_ms.
+-- acquire_lease_v2 takes the lease of one run, queued or not. It waits up to p_lock_timeout_ms for the row locks, but
+-- does not wait for another owner's lease to end.
 -- outcome: ok | held | lease_lost | missing | terminal | paused | exhausted.
 CREATE OR REPLACE FUNCTION leasehold.acquire_lease_v2(
   p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer, p_format integer

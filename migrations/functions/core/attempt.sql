@@ -22,8 +22,8 @@ BEGIN
   WHERE a.kind <> 'ask_cancel' AND e.kind IN ('result','query') AND e.trusted;
 END $$;
 
--- unexecuted_at returns when the holder of the newest claim or grant recorded that
--- its request was not sent or not executed, or null if it has not.
+-- unexecuted_at returns the time at which the sender of the latest attempt recorded that its request was not sent or
+-- not executed. It is null if the sender has recorded neither.
 CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT min(e.created_at) FROM last_attempt_results(p_operation) e WHERE e.basis IN ('not_sent','not_executed') $$;
@@ -83,9 +83,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
      AND (cancel_requested(p.operation_id) OR (p.capabilities @> '{"class":"deterministic_id"}' AND delivered_attempts(p.operation_id) > 1))
 $$;
 
--- resend_until returns the latest time at which a resend can start and still be deduplicated. It is null if the service does not
--- deduplicate, or if its retention of idempotency keys is not known. The time is the end of that retention minus a margin of one
--- tenth. The margin is at least max_request, because the service may check the key that long after the send.
+-- resend_until returns the latest time at which a resend can start and still be deduplicated. For a deterministic id or
+-- a read-only tool, that is 100 years away. For an idempotency key, it is the end of the service's retention of keys,
+-- minus a margin of one tenth. The margin is at least max_request, because the service may check the key that long
+-- after the send. The result is null if the retention is not known, or if the service does not deduplicate.
 CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

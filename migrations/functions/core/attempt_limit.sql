@@ -35,10 +35,10 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_attempts TO leasehold_dispatcher, leasehold_reconciler;
 
--- record_absence journals that a query has proven the operation to have no effect, and returns whether it accepts that proof. The
--- caller is the reconciler that has reserved the operation, and its query began after p_asked. A query that began while an
--- attempt could still take effect proves nothing. The entry has no basis, so that last_basis still says how the last attempt
--- ended.
+-- record_absence journals that a query has proven the operation to have no effect, and returns true. If it does not
+-- accept the proof, it journals nothing and returns false. The caller must be the reconciler that has reserved the
+-- operation. Its query began after p_asked. A query that began while an attempt could still take effect proves nothing.
+-- The entry has no basis, so that last_basis still says how the last attempt ended.
 CREATE OR REPLACE FUNCTION leasehold.record_absence(p_id text, p_owner text, p_revision bigint, p_asked timestamptz, p_evidence jsonb)
 RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '2s' AS $$
@@ -58,8 +58,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.record_absence TO leasehold_reconciler;
 
--- has_absence_proof reports whether the reconciler that has reserved p has called record_absence at p's current revision. A
--- resend raises the revision, so each proof allows only one resend.
+-- has_absence_proof reports whether record_absence has accepted a proof at p's current revision, from the reconciler
+-- that has reserved p. A resend raises the revision, so each proof allows only one resend.
 CREATE OR REPLACE FUNCTION leasehold.has_absence_proof(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT EXISTS (SELECT FROM operation_journal j

@@ -1,8 +1,8 @@
 -- Cancelling runs and unsent operations. An operation that may have been sent is never cancelled.
 
--- cancel_prepared cancels the prepared operations of runs that are about to end. The caller must
--- have locked the runs in an earlier statement. In the same statement, it would miss an operation
--- inserted by a commit that the lock waited for.
+-- cancel_prepared cancels the prepared operations of runs that are about to end. The caller must have locked the runs
+-- in an earlier statement. A statement that both locked and cancelled would not see an operation that was committed
+-- while it waited for the lock.
 CREATE OR REPLACE FUNCTION leasehold.cancel_prepared(p_runs uuid[], p_at timestamptz) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -22,8 +22,8 @@ BEGIN
   RETURN v_count;
 END $$;
 
--- apply_cancel cancels a run and its prepared operations. Dispatching and unknown operations keep
--- their status until their outcome is known. Repeating a call id returns 'ok'.
+-- apply_cancel cancels a run and its prepared operations. Dispatching and unknown operations keep their status until
+-- their outcome is known. Repeating a successful cancellation with the same p_call returns 'ok' again.
 -- outcome: ok | missing | terminal (status says how the run ended).
 CREATE OR REPLACE FUNCTION leasehold.apply_cancel(
   p_run uuid, p_call uuid, p_actor text, p_reason text, p_by_parent boolean

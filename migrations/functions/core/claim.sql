@@ -3,9 +3,10 @@
 -- lock_next_calls (order/next_calls.sql) chooses operations and locks them with SKIP LOCKED. It decides only order and
 -- pace. start_claims then passes each through the send fence.
 
--- claim_operations_v4 claims at most p_slots[i] operations of each tool, and 100 in all. It never
--- waits. With p_repeat, after a lost response, it first returns the claims that p_owner already holds.
--- The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools (rules/sender.sql).
+-- claim_operations_v4 claims at most p_slots[i] operations of each tool, and 100 in all. It never waits. The caller
+-- sets p_repeat after a lost response. If p_owner then already holds claims, the function returns those and makes no
+-- others. The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools
+-- (rules/sender.sql).
 --
 -- A row without an operation_id says that a fleet-wide limit held its tool back, and when to try again. limited_by names the
 -- limit, or is null if another transaction was using the limit. 'fleet.tenant_rate' delays only the tenants that are over their
@@ -77,7 +78,8 @@ GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v4 TO leasehold_dispatcher;
 -- is read here, in a later statement, and never locked. A cancellation that commits after this read waits in cancel_prepared
 -- for the operation's lock, and then finds it dispatching.
 --
--- Requests are returned only if all are small. read_claimed returns the others.
+-- The claims include their requests only if those are small in total. Otherwise the dispatcher reads all of them with
+-- read_claimed.
 CREATE OR REPLACE FUNCTION leasehold.start_claims(
   p_owner text, p_batch leasehold.claim_batch, p_required jsonb, p_senders jsonb, p_ttl interval, p_at timestamptz
 ) RETURNS SETOF leasehold.claimed_operation

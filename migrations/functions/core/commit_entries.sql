@@ -1,7 +1,7 @@
 -- Writing several journal entries of one run in one transaction, for a workflow that starts many calls or children at once.
 
--- commit_entries leaves the same rows as one call of commit_runs for each entry. It writes all
--- entries or none. An entry registers calls, starts a child or receives an event.
+-- commit_entries writes several entries as if each had been sent to commit_runs in turn, but writes all or none. An
+-- entry registers tool calls, starts a child or receives an event.
 --
 -- It locks only the lease and the run. It therefore refuses calls that replace an earlier version,
 -- and calls whose intent must be compared with that of other operations.
@@ -73,8 +73,9 @@ BEGIN
         OR cardinality(check_plans(array_fill(p_write, ARRAY[cardinality(p_kinds)]), p_payloads, p_operations, '{}')) > 0);
 END $$;
 
--- write_entries journals and applies checked entries. Their timestamps are a microsecond apart, for two reasons. A replay finds
--- the entry that registered an operation by its timestamp. And the queues take the oldest run or call first.
+-- write_entries journals and applies checked entries. Their timestamps are a microsecond apart, because a replay uses
+-- the timestamp to find the entry that registered an operation. The spacing also keeps child runs and tool calls in
+-- order, because the queues take the oldest first.
 CREATE OR REPLACE FUNCTION leasehold.write_entries(
   p_write leasehold.run_write, p_kinds text[], p_steps text[], p_payloads jsonb[], p_operations leasehold.new_operation[], p_at timestamptz
 ) RETURNS void

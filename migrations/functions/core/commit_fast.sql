@@ -1,6 +1,6 @@
--- Fast paths of commit_runs, for the writes that a run makes most. They use the same fence, and make
--- all their writes or none. On false or an error, the caller repeats the call ids with commit_runs,
--- which is the only function that explains a refusal.
+-- Fast paths of commit_runs, for a run's most frequent writes. They check the lease and revision as commit_runs does,
+-- and make all their writes or none. They give no reason for a refusal. On false or an error, the caller sends the same
+-- writes to commit_runs, with the same p_call ids.
 
 -- commit_step makes one step or checkpoint.
 CREATE OR REPLACE FUNCTION leasehold.commit_step(
@@ -43,9 +43,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.commit_step TO leasehold_worker;
 
--- commit_steps writes one entry for each of several runs: a step, a checkpoint, a registration of calls ('plan') or a completion.
--- It returns false for anything that needs more checks: a resumed run, a step that already has an operation, and tools with
--- resource_key, approval, or intent_key without once_within.
+-- commit_steps writes one entry for each of several runs: a step, a checkpoint, a registration of calls ('plan') or a
+-- completion. It returns false if any write needs more checks. Examples are a resumed run, a step that already has an
+-- operation, and a tool with resource_key, approval, or intent_key without once_within.
 CREATE OR REPLACE FUNCTION leasehold.commit_steps(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_expected bigint[], p_call uuid[],
   p_kind text[], p_step text[], p_payload jsonb[], p_ttl_ms bigint[],

@@ -1,7 +1,7 @@
 -- Ending a run: by its worker, or because it has no attempts or time left. cancel.sql has the operator's way.
 
--- check_ends refuses to complete a run with open operations. Failing a run cancels its prepared operations, so that write
--- is 'busy' while a dispatcher has locked one. p_locked are the operations that the caller has locked.
+-- check_ends refuses to complete a run with open operations. Failing a run cancels its prepared operations, so a 'fail'
+-- write is refused as 'busy' unless all of them are in p_locked, the operations that the caller has locked.
 CREATE OR REPLACE FUNCTION leasehold.check_ends(p_writes leasehold.run_write[], p_locked text[]) RETURNS leasehold.refusal[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -1,8 +1,9 @@
 -- Results that arrive after their claim has ended. They are kept as evidence, and never discarded.
 
--- store_evidence stores results whose claim has ended, and changes no status. A result is trusted
--- only if its claim is journaled and its digest matches. A trusted final result makes an unknown
--- operation due at once. One that conflicts with a final status is stored as a contradiction.
+-- store_evidence stores results whose claim has ended, and changes no status. A result is trusted only if its claim is
+-- journaled and its request digest matches the operation's. A trusted final result makes an unknown operation in
+-- p_locked due for reconciliation at once. If such a result conflicts with the operation's final status, it is stored
+-- as a contradiction.
 CREATE OR REPLACE FUNCTION leasehold.store_evidence(p_results leasehold.operation_result[], p_locked text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off

@@ -10,9 +10,9 @@
 --   lookup     after a loss of commits, a query must first look for its effect     record_lookup
 --   unwanted   its agent was interrupted, or the call follows a failed write       nothing; its agent cancels it
 --
--- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes
--- and released programs read that column. A hold that is set at registration is stored only in that column. add_hold
--- and lift_holds copy it to operation_holds. Callers of these functions have locked the operations.
+-- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes and released programs
+-- read that column. A hold that is set at registration is stored only in that column, until add_hold or lift_holds
+-- copies it to operation_holds. A caller that changes an operation's holds must have locked the operation.
 
 -- holds_of lists the holds of an open operation that have started.
 CREATE OR REPLACE FUNCTION leasehold.holds_of(p_id text) RETURNS text[]
@@ -24,8 +24,8 @@ BEGIN
   IF v_shown IS NULL OR v_shown = ANY (v_holds) THEN
     RETURN v_holds;
   END IF;
-  -- Up to protocol 3, 'failover' and 'repeat' overwrote an earlier hold. 'repeat' saved it in operation_intents. 'failover'
-  -- did not save it, so assume 'approval'.
+  -- Programs of protocol 3 or older overwrote an earlier hold when they set 'failover' or 'repeat'. For 'repeat', they
+  -- saved the earlier hold in operation_intents. For 'failover' they did not, so assume that it was 'approval'.
   RETURN array_remove(v_holds || v_shown || CASE v_shown
     WHEN 'failover' THEN 'approval'
     WHEN 'repeat' THEN (SELECT replace(i.hold, 'failover', 'approval') FROM operation_intents i WHERE i.operation_id = p_id) END, NULL);
