@@ -158,4 +158,4 @@ type TracedError interface {
 }
 
 // ErrReplay starts a new execution at once, under the same lease.
-var ErrReplay = errors.New("the execution is replayed for a test")
+var ErrReplay = errors.New("the execution is replayed")
