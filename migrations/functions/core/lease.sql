@@ -1,7 +1,7 @@
 -- Renewal, release and expiry of leases.
 
--- renew_without_lock is the fast path for a batch whose leases all have more than a second left. It
--- returns whether it renewed all of them; renewing some of them again is harmless.
+-- renew_without_lock is the fast path for a batch whose leases all have more than a second left. It returns whether it
+-- renewed all of them. If not, renew_leases renews the batch again, which is harmless for those already renewed.
 --
 -- It checks expiry against a time that it reads before any wait for a row lock (see run_fence.sql for the risk). It still cannot
 -- revive an expired lease. Each wait is limited to 1 ms, and the update is rolled back if it took over a second.
@@ -38,8 +38,8 @@ BEGIN
   RETURN v_n = cardinality(p_run);
 END $$;
 
--- renew_leases extends leases that their owners still hold. A batch skips locked rows ('busy'), so
--- that one slow commit does not delay the other leases. The caller renews those one at a time, with
+-- renew_leases extends leases that their owners still hold. If p_lock_timeout_ms is 0, it skips locked leases ('busy'),
+-- so that one slow commit does not delay the others. The caller then renews each skipped lease alone, with a positive
 -- p_lock_timeout_ms.
 -- outcome: ok | lease_lost | busy | terminal | missing.
 CREATE OR REPLACE FUNCTION leasehold.renew_leases(
@@ -105,10 +105,11 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.renew_leases TO leasehold_worker;
 
--- clamp_leases shortens leases that last too long because the database clock was set back, and those beyond the limit of
--- checked_ttl. Each lease gets its original length, counted from now. A shorter lease could expire while its worker, which times
--- it on its own clock, still relies on it. Claims on operations are not shortened. Their expiry is journaled, and expiring a
--- claim late is safe, while expiring it early is not.
+-- clamp_leases shortens leases that last too long because the database clock was set back, and those that expire more
+-- than an hour from now (the limit of checked_ttl). Each lease gets its original length, at most an hour, counted from
+-- now. A shorter lease could expire while its worker, which times it on its own clock, still relies on it. Claims on
+-- operations are not shortened. Their expiry is journaled, and expiring a claim late is safe, while expiring it early
+-- is not.
 CREATE OR REPLACE FUNCTION leasehold.clamp_leases(p_limit integer) RETURNS TABLE (
   run_id uuid, owner text, epoch bigint, clamped_ms bigint
 )
@@ -145,7 +146,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.clamp_leases TO leasehold_reconciler;
 
--- release_leases returns runs to the queue, and takes back the attempt that their acquisition counted. The epoch stays.
+-- release_leases returns runs to the queue, and decrements each run's attempts, which acquiring the lease had
+-- incremented. The epoch does not change.
 -- outcome: ok | lease_lost | busy (the row is locked; try again).
 CREATE OR REPLACE FUNCTION leasehold.release_leases(
   p_run uuid[], p_owner text[], p_epoch bigint[]
@@ -199,12 +201,13 @@ BEGIN
   RETURN (SELECT min(l.expires_at) FROM worker_leases l WHERE l.owner IS NOT NULL);
 END $$;
 
--- requeue_expired returns runs with expired leases to the queue. The lease stays as it is until the
--- next acquisition raises its epoch. As the periodic sweep of workers and reconcilers, it also fails
--- overdue runs.
+-- requeue_expired returns runs with expired leases to the queue. The lease stays as it is until the next acquisition
+-- raises its epoch. Workers and reconcilers call this function periodically, so it also does other upkeep, such as
+-- failing runs that are past their deadline.
 --
--- It reads the runs after p_after in id order, and a caller continues from its last page. Starting
--- again would read all runs that have been taken over since (460 ms for 1,000 of 300,000).
+-- It reads the runs after p_after in id order, so that a caller can continue after its previous page. Starting each
+-- page from the first id would reread the runs of earlier pages, which workers have since taken over (460 ms for a page
+-- of 1,000 among 300,000 runs).
 CREATE OR REPLACE FUNCTION leasehold.requeue_expired(p_limit integer, p_after uuid) RETURNS TABLE (
   run_id uuid, owner text, epoch bigint, since_expiry_ms bigint
 )
@@ -217,8 +220,8 @@ DECLARE
   v_leases worker_leases[];
 BEGIN
   PERFORM fail_overdue(), forget_blocks(), forget_chunks();
-  -- Workers admit runs to their concurrency slots when they poll. If none has for 5 seconds, do it here, so that the
-  -- waiting runs appear in the queue's metrics.
+  -- Workers admit runs to their concurrency slots when they poll. If a slot update is 5 seconds overdue, admit runs
+  -- here, so that the waiting runs appear in the queue's metrics.
   IF (SELECT u.due_at FROM slot_updates u ORDER BY u.due_at LIMIT 1) <= now() - interval '5 seconds' THEN
     PERFORM admit_runs();
   END IF;
@@ -243,8 +246,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.requeue_expired TO leasehold_worker, leasehold_reconciler;
 
--- release_large_run is release_leases for a run that its worker has no memory for. The run stays ready, but
--- workers without memory skip it, and so reach the small runs behind it.
+-- release_large_run is release_leases for a run that its worker has no memory for. It marks the run as large in the
+-- queue. Workers that are short of memory skip such a run, and so reach the small runs behind it.
 CREATE OR REPLACE FUNCTION leasehold.release_large_run(p_run uuid, p_owner text, p_epoch bigint) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

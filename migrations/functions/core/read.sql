@@ -1,5 +1,5 @@
 -- A worker's reads of runs and journals. Each returns rows only for runs whose lease the caller holds. They take no
--- locks, so their responses may be large.
+-- locks, so they are exempt from the size limit on the responses of functions that hold locks.
 
 CREATE OR REPLACE FUNCTION leasehold.read_runs_v2(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   run_id uuid, task_id text, tenant_id text, workflow text, status text, revision bigint, attempts integer,

@@ -105,9 +105,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   ORDER BY j.revision DESC, j.entry DESC LIMIT 1
 $$;
 
--- settlement_detail returns what workflow code learns about a succeeded operation that an operator has settled. 'settled' tells
--- the workflow that the operator had undone the effect before the success was known. It is false in a compensation task, whose
--- later steps do not depend on the effect.
+-- settlement_detail returns what workflow code learns about a succeeded operation that an operator has settled. The key
+-- 'settled' tells the workflow that the operator had undone the effect before the success was known. That key is false
+-- in a compensation task, whose later steps do not depend on the effect.
 CREATE OR REPLACE FUNCTION leasehold.settlement_detail(p_id text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

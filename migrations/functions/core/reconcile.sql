@@ -195,8 +195,8 @@ BEGIN
                     WHEN r.evidence @> '{"busy":true}' AND o.unknown_since > p_at - interval '20 minutes' THEN 0
                     WHEN r.evidence @> '{"early_query":true}' THEN o.rounds - 1
                     ELSE o.rounds END,
-      -- If the send fence refuses a resend because of missed_guard, an operator must decide. The reconciler cannot tell that, so
-      -- set attention here, which puts the operation in the inbox.
+      -- If missed_guard (send_fence.sql) forbids a resend, an operator must decide. The reconciler does not know when
+      -- that applies, so set attention here, which puts the operation in the inbox.
       attention = CASE r.status WHEN 'unknown' THEN coalesce((SELECT missed_guard(o, t.required) FROM rules_of(o.tool_name) t), r.attention) END,
       next_attempt_at = CASE
         WHEN r.status <> 'unknown' THEN NULL

@@ -1,5 +1,6 @@
--- Registration of operations. Here a "plan" is a journal entry of kind 'plan', which registers calls. This is invariant 3:
--- an operation id consists of tenant, run, step and effect version, and always stands for the same request.
+-- Registration of operations. Here a "plan" is a journal entry of kind 'plan', which registers calls. This file
+-- enforces invariant 3: an operation id consists of tenant, run, step and effect version, and always stands for the
+-- same request.
 
 -- check_plans returns the refusals of writes that register operations, the most serious first.
 -- p_locked are the operations that the caller has locked.
@@ -47,8 +48,8 @@ BEGIN
         JOIN tool_operations e ON e.run_id = a.run_id AND e.step_id = p.step_id AND e.effect_version >= p.effect_version
         WHERE e.status = 'succeeded') THEN 'intent_mismatch'
       WHEN bool_or(t.effect_version < p.effect_version AND t.status IN ('dispatching','unknown')) THEN 'open_operations'
-      -- A call marked "once" may replace an earlier version only if that was never sent. The worker has checked this, but a
-      -- dispatcher has claimed the earlier version since.
+      -- A call marked "once" may replace an earlier version only if that was never sent. The worker has checked this,
+      -- but a dispatcher may have claimed the earlier version since.
       WHEN p.effect_version > 1 AND bool_or(t.status IN ('dispatching','unknown','succeeded'))
         AND p_plan -> 'calls' @> jsonb_build_array(jsonb_build_object('operation_id', p.operation_id, 'once', true))
         THEN 'open_operations'

@@ -17,8 +17,8 @@ BEGIN
   END;
 END $$;
 
--- grant_request journals a grant of p_kind, 'resend' or 'ask_cancel', for the reconciler that has
--- reserved the operation. Repeating a call id returns the earlier grant.
+-- grant_request journals a grant of p_kind, 'resend' or 'ask_cancel', for the reconciler that has reserved the
+-- operation. A retry with the same p_call returns the earlier grant.
 -- outcome: ok | claim_lost | not_allowed (see why) | missing.
 CREATE OR REPLACE FUNCTION leasehold.grant_request(p_kind text, p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl interval)
 RETURNS TABLE (outcome text, revision bigint, attempts integer, why text)

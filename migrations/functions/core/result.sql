@@ -52,7 +52,7 @@ BEGIN
 END $$;
 
 -- complete_operations writes dispatchers' results. A result whose claim has ended is kept as evidence.
--- outcome: ok | claim_lost | busy | missing. woke says that the call has woken a parked run.
+-- outcome: ok | claim_lost | busy | missing. woke says whether any result of the batch woke a parked run.
 CREATE OR REPLACE FUNCTION leasehold.complete_operations(
   p_id text[], p_owner text[], p_revision bigint[], p_call uuid[], p_digest text[], p_status text[],
   p_remote_id text[], p_result jsonb[], p_basis text[], p_evidence jsonb[], p_attention text[],

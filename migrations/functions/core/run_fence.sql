@@ -1,9 +1,8 @@
 -- The fence: the one check that keeps a stale worker from changing a run.
 --
--- Every caller locks the lease and the run first, and reads p_at from clock_timestamp() in a later
--- statement. "UPDATE … WHERE expires_at > clock_timestamp()" is not enough: it reads the clock before
--- it waits for the row. It would revive a lease that expired during the wait, and a takeover that
--- waited could start out expired.
+-- A caller that writes locks the lease and the run first, and reads p_at from clock_timestamp() in a later statement.
+-- "UPDATE … WHERE expires_at > clock_timestamp()" is not enough: it reads the clock before it waits for the row. It
+-- would revive a lease that expired during the wait, and a takeover that waited could start out expired.
 
 -- lease_is_held reports whether p_owner holds the lease in p_epoch at p_at. This is invariant 1:
 -- only the current epoch writes. Writes, renewals, releases and a worker's reads all use it.
@@ -14,8 +13,8 @@ LANGUAGE sql IMMUTABLE AS $$
   SELECT (p_lease.owner = p_owner AND p_lease.epoch = p_epoch AND p_lease.expires_at > p_at) IS TRUE
 $$;
 
--- fence returns 'ok' if a write of p_kind may follow revision p_expected, and otherwise why not.
--- p_run is null if its lock was skipped.
+-- fence returns 'ok' if a write of p_kind may follow revision p_expected, and otherwise why not. p_run is null if
+-- try_lock_runs could not lock the run.
 CREATE OR REPLACE FUNCTION leasehold.fence(
   p_run leasehold.locked_run, p_owner text, p_epoch bigint, p_expected bigint, p_kind text, p_at timestamptz
 ) RETURNS text
@@ -35,8 +34,9 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.lease_is_free(p_lease leasehold.worker_leases, p_at timestamptz) RETURNS boolean
 LANGUAGE sql IMMUTABLE AS $$ SELECT p_lease.owner IS NULL OR p_lease.expires_at <= p_at $$;
 
--- try_lock_runs locks the lease and the row of each run, without waiting. Its result has one element
--- for each run, in order. A locking read returns a row as it is under the lock.
+-- try_lock_runs locks the lease and the row of each run, without waiting. Its result has one element for each run, in
+-- order. The element has the values of the rows as of the lock, or is null if the run is missing or locked by another
+-- transaction.
 CREATE OR REPLACE FUNCTION leasehold.try_lock_runs(p_run uuid[]) RETURNS leasehold.locked_run[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -1,8 +1,8 @@
 -- The send fence: the one check that lets a request leave. start_claims calls it for a first send,
 -- and grant_request for a resend. A compensation's calls are operations like any other.
 --
--- The caller locks the operation first, and reads the operation, its run and the clock in a later
--- statement. The reconciler chooses its action with tools.Converge, but this has the last word.
+-- The caller locks the operation first, and reads the operation, its run and the clock in a later statement. The
+-- reconciler chooses its action with tools.Converge, but the fence can still refuse a resend.
 
 -- send_fence returns null if p may be sent between p_at and p_until. Otherwise it returns the first reason that applies.
 -- p_run_live is whether both run_may_send and run_wants are true for p's run. p_held_from is the earliest start of p's rows in
@@ -73,8 +73,8 @@ CREATE OR REPLACE FUNCTION leasehold.outlives_run(p leasehold.tool_operations) R
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.capabilities @> '{"on_cancel":"complete"}' OR resend_authorized(p.operation_id, p.revision) IS NOT NULL $$;
 
--- run_wants reports whether p_run is live and still needs its operation p. An agent no longer needs a call that an interrupt has
--- stopped (events/interrupt.sql). PostgreSQL inlines it.
+-- run_wants reports whether p_run is live and still needs its operation p. An agent no longer needs a call that an
+-- interrupt has stopped (events/interrupt.sql). PostgreSQL inlines this function.
 CREATE OR REPLACE FUNCTION leasehold.run_wants(p_run leasehold.agent_runs, p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE AS
 $$ SELECT p_run.status IN ('pending','running') AND CASE p_run.workflow WHEN 'agent' THEN NOT leasehold.is_interrupted(p) ELSE true END $$;

@@ -16,10 +16,10 @@ CREATE OR REPLACE FUNCTION leasehold.sender_differs(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
 $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p_id AND s.differs); END $$;
 
--- reliable_capabilities returns the capabilities that p's last reconciler may rely on. If the reconciler's settings differ from
--- those that p was sent with, it may still query for the effect. But it may not rely on deduplication, read_only or
--- absence_is_proof. absence_is_proof is also dropped once the service has accepted a job, whose effect can appear at any later
--- time.
+-- reliable_capabilities returns the capabilities that p's last reconciler may rely on. If the reconciler's settings
+-- differ from those that p was sent with, it may still query for the effect. But it may not rely on deduplication,
+-- read_only or absence_is_proof. absence_is_proof is also dropped once the service has accepted the request as a
+-- background job, whose effect can appear at any later time.
 CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE WHEN sender_differs(p.operation_id)

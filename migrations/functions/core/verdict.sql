@@ -115,8 +115,9 @@ BEGIN
         THEN 'the service has cancelled the request'
       WHEN EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.key_retained AND (r.replayed OR v_key_first))
         THEN 'a later attempt was rejected after the service had looked up the key'
-      -- The service returned a stored ("replayed") rejection. With two attempts, that must be the first one's. With three, the
-      -- key may have expired in between, so the stored rejection could be the second one's, and the first may have succeeded.
+      -- A later attempt got a stored ("replayed") rejection. With two attempts, the service must have stored it for the
+      -- first. With three, the idempotency key may have expired after the first. The stored rejection could then be the
+      -- second attempt's, and the first may have succeeded.
       WHEN p.attempts = 2 AND EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.replayed)
         THEN 'the only other attempt got a replay of its rejection'
       -- Accept a rejection that a query reports for the whole operation. A query that polls an accepted job does not qualify: it

@@ -4,8 +4,8 @@
 -- that finishes one of them has either committed before that check, or finds the run's row in run_waits afterwards. Waits for
 -- signals and children use the same row, under the run's lock. run_waits.operations holds their names beside the operation ids.
 
--- wake_waiters calls wake_runs for the runs that wait for the finished operations p_operations, and returns whether it queued a
--- run. The caller holds the operations' locks. It never locks a lease or a run.
+-- wake_waiters calls wake_runs for the runs that wait for the finished operations p_operations, and returns whether it
+-- queued a run. The caller holds the operations' locks. wake_waiters never locks a lease or a run.
 CREATE OR REPLACE FUNCTION leasehold.wake_waiters(p_operations text[]) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -108,8 +108,8 @@ BEGIN
   FROM unnest(p_writes) w JOIN unnest(p_waits) k ON k.item = w.item ORDER BY w.run_id;
 END $$;
 
--- write_handbacks releases the leases of parked and retried runs. Each is queued for the end of its
--- delay or for its deadline, whichever comes first.
+-- write_handbacks releases the leases of parked and retried runs. Each run is queued for the end of its delay or for
+-- its deadline, whichever comes first. A run with neither is not queued.
 CREATE OR REPLACE FUNCTION leasehold.write_handbacks(p_writes leasehold.run_write[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

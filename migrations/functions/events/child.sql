@@ -74,8 +74,9 @@ BEGIN
   RETURN cancel_pending(p_task);
 END $$;
 
--- relay_child_updates_v2 applies up to 100 updates after p_after. It skips an update whose target is locked, or for which
--- holds_back is true. last is null if there were no updates. parents are the runs that have a new event to read.
+-- relay_child_updates_v2 applies up to 100 updates after p_after. It skips an update whose target is locked, or for
+-- which holds_back is true. last is the id of the last update that it read, or null if there were none. parents are the
+-- runs that have a new event to read.
 CREATE OR REPLACE FUNCTION leasehold.relay_child_updates_v2(p_after bigint) RETURNS TABLE (last bigint, skipped integer, parents uuid[])
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$

@@ -23,10 +23,10 @@ BEGIN
     INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
                             resumed_from, journal_format, created_at, updated_at)
     SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
-           -- Choose the journal format. The new run inherits format 3 at most, because higher formats also encode the edition,
-           -- and the first worker that takes the run chooses that. There are two exceptions. A run that resumes another keeps
-           -- that run's format. An agent gets format 5 if it uses features that older workers would misread (d.extended), so that
-           -- those workers skip it.
+           -- Choose the journal format. The new run inherits format 3 at most, because higher formats also encode the
+           -- edition. The first worker that takes the run chooses its edition. There are two exceptions. A run that
+           -- resumes another keeps that run's format. An agent gets format 5 if it uses features that older workers
+           -- would misread (d.extended), so that those workers skip it.
            d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes),
                                CASE WHEN d.extended THEN 5 ELSE 2 END), d.at, d.at
     FROM derived d

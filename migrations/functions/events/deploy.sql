@@ -1,8 +1,9 @@
 -- What a worker reads when a deploy has changed the code under a run. Each function returns no row unless the
 -- caller holds the run's lease.
 
--- read_recorded_request returns the request of the operation p_id, or the input of the child p_id, of the run or of a run that
--- it resumes. If new code makes a different request, the worker uses this to report which fields differ.
+-- read_recorded_request returns the request of the operation p_id, or the input of the child task p_id. The operation
+-- or child must belong to p_run, or to a run that p_run resumes. If new code makes a different request, the worker uses
+-- this to report which fields differ.
 CREATE OR REPLACE FUNCTION leasehold.read_recorded_request(p_run uuid, p_owner text, p_epoch bigint, p_id text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -47,7 +48,8 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.is_last_attempt TO leasehold_worker;
 
 -- journaled_shape returns a shape, the list of a type's JSON fields, from the journal of a run or of the runs that it
--- resumes. It takes the newest shape under the first of p_names that has one.
+-- resumes. It uses the newest of those runs that has a shape under any of p_names. Within that run, it takes the newest
+-- shape under the first name that has one.
 CREATE OR REPLACE FUNCTION leasehold.journaled_shape(p_run uuid, p_names text[]) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -2,8 +2,8 @@
 -- functions here carry out that action in the transaction that writes the entry. Their caller, commit_runs or commit_entries, has
 -- locked the run and checked its lease.
 
--- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. An entry that adopts a child or cancels steps
--- must be the only entry in the call.
+-- apply_events applies the entry p_payloads[i] of the run p_runs[i], at p_times[i]. An entry that adopts a child or
+-- cancels steps must be the only element of p_payloads.
 CREATE OR REPLACE FUNCTION leasehold.apply_events(p_runs uuid[], p_payloads jsonb[], p_times timestamptz[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -7,8 +7,8 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_da
 -- A submitter may not answer a question that a workflow asks an operator. Only the workflow's code knows which signal names are
 -- answers, so the database cannot refuse one. It stores from_submitter with the signal, and the worker refuses the answer.
 --
--- sender_label returns the name that is displayed as a signal's sender. Workers of earlier releases do not read from_submitter,
--- and recognize a submitter by this suffix.
+-- sender_label returns the name that is displayed as a signal's sender. Workers of earlier releases do not read
+-- from_submitter, and recognize a submitter by the suffix ' (submitter)'.
 CREATE OR REPLACE FUNCTION leasehold.sender_label(p_actor text, p_submitter boolean) RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p_actor || CASE WHEN p_submitter THEN ' (submitter)' ELSE '' END $$;
@@ -45,8 +45,8 @@ BEGIN
           LIMIT 1);
 END $$;
 
--- send_signal_v2 adds a signal to the mailbox of run p_run, or of the active run of task p_task. With
--- p_question, the run must be waiting for the answer to that step.
+-- send_signal_v2 adds a signal to the mailbox of run p_run, or of the active run of task p_task. If p_question is not
+-- null, it is the id of a step that asks a question, and the run must be waiting for this signal as the answer.
 -- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | older_worker | full.
 CREATE OR REPLACE FUNCTION leasehold.send_signal_v2(
   p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean

@@ -44,9 +44,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- drain_pending_signals delivers the pending signals of p_run, in order, up to the id p_through or
--- all of them. The caller has locked the run and entered the gate. A run that has ended gets its
--- signals too, so that they are reported as unreceived. It returns whether there were any.
+-- drain_pending_signals delivers the pending signals of p_run, in order, up to the id p_through or all of them. The
+-- caller has locked the run and entered the gate. A run that has ended gets its signals too, so that they are reported
+-- as unreceived. The function returns whether it removed any signal from pending_signals.
 CREATE OR REPLACE FUNCTION leasehold.drain_pending_signals(
   p_run uuid, p_task text, p_through bigint DEFAULT 9223372036854775807
 ) RETURNS boolean
@@ -62,8 +62,9 @@ BEGIN
     SELECT p.signal_id FROM pending_signals p
     WHERE p.task_id = p_task AND p.signal_id <= p_through AND last_continuation(p.run_id, p_task) = p_run ORDER BY p.signal_id
   LOOP
-    -- The signal is an interrupt, and the worker that holds the run is too old to understand it. The sender has committed, so
-    -- the signal cannot be refused. Leave it and later signals pending until that worker has parked the run.
+    -- Stop if the signal is an interrupt, and the worker that holds the run may be too old to understand it. The sender
+    -- has committed, so the signal cannot be refused. Leave it and later signals pending until that worker has parked
+    -- the run.
     EXIT WHEN (SELECT holder_would_drop(p_run, p.name, p.data) FROM pending_signals p WHERE p.signal_id = v_id);
     DELETE FROM pending_signals p WHERE p.signal_id = v_id RETURNING p.* INTO STRICT v_signal;
     v_same := repeats_signal(p_task, p_run, v_signal.name, v_signal.key, v_signal.data);
@@ -149,8 +150,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.deliver_signals TO leasehold_worker, leasehold_reconciler;
 
--- deliver_signals_to delivers all pending signals of a run, and waits for its lock if there are any.
--- A worker calls it before read_events. The two are separate so that no lock is held while a large result is sent to the worker.
+-- deliver_signals_to delivers all pending signals of a run, and waits for the run's lock if its task has any. A worker
+-- calls it before read_events_v3. The two are separate so that no lock is held while a large result is sent to the
+-- worker.
 CREATE OR REPLACE FUNCTION leasehold.deliver_signals_to(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$

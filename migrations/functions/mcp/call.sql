@@ -1,9 +1,10 @@
 -- Calls of the MCP endpoint. These functions only read, each in one snapshot.
 --
--- A call is a task with a one-step plan, and its id is 'mcp-call/' HASH '/' NUMBER. HASH stands for the intent, and NUMBER
--- counts its calls. Two callers that both see call N end without an effect therefore create the same task N + 1, even before
--- any operation exists. repeats/once_within.sql still checks the operation. An operation that an ordinary task has made with
--- the same intent is also reported as a call. That call's id is the operation id.
+-- A call is a task with a one-step plan, and its id is 'mcp-call/' HASH '/' NUMBER. HASH stands for the intent, and
+-- NUMBER counts its calls. If two callers both see call N end without an effect, both use the id of call N + 1. So they
+-- share one task, even before its operation exists. That operation must still pass the tool's once_within rule
+-- (repeats/once_within.sql). An operation that an ordinary task has made with the same intent is also reported as a
+-- call. That call's id is the operation id.
 
 -- turn_receipt returns the receipt of the operation p, or null unless it has succeeded. An MCP client passes a receipt back to
 -- ask for a deliberate repeat. The receipt hashes the time of the success, so a client cannot compute it from the call's id, or
@@ -39,7 +40,8 @@ BEGIN
 END $$;
 
 -- call_status returns the status that /mcp reports. p_op is null until a worker has registered the operation.
--- p_run_status, p_run and p_expired describe the call's newest run, and are null for another task's operation.
+-- p_run_status, p_run and p_expired describe the call's newest run. They are null if the call is an ordinary task's
+-- operation, and so has no task of its own.
 CREATE OR REPLACE FUNCTION leasehold.call_status(
   p_op leasehold.tool_operations, p_compensable boolean, p_run uuid, p_run_status text, p_expired boolean
 ) RETURNS text
@@ -53,8 +55,9 @@ BEGIN
     WHEN needs_approval(p_op, now()) THEN 'awaiting_approval'
     WHEN p_op.status IN ('prepared','dispatching') THEN 'pending'
     WHEN p_op.status = 'unknown' AND NOT none_executed(p_op.operation_id) THEN 'unknown'
-    -- No attempt was executed, so the call is pending for as long as it can be resent. After its run has ended, it can be resent
-    -- only while a reconciler has reserved it, if the tool has on_cancel: complete, or if an operator has authorised a resend.
+    -- No attempt was executed, so the call is pending for as long as it can be resent. After its run has ended, a
+    -- resend is possible in three cases: a reconciler still has it reserved, the tool has on_cancel: complete, or an
+    -- operator has authorised a resend.
     WHEN p_op.status = 'unknown' AND (coalesce(p_run_status, 'running') IN ('pending','running') OR p_op.reconcile_until > now()
                                       OR outlives_run(p_op)) THEN 'pending'
     -- The run has yet to register its operation. If there is an earlier one, an operator has retried the task.
@@ -276,7 +279,8 @@ BEGIN
   SELECT t.task_id INTO v_task FROM agent_tasks t
   WHERE t.task_id BETWEEN v_prefix || '000000001' AND v_prefix || '999999999' AND t.task_id ~ '/[0-9]{9}$' ORDER BY t.task_id DESC LIMIT 1;
   v_own := read_call(v_task);
-  -- If an operator has amended the newest call so that it has another intent, use it only for a retry of that very request.
+  -- If an operator has amended the newest call so that it has another intent, use that call only if this request equals
+  -- the call's original or amended request.
   IF v_own ->> 'intent' <> v_key.intent AND NOT v_own -> 'digests' ? p_digest THEN
     v_own := NULL;
   END IF;
@@ -289,8 +293,8 @@ BEGIN
     -- The call has succeeded, but is not this intent's holder: it was amended, or its worker lacked once_within.
     WHEN v_own ->> 'status' = 'succeeded' AND v_own ->> 'intent' IS DISTINCT FROM v_key.intent
       AND (v_own ->> 'updated_at')::timestamptz + capability_ms(p_capabilities, 'once_within_ms') > now() THEN v_own
-    -- The holder is open or being undone, so return its call. But if that call was cancelled or has expired, make a new call,
-    -- which waits until a reconciler has resolved the holder.
+    -- The holder has no final outcome yet, or is being undone, so return its call. But if that call was cancelled or
+    -- has expired, make a new call, which waits until a reconciler has resolved the holder.
     WHEN v_holder.state <> 'done' AND v_held ->> 'status' NOT IN ('cancelled','expired') THEN v_held
     -- The holder has succeeded, so return its call. Make a new call instead if an operator has allowed a repeat, if the receipt
     -- names the holder, or if the tool has sets_state and a later call has changed the same resource.
@@ -301,8 +305,9 @@ BEGIN
     RETURN;
   END IF;
 
-  -- If an operator has denied the call or marked it compensated within the last hour, return that call. Skip a call that was
-  -- itself a deliberate repeat, provided that this request has no receipt and an operator has allowed a repeat of the holder.
+  -- Look at the newest call and at the call of the last admitted operation. If an operator has denied or settled one of
+  -- them within the last hour, use that call. Skip a call that was itself a deliberate repeat, provided that this
+  -- request has no receipt and an operator has allowed a repeat of the holder.
   existing := (SELECT with_comparison(c, p_digest, p_body) FROM unnest(ARRAY[v_own, v_last]) c
                WHERE (c ->> 'refused_at')::timestamptz > now() - interval '1 hour'
                  AND NOT ((c -> 'is_repeat')::boolean AND p_receipt = '' AND v_holder.repeat_allowed IS TRUE) LIMIT 1);

@@ -13,8 +13,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND run_wants(r, p))
 $$;
 
--- supersede_unexecuted ends an operation for which is_turned_away is true, because version p_version replaces it. supersede
--- cancels a prepared operation, but an unknown one cannot become cancelled, so it becomes failed_final.
+-- supersede_unexecuted ends an operation for which is_turned_away is true, because version p_version replaces it. The
+-- operation becomes failed_final, because an unknown operation cannot become cancelled. For a prepared operation, use
+-- supersede.
 CREATE OR REPLACE FUNCTION leasehold.supersede_unexecuted(p_id text, p_version integer, p_why jsonb, p_at timestamptz) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
   WITH gone AS (
@@ -30,8 +31,8 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit =
 $$;
 
 -- amend_operation replaces the request of a prepared operation, or of one for which is_turned_away is true. It ends the
--- operation and registers the next effect version in one commit, and a parked run then waits for the new operation. An approval
--- covers one request, so the new operation needs its own.
+-- operation and registers the next effect version in one commit, and a parked run then waits for the new operation. An
+-- approval covers one request. So if the old operation had or awaited an approval, the new one needs its own.
 -- outcome: ok | missing | terminal | conflict | not_allowed | happened (an audit has found its effect).
 CREATE OR REPLACE FUNCTION leasehold.amend_operation(
   p_id text, p_digest text, p_body jsonb, p_new_digest text, p_actor text, p_reason text
@@ -150,8 +151,8 @@ BEGIN
   END IF;
 END $$;
 
--- replace_operation ends an unexecuted operation, registers p_body as the step's next effect
--- version, and returns its id. The caller holds the locks of the run and the operation.
+-- replace_operation ends an unexecuted operation, registers p_body as the step's next effect version, and returns the
+-- new operation's id. The caller holds the locks of the run and the operation.
 CREATE OR REPLACE FUNCTION leasehold.replace_operation(p leasehold.tool_operations, p_body jsonb, p_digest text, p_why jsonb) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
