@@ -39,9 +39,10 @@ BEGIN
 
   IF p_approve THEN
     v_until := v_at + p_valid_ms * interval '1 millisecond';
-    -- An approval lifts the hold 'failover' only from a call that has never needed an approval. For any other call, the approver
-    -- may just be repeating an approval that the failover lost, without knowing whether the call was then sent. holds_of omits a
-    -- hold whose start is in the future. The operator has not seen such a hold, so it stays.
+    -- An approval lifts the hold 'failover' only from a call that has never needed an approval. For any other call, the
+    -- approver may just be repeating an approval that the failover lost, without knowing whether the call was then
+    -- sent. A 'failover' hold that starts in the future also stays, because the operator has not seen it. holds_of
+    -- omits such a hold.
     IF holds_of(p_id) && '{approval,intent}' OR v_op.approved_until IS NOT NULL THEN
       PERFORM lift_holds(p_id, '{approval,intent}', v_at);
     ELSIF 'failover' = ANY (holds_of(p_id)) THEN

@@ -1,5 +1,5 @@
--- Blocked runs. A worker whose code does not fit a run's journal parks the run with the mismatch
--- in the payload, and tries again later. The run stays running and uses no attempt.
+-- Blocked runs. A worker whose code does not fit a run's journal parks the run, and tries again later. It records the
+-- mismatch in the payload of the run's 'park' journal entry. The run keeps the status 'running', and uses no attempt.
 
 CREATE OR REPLACE FUNCTION leasehold.blocked_runs() RETURNS TABLE (run_id uuid, mismatch jsonb, since timestamptz)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -37,10 +37,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.continue_run_v2 TO leasehold_operator;
 
--- hasten_runs requeues the runs that new code may unblock: blocked runs, runs whose worker lacked an app, tool, model or field,
--- and runs that wait after a failed attempt. A run that still does not fit its journal blocks again. A run with one attempt
--- left keeps its backoff, because that attempt could fail it. The function reads the whole queue, so it is meant for `leasehold
--- dev`.
+-- hasten_runs requeues the runs that new code may unblock: blocked runs, runs whose worker lacked an app, tool, model
+-- or field, and runs that wait after a failed attempt. A run that still does not fit its journal blocks again. A run
+-- with one attempt left keeps its backoff, because one more failure would end the run. The function reads the whole
+-- queue, so it is meant for `leasehold dev`.
 CREATE OR REPLACE FUNCTION leasehold.hasten_runs(p_actor text, p_reason text) RETURNS integer
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$

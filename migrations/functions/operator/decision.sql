@@ -1,10 +1,10 @@
 -- Checks shared by the decisions that operators make about an operation.
 
--- second_person applies the two-person rule of tools with second_person. It journals a decision as
--- a proposal, which replaces any earlier one. The decision takes effect if another operator has
--- proposed the same content at the same revision within 24 hours. The caller holds the operation's
--- lock and has checked that the decision is allowed.
--- Returns takes_effect | proposed | same_person.
+-- second_person applies the two-person rule to a decision. The caller holds the operation's lock and has checked that
+-- the decision is allowed. A proposal is valid for 24 hours, and only at the revision at which it was made. It returns:
+--   takes_effect  the tool does not set second_person, or the latest proposal is valid, equal and another operator's
+--   same_person   the latest proposal is valid and equal, but p_actor made it
+--   proposed      otherwise: the decision is journaled as a proposal, which replaces any earlier one
 CREATE OR REPLACE FUNCTION leasehold.second_person(
   p_op leasehold.tool_operations, p_decision text, p_content jsonb, p_actor text, p_reason text, p_at timestamptz
 ) RETURNS text

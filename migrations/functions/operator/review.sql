@@ -1,9 +1,9 @@
--- Manual review of unknown operations. Each action names the revision that the operator saw and a
--- reason, and is recorded in the operation's journal and the audit log.
+-- Manual review of unknown operations. Each decision names the revision that the operator saw and a reason, and is
+-- recorded in the operation's journal and the audit log.
 
--- authorize_resend allows one more send of an unknown operation under its own id, even if its run
--- has ended or its tool cannot deduplicate. In the second case the operator must accept a
--- duplicate. A reconciler sends it under a grant, once no earlier request can be in flight.
+-- authorize_resend allows one more send of an unknown operation under its own id, even if its run has ended or its tool
+-- cannot deduplicate. If the resend could repeat the effect, the operator must accept that with p_accept_duplicate. A
+-- reconciler resends the operation under a grant, once no earlier request can be in flight.
 -- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.authorize_resend(
   p_id text, p_revision bigint, p_accept_duplicate boolean, p_actor text, p_reason text
@@ -59,8 +59,9 @@ BEGIN
   INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
   VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'authorize', 'unknown',
           jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
-  -- The operator has accepted a duplicate, so the hold 'failover' must not stop the send. Postpone the hold forever instead of deleting
-  -- it. Its row shows that the journal may lack an attempt. That keeps the call from being marked failed when a lookup finds nothing.
+  -- If the operator has accepted a duplicate, the hold 'failover' must not stop the send. Postpone the hold forever
+  -- instead of deleting it, because its row shows that the journal may lack an attempt. The row keeps the call from
+  -- being marked failed when a lookup finds nothing.
   UPDATE operation_holds h SET starts_at = 'infinity' WHERE p_accept_duplicate AND h.operation_id = p_id AND h.reason = 'failover';
   UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
   WHERE o.operation_id = p_id;

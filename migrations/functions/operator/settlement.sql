@@ -1,5 +1,5 @@
 -- A settlement is an operator's record that an effect was undone in another way, or that its undo is given up. The
--- operation keeps its status. undo/effect.sql reads the journal entry.
+-- operation keeps its status. The settlement is a 'settle' entry in operation_journal, which undo/effect.sql reads.
 
 -- lock_undoable_effect locks the tasks that could undo a succeeded operation, and returns the state of its effect. A retry
 -- locks the same tasks, so it cannot start meanwhile. is_live is true if a live run may still undo the effect or rely on it.
@@ -22,9 +22,9 @@ BEGIN
   is_live := is_live OR taken_by IS DISTINCT FROM v_taken;
 END $$;
 
--- settle_operation_v2 settles an unknown operation, or a succeeded one. A succeeded operation must declare an undo, or its task
--- or an ancestor must have failed or been cancelled. Evidence can still resolve a settled unknown operation, but that operation
--- needs no decision, raises no alert, and can be archived and purged.
+-- settle_operation_v2 settles an unknown operation, or a succeeded one. A succeeded operation can be settled only if it
+-- declares an undo, or if its task or an ancestor has failed or been cancelled. A settled unknown operation needs no
+-- decision, raises no alert, and can be archived and purged. Evidence can still resolve it.
 -- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.settle_operation_v2(
   p_id text, p_revision bigint, p_by text, p_external text, p_give_up boolean, p_actor text, p_reason text
@@ -86,8 +86,8 @@ BEGIN
     UPDATE tool_operations o SET settled_at = v_at WHERE o.operation_id = p_id AND v_op.status = 'unknown';
     PERFORM write_audit(p_actor, 'settle', NULL, v_op.run_id, p_id, p_reason, v_how);
     PERFORM forget_own_undos(run_task(v_op.run_id));
-    -- The compensation task had stopped at this undo, so retry it to send the remaining undos. If an operator has cancelled
-    -- that task, retry it only if no undo is left to send.
+    -- If this effect's undo has failed, the compensation task has stopped there. Retry the task to send the remaining
+    -- undos. If an operator has cancelled the task, retry it only if no undo is left to send.
     IF v_state = 'undo_failed' AND (SELECT c.status = 'failed' OR NOT undo_is_unfinished(v_run) FROM compensation_of(v_run) c) THEN
       PERFORM FROM retry_task_v3('compensate/' || v_run::text, false, false, false, NULL, 'run ' || v_run, 'its failed undo was settled');
     END IF;

@@ -1,9 +1,10 @@
--- Skipping calls whose resource is blocked. An unknown operation can keep its resource for days, and the calls that wait for that
--- resource gather at the head of their lane. A claim records the range of their updated_at times in blocked_ranges, and later
--- claims start reading after it.
+-- Skipping calls whose resource is blocked. An unknown operation can keep its resource for days, and the calls that
+-- wait for that resource gather at the head of their lane. A claim records the range of their updated_at times in
+-- blocked_ranges, and later claims start reading after it.
 --
--- A range affects delay and cost, never order: lock_resource finds a resource's oldest operation wherever
--- it is. An operation that took over a second to commit may be inside a range, so ranges expire after a minute.
+-- A range affects delay and cost, never the order of calls on a resource: lock_resource finds a resource's oldest
+-- operation even inside a range. An operation that took over a second to commit may land inside a range although it is
+-- not blocked. Ranges expire after a minute, so that such an operation is still claimed.
 
 -- note_freed_resource is called by the trigger tool_operations_transition when the unknown operation p ends. It records the
 -- updated_at of the oldest operation that waits for p's resource. skip_blocked later shortens the tool's blocked_ranges to end at

@@ -1,8 +1,8 @@
--- Concurrency keys. A run of a task with a key gets a row in run_slots instead of run_queue. It
--- enters the queue when it is admitted, and holds its slot until it ends.
+-- Concurrency keys. A run of a task with a key gets a row in run_slots instead of run_queue. It enters the queue when
+-- it is admitted, and holds its slot until it ends, or longer for an undo (keeps_slot).
 --
--- Creating or ending a run only inserts into slot_updates, so neither waits for another run of the
--- key. Only admit_runs changes existing slots, under the key's advisory lock.
+-- Creating or ending a run only inserts rows, so neither waits for another run of the key. The changes are queued in
+-- slot_updates. Only admit_runs changes existing slots, under the key's advisory lock.
 
 -- request_slots makes new runs wait for their tasks' keys, in the given order. A NULL time means p_at.
 CREATE OR REPLACE FUNCTION leasehold.request_slots(p_runs uuid[], p_available_at timestamptz[], p_at timestamptz) RETURNS void
@@ -42,12 +42,13 @@ BEGIN
   RETURN undoes_in_order(p_run) AND (undo_is_unfinished(p_run) OR children_are_undoing(p_run)) AND failed_undo_below(run_task(p_run)) IS NULL;
 END $$;
 
--- admit_runs applies the due updates of up to 100 keys, and queues the runs that fit. It skips a key
--- that another call has locked. It returns true if it locked any: the caller then notifies workers
--- after its commit, so that they take the admitted runs and apply the updates that they skipped.
+-- admit_runs applies the due rows of slot_updates for up to 100 keys, and queues the runs that fit their key's limit.
+-- It skips a key that another transaction has locked. It returns true if it has locked a key. The caller then notifies
+-- workers after its commit. They take the admitted runs, and apply the updates that they skipped while the key was
+-- locked.
 --
--- It locks no run, so a run can be cancelled while this function admits it. The run's end then frees the slot again, and
--- acquire_runs removes its queue row.
+-- It locks no run, so a run can be cancelled while this function admits it. The run's end then frees the slot again,
+-- and acquire_runs removes its queue row.
 CREATE OR REPLACE FUNCTION leasehold.admit_runs() RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_sort = off SET enable_bitmapscan = off AS $$

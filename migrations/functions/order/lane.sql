@@ -1,15 +1,17 @@
 -- The order in which prepared operations are claimed.
 --
--- A tool's queue is divided into lanes, one for each priority and tenant. Lower priority values
--- go first. The lanes of one priority are served round robin, and each lane oldest first.
+-- A tool's queue is divided into lanes, one for each priority and tenant. Lower priority values go first. The lanes of
+-- one priority are served round robin, and each lane oldest first.
 --
--- The caller passes the lanes that it was served from recently, in ascending order (p_lanes).
--- p_since has a lower bound on updated_at for each, which skips dead index entries: 0.1 ms
--- instead of 60 ms after 600,000 claims under an old snapshot. p_last marks the lane that was
--- served last in its priority. These affect order and cost, never safety.
+-- The dispatcher passes three parallel arrays, which affect order and cost, never safety:
+--   p_lanes  the lanes from which it has recently claimed, in ascending order
+--   p_since  for each lane, a lower bound on updated_at. The bound skips dead index entries: a search takes 0.1 ms
+--            instead of 60 ms after 600,000 claims under an old snapshot.
+--   p_last   for each lane, whether it was the last one served at its priority
 
--- try_resource locks a resource, and reports whether no operation on it is dispatching or unknown. The
--- lock keeps two claims apart. The function must be VOLATILE, so that it sees commits made before it got the lock.
+-- try_resource tries to lock a resource. It returns true if it got the lock and no operation on the resource is
+-- dispatching or unknown. The lock keeps two claims from taking the resource at once. The function must be VOLATILE, so
+-- that it sees commits made before it got the lock.
 CREATE OR REPLACE FUNCTION leasehold.try_resource(p_tool text, p_resource text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -102,8 +104,8 @@ BEGIN
       ORDER BY o.updated_at
     LOOP
       IF v_resource = ANY (p_seen) THEN
-        -- This claim has already tried the resource. Restart the query with a filter, which skips its other calls faster than
-        -- this loop.
+        -- This claim has already tried the resource. Restart the query with a filter on the tried resources. The filter
+        -- skips their remaining calls faster than this loop would.
         v_from := v_updated;
         v_skip := p_seen;
         CONTINUE scan;
@@ -156,8 +158,9 @@ BEGIN
              p_batch.heads || array_fill(p_lane.head, ARRAY[cardinality(v_ids)]), p_batch.resources)::claim_batch;
 END $$;
 
--- share_rest fills a batch up to p_limit, taking equal shares from the lanes p_open. Shares are rounded down, and the remainder
--- is taken one operation for each lane. The next claim starts after the lane that was served last.
+-- share_rest fills a batch up to p_limit, taking equal shares from the lanes p_open. Shares are rounded down. To fill
+-- the remainder, it takes one operation from each lane in turn. The next claim starts after the lane that was served
+-- last.
 CREATE OR REPLACE FUNCTION leasehold.share_rest(p_batch leasehold.claim_batch, p_tool text, p_open leasehold.open_lane[], p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -209,8 +212,8 @@ BEGIN
         v_last := p_lanes[k];
       END IF;
     END LOOP;
-    -- The first round finds the lanes: from the one after v_last, wrapping around, to v_last.
-    -- It ends when the claim is full, so its cost does not grow with the number of tenants.
+    -- The first round visits the lanes of this priority: it starts after v_last, wraps around, and ends with v_last. It
+    -- stops early when the batch is full, so its cost does not grow with the number of tenants.
     v_open := '{}';
     v_wrapped := false;
     v_lane := next_open_lane(p_tool, v_last, p_lanes, p_since);

@@ -1,9 +1,10 @@
--- Consecutive unknown outcomes pause a queue. The cause is an outage or a batch of bad requests (suspects), and only
--- sending a different request shows which. A queue is one tenant's calls of a tool, or with the tenant '' all its calls.
+-- Consecutive unknown outcomes pause a queue. Here a queue is one tenant's calls of a tool, or all the tool's calls if
+-- the tenant is ''. The cause is either an outage or a series of bad requests, which are called suspects. Only sending
+-- a different request shows which.
 --
--- After the pause, single probes alternate between the newest and the oldest call. Once the newest gets a response, the
--- queue is served newest first, with an occasional old call. Once an old call gets a response, the usual order returns.
--- This affects order and delay, never safety.
+-- After the pause, single probes try the newest call up to three times in a row, and then the oldest. Once the newest
+-- gets a response, the queue is served newest first, with an occasional old call. Once an old call gets a response, the
+-- usual order returns. This affects order and delay, never safety.
 
 -- suspect_queue starts or resumes the probing of a queue.
 CREATE OR REPLACE FUNCTION leasehold.suspect_queue(p_tool text, p_tenant text) RETURNS void
@@ -73,8 +74,8 @@ BEGIN
   RETURN lock_lane(p_batch, p_tool, p_lane, p_limit);
 END $$;
 
--- lock_around_suspects adds the next calls of the locked queue p, which has suspects, to a batch. p_probe_open says that the
--- queue's probe is in flight.
+-- lock_around_suspects adds the next calls of queue p to a batch. The queue may hold bad requests (suspects), and the
+-- caller has locked its row. p_probe_open is true if the queue's probe is in flight.
 CREATE OR REPLACE FUNCTION leasehold.lock_around_suspects(
   p leasehold.tenant_pauses, p_probe_open boolean, p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer
 ) RETURNS leasehold.claim_batch
@@ -82,8 +83,8 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_had integer := cardinality(p_batch.ids);
 BEGIN
-  -- Prefer a call that has arrived since the last probe. newest_turns counts such probes in a row. After three, try the oldest
-  -- call, because the new calls may be the bad ones.
+  -- Prefer a call that has arrived since the last probe. newest_turns counts the consecutive claims that took the
+  -- newest calls. After three, try the oldest call, because the new calls may be the bad ones.
   IF p.newest_turns < 3 OR p_probe_open THEN
     p_batch := lock_newest(p_batch, p_tool, p, CASE WHEN p.responds OR p.newest_turns = 0 THEN '-infinity' ELSE p.turn_at END,
                            CASE WHEN p.responds THEN p_limit ELSE 1 END);

@@ -34,8 +34,9 @@ END $$;
 CREATE OR REPLACE TRIGGER run_queue_writer BEFORE UPDATE ON leasehold.run_queue FOR EACH ROW EXECUTE FUNCTION leasehold.stamp_writer();
 CREATE OR REPLACE TRIGGER slot_updates_writer BEFORE UPDATE ON leasehold.slot_updates FOR EACH ROW EXECUTE FUNCTION leasehold.stamp_writer();
 
--- queue_mark builds a mark, or returns null if 100 rows are waiting. p_writers are the ids of the transactions that wrote those
--- rows. The caller must be STABLE, so that it has read them in the same snapshot that the mark records.
+-- queue_mark builds a mark, or returns null if at least 100 rows are waiting. p_writers has, for each waiting row, the
+-- id of the transaction that wrote it. The caller must be STABLE, so that it has read the rows in the snapshot that the
+-- mark records.
 CREATE OR REPLACE FUNCTION leasehold.queue_mark(p_writers xid8[], p_queues text[], p_swept timestamptz) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -63,8 +64,9 @@ BEGIN
     LIMIT 100), p_queues, now());
 END $$;
 
--- read_queue_since returns the next mark, all ready runs in the order of lock_queue_heads, and whether
--- refresh_queue has work. All are null if the caller must read the queue from its head.
+-- read_queue_since reads the rows that are waiting, using p_mark. It returns the next mark, all ready runs in the order
+-- of lock_queue_heads, and whether refresh_queue has work. All three are null if p_mark is no longer valid, or if at
+-- least 100 rows are waiting. The caller must then read the queue from its head.
 CREATE OR REPLACE FUNCTION leasehold.read_queue_since(
   p_mark jsonb, p_workflows text[], p_queues text[], OUT mark jsonb, OUT runs uuid[], OUT due boolean
 )

@@ -3,8 +3,9 @@
 --
 -- Queries order by tenant_id even when they select one tenant. That keeps the planner from choosing run_queue_order_idx.
 
--- interleave_tenants takes the first ready runs, p_runs, and returns the same number of runs, chosen round robin between tenants. Only
--- the runs of the least urgent priority in p_runs are chosen anew. For the more urgent priorities, p_runs already has every ready run.
+-- interleave_tenants is given the first ready runs, p_runs, and returns as many runs, chosen round robin between
+-- tenants. Only the runs of the least urgent priority in p_runs are chosen anew. For the more urgent priorities, p_runs
+-- already has every ready run.
 CREATE OR REPLACE FUNCTION leasehold.interleave_tenants(p_runs uuid[], p_workflows text[], p_queues text[], p_last_served jsonb, p_skip_large boolean)
 RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

@@ -34,11 +34,12 @@ LANGUAGE sql STABLE ROWS 1 AS $$
   FROM leasehold.agent_runs r WHERE r.run_id = q.run_id
 $$;
 
--- lock_queue_heads locks the queue rows of up to p_limit ready runs, in the order of queue_heads. p_ready, if not null,
--- already has all ready runs in that order. With p_turns, tenants are served round robin (run_fairness.sql).
+-- lock_queue_heads locks the queue rows of up to p_limit ready runs, in the order of queue_heads. If p_ready is not
+-- null, it lists all ready runs in that order, and is used instead of queue_heads. If p_turns is not null, tenants are
+-- served round robin (run_fairness.sql). p_turns maps each priority to the tenant that was served last.
 --
--- It reads the heads without a lock, and locks only those that it takes. Locking the head of each queue would hide runs
--- from other workers. If too many heads are locked or skipped, it reads four times as many.
+-- It reads the first ready runs without a lock, and locks only those that it takes. Locking the first runs of every
+-- queue would hide runs from other workers. If too many of the runs are locked or skipped, it reads four times as many.
 CREATE OR REPLACE FUNCTION leasehold.lock_queue_heads(
   p_workflows text[], p_queues text[], p_limit integer, p_worker text, p_format integer, p_turns jsonb, p_ready uuid[], p_skip_large boolean
 ) RETURNS uuid[]

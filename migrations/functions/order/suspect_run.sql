@@ -1,5 +1,6 @@
--- A run that crashes its worker also ends the leases of the worker's other runs. If one worker took them all over, it would crash
--- again, until all had used up their attempts. So a worker tries such runs (suspects) one at a time, and fills its other slots as usual.
+-- A run that crashes its worker also ends the leases of the worker's other runs. A worker that took them all over would
+-- crash too, and so on until all the runs had used up their attempts. So a worker tries runs that have lost two leases
+-- (suspects) one at a time, and fills its other slots as usual.
 
 -- takeover_of returns the worker and the start of an owned lease, if it followed one that had expired.
 CREATE OR REPLACE FUNCTION leasehold.takeover_of(p leasehold.worker_leases) RETURNS TABLE (worker text, at timestamptz)
@@ -27,11 +28,13 @@ BEGIN
           FROM agent_runs r, worker_leases l WHERE r.run_id = p_run AND l.run_id = p_run) IS TRUE;
 END $$;
 
--- next_suspect returns the suspect among p_runs that a worker may take. It returns null while the worker is trying another
--- suspect. The suspect with the fewest attempts goes first, so that the run that causes the crashes does not delay the others.
+-- next_suspect returns the suspect among p_runs that a worker may take. It returns null while the worker is trying
+-- another suspect. The suspect with the fewest attempts goes first, so that the run that causes the crashes does not
+-- delay the others.
 --
--- A worker counts as trying a suspect until that run makes progress, parks or returns an error, but for at most 15 seconds. The
--- limit keeps one long step from delaying the other suspects. It is multiplied by four with each further attempt of the run.
+-- A worker counts as trying a suspect until that run makes progress, parks or returns an error. A time limit keeps one
+-- long step from delaying the other suspects. The limit is 15 seconds for the run's third attempt, and is multiplied by
+-- four with each further attempt, up to the ninth.
 CREATE OR REPLACE FUNCTION leasehold.next_suspect(p_runs uuid[], p_worker text, p_format integer) RETURNS uuid
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

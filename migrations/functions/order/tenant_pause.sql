@@ -13,10 +13,11 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tenant TO leasehold_dispatcher, leasehold_reconciler;
 
--- lock_ended_pause locks a tenant's row in tenant_pauses, if its pause is over. The tenant '' stands for the whole tool.
+-- lock_ended_pause locks and returns a tenant's row in tenant_pauses, if its pause is over. It returns null otherwise,
+-- or if the row is already locked. The tenant '' stands for the whole tool.
 --
--- For three seconds after a pause of the whole tool ends, it locks no row of a single tenant. Tenants whose calls were failing
--- thus keep waiting, and the probe comes from a healthy tenant, even if its calls are less urgent.
+-- For three seconds after a pause of the whole tool ends, it returns null for every tenant but ''. Tenants whose calls
+-- were failing thus keep waiting, and the probe comes from a healthy tenant, even if its calls are less urgent.
 CREATE OR REPLACE FUNCTION leasehold.lock_ended_pause(p_tool text, p_tenant text) RETURNS leasehold.tenant_pauses
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -37,8 +38,8 @@ BEGIN
   RETURN CASE p_status
     WHEN 'succeeded' THEN true
     WHEN 'unknown' THEN last_basis(p_queue.probe_id) = 'in_progress'
-    -- An adapter can reject a bad request without sending it. So if the queue may hold bad requests (suspects, see outage.sql),
-    -- a rejection counts only if it has the service's response.
+    -- An adapter can reject a bad request without sending it. So if the queue may hold bad requests (suspects, see
+    -- outage.sql), a rejection counts only if its evidence includes the service's response.
     WHEN 'failed_final' THEN p_queue.newest_turns IS NULL OR (last_send_entry(p_queue.probe_id)).evidence ? 'answer'
   END IS TRUE;
 END $$;
@@ -56,8 +57,9 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
--- lock_paused_queue adds the next calls of a queue that has a row in tenant_pauses to a batch. The queue is that of p_lane's
--- tenant, or without p_lane that of the whole tool. outage.sql explains queues with suspects.
+-- lock_paused_queue adds a queue's next calls to a batch. The queue is that of p_lane's tenant, or that of the whole
+-- tool if p_lane is null. It has a row in tenant_pauses, and nothing is added until its pause is over. outage.sql
+-- explains queues with suspects.
 CREATE OR REPLACE FUNCTION leasehold.lock_paused_queue(p_batch leasehold.claim_batch, p_tool text, p_lane leasehold.open_lane, p_limit integer)
 RETURNS leasehold.claim_batch
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$

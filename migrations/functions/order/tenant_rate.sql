@@ -1,10 +1,10 @@
 -- fleet.tenant_rate: a token bucket for each tenant of a tool. Callers hold the tool's lock (tool_limit.sql).
 --
--- A claim picks its calls as usual, and then keeps those whose tenant has a token. So the fast path, the round robin and the
--- probes need no check of their own.
+-- A claim picks its calls as usual, and then keeps those whose tenant has a token. So the code that picks calls
+-- (lane.sql, outage.sql) needs no rate check of its own.
 --
--- If the other calls stayed in their lanes, every claim would visit every throttled tenant. So they move to throttled
--- lanes, which claims do not search, and move back as their tenant gets tokens. They keep their place in the queue. Any
+-- The calls of a tenant without tokens move to throttled lanes, which claims do not search. Otherwise every claim would
+-- visit every such tenant. The calls move back as their tenant gets tokens, and keep their place in the queue. Any
 -- other update of a call moves it back too (tool_operations_transition). Moving affects order and cost, never the rate.
 
 -- throttled_calls returns a tenant's throttled calls of a tool. It is inlined.
@@ -43,8 +43,9 @@ CREATE OR REPLACE FUNCTION leasehold.tenant_room(p leasehold.tenant_usage) RETUR
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT greatest(floor(p.tokens)::integer - (p.reserved_until IS NOT NULL)::integer, 0) $$;
 
--- tenant_due_at returns when the tenant gets its next token. If it has one already, its calls wait for something
--- else, such as a resource, and are checked at least once a second.
+-- tenant_due_at returns when to check a tenant's throttled calls again, which is when the tenant gets its next token.
+-- If the tenant has a token already, its calls wait for something else, such as a resource. The time is then at most a
+-- second away.
 CREATE OR REPLACE FUNCTION leasehold.tenant_due_at(p leasehold.tenant_usage, p_rate double precision) RETURNS timestamptz
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.counted_at + interval '1 second' * CASE WHEN p.tokens < 1 THEN (1 - p.tokens) / p_rate ELSE least(1 / p_rate, 1) END $$;
@@ -120,9 +121,10 @@ BEGIN
   RETURN cardinality(v_ids);
 END $$;
 
--- unthrottle_due_tenants moves throttled calls back to their usual lanes, for the tenants whose due_at has passed. It moves one
--- call for each token, and at most 200. It takes the tool's lock only if a tenant is due, and does not wait for the lock. A
--- p_rate of 0 means that the setting was removed, so all tenants are due.
+-- unthrottle_due_tenants moves throttled calls back to their usual lanes, for the tenants whose due_at has passed. It
+-- moves one call for each token, and stops after about 200. unthrottle_calls can double the number while a queue is
+-- probed. The tool's lock is taken only if a tenant is due, and is not waited for. A p_rate of 0 means that the setting
+-- was removed, so all tenants are due.
 CREATE OR REPLACE FUNCTION leasehold.unthrottle_due_tenants(p_tool text, p_rate double precision, p_burst integer) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
 DECLARE
@@ -153,8 +155,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- next_tenant_due_ms returns the time until a tenant of the tool is due, or null. It is at least 10 ms, so that at a high rate
--- one claim takes several tokens. That minimum is lower if the bucket would be more than half full by then.
+-- next_tenant_due_ms returns the time until the earliest due_at of the tool's tenants, or null if none has a bucket.
+-- The time is at least 10 ms, so that at a high rate one claim takes several tokens. If half a bucket fills in less
+-- than 10 ms, that shorter time is the minimum.
 CREATE OR REPLACE FUNCTION leasehold.next_tenant_due_ms(p_tool text, p_rate double precision, p_burst integer) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = off AS $$
 BEGIN

@@ -1,15 +1,16 @@
--- Fleet-wide limits of a tool: concurrent calls and a token bucket. Callers pass the limits
--- from their configuration, and 0 is no limit.
+-- Fleet-wide limits of a tool: concurrent calls and a token bucket. Callers pass the limits from their configuration,
+-- and 0 is no limit.
 --
--- An advisory lock for each tool serializes counting and taking. Calls in flight are counted
--- from the ledger, so a crashed process gives its share back when its claims expire.
+-- An advisory lock for each tool lets one transaction at a time check the limits and start calls. Calls in flight are
+-- counted from the ledger, so the calls of a crashed process stop counting when its claims expire.
 
 CREATE OR REPLACE FUNCTION leasehold.fleet_lock_key(p_tool text) RETURNS bigint
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT hashtextextended('leasehold fleet/' || p_tool, 0) $$;
 
--- refilled_tokens returns the tokens in a bucket after p_elapsed. A null p_tokens means a full bucket. p_elapsed is negative if the clock
--- was set back. abs then allows at most one extra burst. Without abs, the tool would get no tokens until the clock had caught up.
+-- refilled_tokens returns the tokens in a bucket after p_elapsed. A null p_tokens means a full bucket. p_elapsed is
+-- negative if the clock was set back. Its absolute value is used, or the tool would get no tokens until the clock had
+-- caught up. That allows at most one extra burst.
 CREATE OR REPLACE FUNCTION leasehold.refilled_tokens(p_tokens double precision, p_elapsed interval, p_rate double precision, p_burst integer)
 RETURNS double precision
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -27,9 +28,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   WHERE o.reconcile_owner = r.owner AND o.reconcile_until > p_at
 $$;
 
--- fleet_room returns how many calls may start now, the limit that decides this, and when to
--- ask again after they have started. The caller must hold the tool's lock already: VOLATILE
--- makes this see what the previous holder committed.
+-- fleet_room returns how many calls may start now, the limit that decides this, and when to ask again after they have
+-- started. The caller must already hold the tool's lock. The function is VOLATILE, so that it sees what the lock's
+-- previous holder committed.
 CREATE OR REPLACE FUNCTION leasehold.fleet_room(
   p_tool text, p_slots integer, p_rate double precision, p_burst integer, p_resend boolean,
   OUT room integer, OUT limited_by text, OUT retry_ms bigint
@@ -57,8 +58,8 @@ BEGIN
     IF room IS NULL OR floor(v_tokens) < room THEN
       room := floor(v_tokens);
       limited_by := 'fleet.rate';
-      -- Wait for the next token, but at least 10 ms, so that at a high rate one claim takes several. That minimum is
-      -- lower if the bucket would be more than half full by then.
+      -- Wait for the next token, but at least 10 ms, so that at a high rate one claim takes several. If half the bucket
+      -- fills in less than 10 ms, that shorter time is the minimum.
       retry_ms := ceil(greatest((room + 1 - v_tokens) * 1000 / p_rate, least(10, p_burst * 500 / p_rate)));
     END IF;
   END IF;

@@ -72,8 +72,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_tool TO leasehold_operator;
 
--- hasten_refused makes some unknown operations of a tool or pattern due at once: those whose last attempt was not sent or not
--- executed, and those with an authorized resend. send_fence still checks each resend.
+-- hasten_refused makes some unknown operations of a tool or pattern due at once: those whose last attempt was not sent
+-- or not executed, and those with an authorized resend. It returns true if it changed any. A resend must still pass the
+-- checks of send_fence.
 CREATE OR REPLACE FUNCTION leasehold.hasten_refused(p_tool text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
 DECLARE
@@ -114,9 +115,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.pause_tool TO leasehold_dispatcher, leasehold_reconciler;
 
--- end_probing removes a tool's expired pauses after the tool has accepted the resend that was granted at p_revision. Like a
--- successful probe, that shows that the tool is back. It does nothing if a pause lasted beyond the grant, because the tool may
--- have failed again since the resend.
+-- end_probing is called after a tool has accepted the resend of p_id that was granted at p_revision. Like a successful
+-- probe, that shows that the tool is back, so the function removes the expired pauses of the tool and of p_id's tenant.
+-- It does nothing if a pause ends after the grant was made, because the tool may have failed again since the resend.
 CREATE OR REPLACE FUNCTION leasehold.end_probing(p_id text, p_revision bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET lock_timeout = '500ms'
 SET enable_seqscan = off AS $$
@@ -146,9 +147,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$ SELECT t.name FROM unnest(p_paused) AS t(name) WHERE NOT EXISTS (SELECT FROM tool_state s WHERE s.tool_name = t.name) $$;
 GRANT EXECUTE ON FUNCTION leasehold.responding_tools TO leasehold_dispatcher;
 
--- in_outage reports whether p's tool is paused, or was paused for failing calls and no probe has succeeded since. If the failures
--- came from bad requests and no other call follows, no probe ever succeeds. So an outage also ends 3 minutes after its last
--- pause (outage_start).
+-- in_outage reports whether p's tool is paused, or was paused for failing calls and no probe has succeeded since. An
+-- outage also ends 3 minutes after its last pause (outage_start). Without that limit, an outage caused by bad requests
+-- would never end unless another call arrived to be the probe.
 CREATE OR REPLACE FUNCTION leasehold.in_outage(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT is_paused(p, now()) OR (outage_start('-infinity', paused_until(p.tool_name, t.tenant)) < now() AND EXISTS (

@@ -1,5 +1,6 @@
--- Functions for "failover audit". They help it look up the calls that have the hold 'failover', and list the lost events that it cannot
--- check. A call stays prepared while it is looked up. The audit passes each effect that it finds to apply_effect (audit_effect.sql).
+-- Functions for "failover audit". They help it look up the calls that have the hold 'failover', and list events, such
+-- as signals, that may have happened in the lost history. A prepared call stays prepared while it is looked up. The
+-- audit passes each effect that it finds to apply_effect (audit_effect.sql).
 
 -- looks_elsewhere reports whether p_sender's call or query settings differ from those before the loss. Its query could then
 -- miss a call of the lost history.
@@ -7,8 +8,11 @@ CREATE OR REPLACE FUNCTION leasehold.looks_elsewhere(p_tool text, p_sender jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT lost_path_differs(p_tool, p_sender, 'call') OR lost_path_differs(p_tool, p_sender, 'query') $$;
 
--- recorded_without_id reports whether the lost history may have made the call p_id under another operation id. That is so if
--- the call was registered after the loss, an operator has decided its outcome, and no effect was found under its present id.
+-- recorded_without_id reports whether the lost history may have made the call p_id under another operation id. That is
+-- so if all of these hold:
+--   - the call was registered after the loss, and has_fixed_request is false for it;
+--   - an operator has decided its outcome;
+--   - no effect that was found under the id p_id is linked to it.
 CREATE OR REPLACE FUNCTION leasehold.recorded_without_id(p_id text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -35,9 +39,9 @@ BEGIN
   RETURN (p.registered_incarnation < (SELECT l.incarnation FROM lost_history l) OR (has_fixed_request(p) AND NOT undoes_uncertain_id(p))) IS TRUE;
 END $$;
 
--- lost_sends_end returns the time after which a lookup of p is conclusive. A request from the lost history may still have
--- been running at the latest acknowledgement, so this adds the tool's max_request and settle. p_sender describes the
--- caller's tool, or is null.
+-- lost_sends_end returns the time after which a lookup of p is conclusive. A request from the lost history may still
+-- have been running when the latest failover was acknowledged. So the result is that time plus the tool's capabilities
+-- max_request and settle. p_sender describes the caller's tool, or is null.
 CREATE OR REPLACE FUNCTION leasehold.lost_sends_end(p leasehold.tool_operations, p_sender jsonb) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -13,8 +13,8 @@ BEGIN
   v.lineage := lineage_of(v.run_id);
   v.result := p_result;
   IF v_has_policy THEN
-    -- The tool has protected fields. Keep the result only if the caller has applied the rules for all of them. Drop the remote
-    -- id, because it would appear in the audit log.
+    -- The tool has protected fields. Keep the result only if the caller has applied the data rules of all those fields.
+    -- Drop the remote id, because it would appear in the audit log.
     v.result := CASE WHEN p_entry ? 'protects' AND NOT EXISTS (SELECT FROM rules_of(v.tool_name) r WHERE lacks_data_rule(p_entry, r.rules))
                      THEN p_result END;
     v.remote_id := '';
@@ -25,8 +25,9 @@ BEGIN
   RETURN v;
 END $$;
 
--- root_of_listed_run returns the root task of p_run's family, or null if that is unclear. p_run itself may be lost. p_relatives
--- are the stored runs whose ids have the same timestamp as p_run's (lineage_of), which all runs of a family share.
+-- root_of_listed_run returns the root task of p_run's family, or null if that is unclear. p_run itself may be lost. The
+-- run ids of one family all contain the same timestamp (lineage_of). p_relatives are the stored runs whose ids contain
+-- that of p_run.
 CREATE OR REPLACE FUNCTION leasehold.root_of_listed_run(p_run uuid, p_relatives uuid[]) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -39,8 +40,9 @@ BEGIN
     (SELECT CASE WHEN count(DISTINCT t.id) = 1 THEN min(t.id) END FROM unnest(p_relatives) AS r(id), root_task(r.id) AS t(id)));
 END $$;
 
--- ledger_lacks_effect reports whether a listed effect, which the service dates at p_at, may come from the lost period.
--- p_op is the operation with the effect's id, or null.
+-- ledger_lacks_effect reports whether a listed effect may come from the lost history and is not yet accounted for in
+-- the ledger. p_at is the time that the service gives for the effect. p_op is the operation with the effect's id, or
+-- null.
 CREATE OR REPLACE FUNCTION leasehold.ledger_lacks_effect(
   p_effect leasehold.lost_effects, p_at timestamptz, p_op leasehold.tool_operations, p_same_call boolean, p_loss leasehold.lost_history
 ) RETURNS boolean
@@ -80,8 +82,8 @@ BEGIN
                       AND (i.expires_at > '-infinity') IS TRUE)) IS TRUE;
 END $$;
 
--- judge_effect says what apply_effect would do with p_entry, an effect that a tool's service has listed. It changes nothing.
--- While the gate is closed, it assumes that the loss has been acknowledged.
+-- judge_effect says what apply_effect would do with p_entry, an effect that a tool's service has listed. It changes
+-- nothing. While the gate is closed, it judges as if a failover with lost commits had just been acknowledged.
 --
 --   same_call        the effect is proven to belong to the operation that has the same operation id
 --   keeps            the effect would be stored in lost_effects, because its family may have survived

@@ -1,14 +1,15 @@
--- A loss also discards inputs: signals, approvals and cancellations. No lookup can find those, so an operator must send them
--- again and then confirm that this is done. Until that confirmation, "failover recover" lets runs execute, but they cannot send
--- calls or succeed.
+-- A loss also discards inputs: signals, approvals and cancellations. No lookup can find those, so an operator must send
+-- them again and then confirm that this is done. Until that confirmation, "failover recover" lets runs execute, but
+-- they cannot send calls. Their success is also deferred, with the exceptions that success_delay_ms lists.
 
 -- inputs_are_confirmed reports whether an operator has confirmed the lost inputs, or has run "failover release --all".
 CREATE OR REPLACE FUNCTION leasehold.inputs_are_confirmed() RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN EXISTS (SELECT FROM lost_history l WHERE l.confirmed_at IS NOT NULL OR l.released); END $$;
 
--- start_recovery turns the lookups on for an acknowledged loss. It can be repeated, and does nothing after the confirmation.
--- Released programs do not call it, because their reconcilers make no lookups.
+-- start_recovery makes reconcilers look up the calls that may have been sent in an acknowledged loss. It can be
+-- repeated, and does nothing once the lost inputs are confirmed. Programs of earlier releases do not call it, because
+-- their reconcilers do not make these lookups.
 CREATE OR REPLACE FUNCTION leasehold.start_recovery(p_defer_success boolean) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '10s' AS $$
@@ -27,9 +28,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.start_recovery TO leasehold_operator;
 
--- record_lists notes that an audit has applied the complete list of effects that the service of each tool in p_listed returned.
--- For the tools in p_cleared, the audit has also restored every lost intent. once_within stops their repeats again, so calls of
--- new tasks no longer need the hold 'failover'.
+-- record_lists notes that an audit has applied every effect that the services of the tools in p_listed have listed. For
+-- the tools in p_cleared, the audit has also restored every lost intent. once_within then stops repeats of those
+-- intents again, so new tasks' calls of these tools no longer need the hold 'failover'.
 CREATE OR REPLACE FUNCTION leasehold.record_lists(p_listed text[], p_cleared text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -38,8 +39,8 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
                             cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
-  -- A finished task has a lost effect if it was retried in the lost period. Put it under recovery, so that recovery_questions
-  -- asks the operator about it.
+  -- Put every root task with an unrecorded lost effect under recovery, so that recovery_questions asks the operator
+  -- about it. Even a finished task can have such an effect, if it was retried in the lost history.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT t.task_id, e.incarnation FROM lost_effects e JOIN lost_history l USING (incarnation) JOIN agent_tasks t ON t.task_id = e.root_task
   WHERE e.recorded_as IS NULL AND NOT inputs_are_confirmed() ON CONFLICT DO NOTHING;
@@ -53,13 +54,14 @@ CREATE OR REPLACE FUNCTION leasehold.undo_was_found(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN compensation_run_id(p_run) IN (SELECT e.run_id FROM unaccounted_effects(p_run) e); END $$;
 
--- success_delay_ms returns for how long a run is parked instead of succeeding, or null. Suppose that a task was cancelled
--- in the lost period, during its last call. Recording that call would let the run succeed before an operator could cancel
--- it again. So runs wait until the lost inputs are confirmed. After that, only a run whose undo was found still waits,
--- until it is cancelled or leaves the recovery.
+-- success_delay_ms returns for how long a run is parked instead of succeeding, or null. Suppose that a task was
+-- cancelled in the lost history, during its last call. Recording that call would let the run succeed before an operator
+-- could cancel the task again. So if defers_success is set, runs under recovery wait until the gate opens, which
+-- confirm_inputs does. A run whose undo was found waits even after that, until it is cancelled or leaves the recovery.
 --
--- A run succeeds at once if it is a child, if a run under recovery waits for its concurrency key, or if its deadline is near.
--- The confirmation wakes the parked runs, so the length of the delay matters only for a run that parks at that very moment.
+-- A run succeeds at once if it is a child, if a run under recovery waits for its concurrency key, or if its deadline is
+-- near. Opening the gate wakes the parked runs, so the length of the delay matters only for a run that parks at that
+-- very moment.
 CREATE OR REPLACE FUNCTION leasehold.success_delay_ms(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -84,8 +86,9 @@ BEGIN
     ORDER BY q.run_id FOR UPDATE), clock_timestamp());
 END $$;
 
--- is_idle reports whether a family is waiting, and has not changed since the backup. A family whose signal was lost also
--- looks idle, which is why the operator must repeat signals first.
+-- is_idle reports whether a family is waiting, has no lost effects, and has not changed since the loss was
+-- acknowledged. A family whose signal was lost also looks idle, so the operator must send the lost signals again before
+-- confirming the inputs.
 CREATE OR REPLACE FUNCTION leasehold.is_idle(p_tasks text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -17,9 +17,9 @@ BEGIN
     SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
            CASE WHEN NOT pg_is_in_recovery() THEN standby_problem() END, commits_blocked(),
            g.system_identifier, g.timeline, g.postmaster_start,
-           -- Report another system identifier for a dump that was restored on the same server. WAL positions and synchronous
-           -- commits say nothing about what a dump contains. Callers use them to rule out a loss only if the identifier equals
-           -- the one in the witness.
+           -- For a dump that was restored on the same server, append '-copy' to the system identifier. If the
+           -- identifier equals the one in the witness, callers use WAL positions and synchronous commits to rule out a
+           -- loss. Neither says anything about what a dump contains.
            live_system() || CASE WHEN is_restored_copy() AND g.system_identifier = live_system() THEN '-copy' ELSE '' END,
            CASE WHEN NOT pg_is_in_recovery() THEN live_timeline() END,
            pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
@@ -88,10 +88,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.beat_contract TO leasehold_reconciler, leasehold_operator;
 
--- reopen_after_restart lets writes continue on a server that was only restarted, and keeps the gate's state. The arguments are
--- the newest incarnation, WAL position and heartbeat that the caller or the witness has seen, or null. A server that is behind
--- them is an older copy. An operator must then acknowledge a failover, as for a new timeline, a new system identifier or a
--- restored dump.
+-- reopen_after_restart lets writes continue on a server that was only restarted, and keeps the gate's state. The
+-- arguments are the newest incarnation, WAL position and heartbeat that the caller or the witness has seen, or null. A
+-- server that is behind them is an older copy, and is not reopened. Nor is a server with a new timeline, a new system
+-- identifier or a restored dump. In these cases an operator must acknowledge a failover.
 -- Returns ok | same | standby | promoted | other_system | superseded | behind.
 CREATE OR REPLACE FUNCTION leasehold.reopen_after_restart(
   p_incarnation bigint, p_lsn text, p_beat bigint, p_nonce uuid

@@ -10,9 +10,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.close_gate TO leasehold_operator;
 
--- writers_before counts transactions that may have read the gate before p_xid
--- closed it: those with an older id, in this database. An application's transaction counts
--- if it has submitted a task, whatever its id.
+-- writers_before counts the open transactions that may have read the gate before the transaction p_xid closed it. These
+-- are the transactions in this database with an older id. An application's transaction counts if it has submitted a
+-- task, whatever its id.
 CREATE OR REPLACE FUNCTION leasehold.writers_before(p_xid xid8) RETURNS bigint
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT count(*) + (SELECT count(*) FROM open_submissions()) FROM pg_stat_activity a
@@ -26,9 +26,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.writers_before TO leasehold_operator;
 
--- mark_drained records that every transaction that could write before the gate closed has ended. It returns false if one is still
--- open, or if the gate has been reopened. Once this is recorded, a failover is assumed to lose nothing. So the function raises an
--- error on a server that may already have lost commits.
+-- mark_drained records that every transaction that could write before the gate closed has ended. It records nothing and
+-- returns false if one is still open, or if the gate has been reopened. A failover is assumed to lose nothing once the
+-- gate is marked drained. So the function raises an error on a server that may already have lost commits.
 CREATE OR REPLACE FUNCTION leasehold.mark_drained(p_xid xid8) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -60,10 +60,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_durability TO leasehold_operator;
 
--- acknowledge_failover_v2 starts incarnation p_next on this server. The caller has fenced the old
--- primary and written p_next to the witness. The gate stays closed until this transaction commits.
--- With p_no_dispatch it then allows everything but sends.
--- outcome: ok | conflict (the incarnation is not p_seen) | not_needed | standby.
+-- acknowledge_failover_v2 starts incarnation p_next on this server. The caller has fenced the old primary and written
+-- p_next to the witness. The gate stays closed until this transaction commits. The gate is then open, or with
+-- p_no_dispatch allows everything but sends.
+-- outcome: ok | conflict (the incarnation is not p_seen, or p_next is not above it) | not_needed | standby.
 CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover_v2(
   p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_no_dispatch boolean, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)

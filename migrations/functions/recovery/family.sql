@@ -1,6 +1,6 @@
--- A family is in recovery while its tasks are in failover_tasks. It can leave once an operator has confirmed the lost inputs
--- (confirm.sql). It leaves when it has finished, or when an operator has said at which point it had stopped in the lost history
--- (question.sql).
+-- A family is in recovery while its tasks are in failover_tasks. It can leave once an operator has confirmed the lost
+-- inputs (confirm.sql). An idle family leaves at that confirmation. Any other leaves when it has finished, or when an
+-- operator has said how far it got in the lost history (question.sql).
 -- Callers of the functions that write have locked lost_history.
 
 -- open_calls lists the operations of tasks that are neither final nor settled.
@@ -34,9 +34,9 @@ BEGIN
   PERFORM hold_possible_sends(lock_open_calls(v_tasks), clock_timestamp());
 END $$;
 
--- awaits_first_approval reports whether p has waited for an approval since before the loss, and nothing at the service suggests
--- that it was sent. The lost history can have sent p only after an approval, and the operator is asked to repeat lost
--- approvals.
+-- awaits_first_approval reports whether p has waited for an approval since before the loss, and nothing at the service
+-- suggests that it was sent. The lost history can have sent such a call only after approving it. The operator is asked
+-- to repeat lost approvals, so a call that still has none is taken to be unsent.
 CREATE OR REPLACE FUNCTION leasehold.awaits_first_approval(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -121,9 +121,12 @@ BEGIN
   PERFORM lift_needless_holds(lock_open_calls(p_tasks));
 END $$;
 
--- advance_family takes a finished family out of the recovery. It also releases a family's held calls once an operator has
--- answered 'stopped' (the call was not made in the lost history) for all of them. The calls are released together. If one went
--- first, its run would register a further call, which would be held and need another answer.
+-- advance_family takes a finished family out of the recovery, unless family_finding has a warning for the operator. It
+-- also releases a family's held calls once an operator has answered 'stopped' (the call was not made in the lost
+-- history) for all of them. The family then leaves the recovery too, unless one of its states is 'behind'.
+--
+-- The calls are released together. If one went first, its run would register a further call, which would be held and
+-- need another answer.
 CREATE OR REPLACE FUNCTION leasehold.advance_family(p_root text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

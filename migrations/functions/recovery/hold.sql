@@ -57,9 +57,9 @@ BEGIN
   RETURN (SELECT count(*) FROM held_by_lost_history());
 END $$;
 
--- failover_hold_start returns the time from which operation p must not be sent, because the lost history may have sent it
--- already. '-infinity' means at once, and null means that p needs no hold 'failover'. p_released is true if an operator has
--- lifted these holds for p's tool and family with "failover release".
+-- failover_hold_start returns the time from which operation p must not be sent, because the lost history may have sent
+-- it already. '-infinity' means at once, and null means that p needs no hold 'failover'. p_released is true if an
+-- operator has used "failover release" to lift that hold for p's tool and family.
 CREATE OR REPLACE FUNCTION leasehold.failover_hold_start(p leasehold.tool_operations, p_released boolean) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -89,9 +89,10 @@ BEGIN
      AND NOT EXISTS (SELECT FROM unaccounted_effects(p.run_id) e WHERE e.run_id <> p.run_id OR split_part(e.operation_id, '/', 3) = p.step_id);
 END $$;
 
--- key_protects_until returns until when p is safe to send, because the tool would deduplicate it against a send in the lost
--- history. That needs the same request under the same operation id. It returns '-infinity' if this is not certain: after the
--- loss, a Go workflow or a model may choose another request.
+-- key_protects_until returns the time until which p is safe to send, because the tool would deduplicate it against a
+-- send in the lost history. Deduplication needs the same request under the same operation id. After the loss, a Go
+-- workflow or a model may choose another request. The function returns '-infinity' unless the request is sure to be the
+-- same.
 CREATE OR REPLACE FUNCTION leasehold.key_protects_until(p leasehold.tool_operations, p_loss leasehold.lost_history) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -105,8 +106,8 @@ BEGIN
     -- with the same intent instead.
     v_same_request := NOT v_once_within OR had_turn(p.operation_id);
   ELSE
-    -- p was registered after the loss. Only a task of the built-in workflow 'plan' from before the loss is sure to repeat its
-    -- request.
+    -- p was registered after the loss. Its request is sure to equal the one in the lost history only if its run uses
+    -- the built-in workflow 'plan', and was created before the loss.
     v_same_request := v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p) AND NOT v_once_within;
   END IF;
   IF v_same_request IS NOT TRUE THEN
@@ -203,8 +204,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.held_by_lost_history TO leasehold_operator, leasehold_auditor;
 
--- presume_sent makes a locked, prepared operation unknown, by journaling a claim that the lost history may have made. As with a
--- real claim, once_within must have admitted the operation, and its resource_key must be free. Otherwise it returns false.
+-- presume_sent makes a locked, prepared operation unknown, by journaling a claim that the lost history may have made.
+-- As with a real claim, once_within must have admitted the operation, and its resource_key must be free. If either
+-- condition fails, the function changes nothing and returns false.
 CREATE OR REPLACE FUNCTION leasehold.presume_sent(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -236,9 +238,10 @@ BEGIN
   PERFORM write_decision(p_id, 'failed_final', NULL, p_result, p_by ->> 'actor', p_by ->> 'reason', p_at);
 END $$;
 
--- withdraw_possible_sends is called before the prepared operations of p_runs, or only those of p_steps, are cancelled. The
--- status 'cancelled' tells a workflow that a call had no effect, but the lost history may have sent a call with the hold
--- 'failover'. So this function makes those calls unknown instead. The hold 'withdrawn' keeps them from ever being sent.
+-- withdraw_possible_sends is called before the prepared operations of p_runs, or only those of p_steps, are cancelled.
+-- The status 'cancelled' tells a workflow that a call had no effect, but the lost history may have sent a call with the
+-- hold 'failover'. So this function makes those calls unknown instead, unless once_within has not admitted them. The
+-- hold 'withdrawn' keeps them from ever being sent.
 CREATE OR REPLACE FUNCTION leasehold.withdraw_possible_sends(p_runs uuid[], p_steps text[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
