@@ -1,7 +1,7 @@
--- Effects of the lost period that still count for once_within.
+-- Effects of the lost history that still count for once_within.
 --
--- operation_intents.turn numbers the calls that once_within has admitted for one intent. In this file, "a turn" is a row of
--- that table with such a number. The newest turn is normally the intent's holder, which stops repeats.
+-- operation_intents.turn numbers the calls that once_within has admitted for one intent. In this file, "a turn" is a
+-- row of that table with such a number. The newest turn is normally the intent's holder, which stops repeats.
 
 -- lost_turn_id returns the id of a lost effect's row in operation_intents. It differs from the effect's operation id, which
 -- a run may register again.
@@ -9,9 +9,9 @@ CREATE OR REPLACE FUNCTION leasehold.lost_turn_id(p_id text, p_intent text) RETU
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT regexp_replace(p_id, '/([0-9]+)$', ':lost-' || left(encode(sha256(convert_to(p_intent, 'UTF8')), 'hex'), 8) || '/\1') $$;
 
--- turn_is_recorded reports whether p is a row that restore_intent added for a lost effect, and a real operation with the same
--- intent now stands for that effect. Either the effect is recorded as that operation's, or an operator has settled the
--- operation. Callers then ignore p, and use the operation's own row.
+-- turn_is_recorded reports whether p is a redundant row that restore_intent added for a lost effect. The row is
+-- redundant once the effect is linked to an operation with the same intent. It is also redundant if the operation with
+-- the effect's id has that intent, and an operator has settled it. Callers then use that operation's row instead of p.
 CREATE OR REPLACE FUNCTION leasehold.turn_is_recorded(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -54,9 +54,9 @@ BEGIN
                  WHERE (h.tenant_id, h.tool_name, h.intent) = (v_own.tenant_id, v_own.tool_name, v_own.intent) AND h.turn > v_own.turn);
 END $$;
 
--- awaits_recovery reports whether the decision on the repeat p must wait until the family of its intent's holder is recovered.
--- Stopping p would tell p's run that the holder's effect exists. That is too early while the holder's family has yet to record
--- the effect, or may have undone it in the lost history.
+-- awaits_recovery reports whether the decision on the repeat p must wait until the family of its intent's holder is
+-- recovered. Stopping p would tell p's run that the holder's effect exists. It is too early to say so while the
+-- holder's family has yet to record the effect, or may have undone the effect in the lost history.
 CREATE OR REPLACE FUNCTION leasehold.awaits_recovery(p leasehold.operation_intents) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -84,10 +84,10 @@ BEGIN
     OR p_holder IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p.run_id) e)) IS TRUE;
 END $$;
 
--- restore_intent makes once_within stop repeats of the lost effect e. It makes e the holder of its intent, by adding a row to
--- operation_intents that has the next turn and no operation. If an unsent operation has become the holder since the restore,
--- that operation waits as a repeat again. The new row's column follows names the previous holder, which takes over if e is
--- undone.
+-- restore_intent makes once_within stop repeats of the lost effect e. It makes e the holder of its intent, by adding a
+-- row to operation_intents that has the next turn and no operation. The row's "follows" column names the previous
+-- holder, which takes over if e is undone. But if the previous holder is unsent, it loses its turn and waits as a
+-- repeat. The new row then copies that operation's "follows".
 CREATE OR REPLACE FUNCTION leasehold.restore_intent(e leasehold.lost_effects, p_happened_at timestamptz, p_window interval) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -1,9 +1,10 @@
--- After a loss, a reconciler queries the service for each call of a family that has survived, to learn whether the lost history
--- sent it. This is a lookup. The call has the hold 'lookup' until then, even if an operator has released it or it is registered
--- much later. Read-only calls and tools without a query need no lookup.
+-- After a loss of history, a reconciler queries the service for each call of a surviving family, to learn whether the
+-- lost history sent that call. This is a lookup. The call has the hold 'lookup' until its lookup ends. That applies
+-- even if an operator has released the call, or the call is registered much later. Read-only calls and tools without a
+-- query need no lookup.
 --
--- One conclusive lookup is enough, because the old database sends nothing more. A reconciler can report only on a call that
--- has this hold, so its login cannot record arbitrary effects, as an operator's can with apply_effect.
+-- One conclusive lookup is enough, because the old database sends nothing more. A reconciler can report only on a call
+-- that has this hold. So its login cannot record arbitrary effects, as an operator's can with apply_effect.
 
 -- has_lookup reports whether reconcilers look p up.
 CREATE OR REPLACE FUNCTION leasehold.has_lookup(p leasehold.tool_operations) RETURNS boolean
@@ -13,8 +14,9 @@ BEGIN
      AND EXISTS (SELECT FROM lost_history l WHERE p.run_id <= l.last_survivor);
 END $$;
 
--- require_lookups adds the hold 'lookup' to the locked operations for which has_lookup is true. An unknown operation gets it
--- only if it has the hold 'failover'. Otherwise the usual reconciliation queries it.
+-- require_lookups adds the hold 'lookup' to the prepared and unknown operations in p_ids for which has_lookup is true.
+-- It skips an unknown operation without the hold 'failover', because the usual reconciliation queries that one. The
+-- caller has locked the operations.
 CREATE OR REPLACE FUNCTION leasehold.require_lookups(p_ids text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -23,9 +25,9 @@ BEGIN
     AND CASE o.status WHEN 'prepared' THEN true WHEN 'unknown' THEN 'failover' = ANY (holds_of(o.operation_id)) END;
 END $$;
 
--- due_lookups lists the lookups of p_tool, or of all tools if that is null, that may start. A call with the hold 'failover'
--- waits for the first "failover audit". That audit may find that the call's run was compensated, and the call must then not be
--- marked succeeded.
+-- due_lookups lists the lookups that may start, for p_tool or, if that is null, for all tools. The first lookup of a
+-- call with the hold 'failover' waits for a "failover audit" or a release of all tools. The audit may find that the
+-- call's run was compensated, and the call must then not be marked succeeded.
 CREATE OR REPLACE FUNCTION leasehold.due_lookups(p_tool text, p_limit integer) RETURNS TABLE (operation_id text, tool_name text)
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT h.operation_id, o.tool_name FROM operation_holds h
@@ -53,8 +55,8 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$ SELECT DISTINCT d.tool_name FROM due_lookups(NULL, NULL) d $$;
 GRANT EXECUTE ON FUNCTION leasehold.lookup_tools TO leasehold_reconciler;
 
--- take_lookups reserves up to p_slots[i] lookups of each tool, by making them due again after p_ttl_ms. That time also
--- identifies the reservation.
+-- take_lookups reserves up to p_slots[i] lookups of the tool p_tools[i], by postponing them for p_ttl_ms. It returns
+-- each new due time as "until", which identifies the reservation to record_lookup.
 CREATE OR REPLACE FUNCTION leasehold.take_lookups(p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb)
 RETURNS TABLE (operation_id text, tool_name text, until timestamptz)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -92,8 +94,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$ SELECT * FROM result_readers(p_id) WHERE has_hold(p_id, 'lookup') $$;
 GRANT EXECUTE ON FUNCTION leasehold.lookup_readers TO leasehold_reconciler;
 
--- record_lookup stores the outcome of a lookup, unless its reservation p_until has been replaced. p_kind is a tools.Kind.
--- p_conclusive says that the lookup began after lost_sends_end. p_result is null if the workflow could not use it.
+-- record_lookup stores the outcome of a lookup. p_until is the time that take_lookups returned. If the lookup's due
+-- time has changed since, nothing is stored. p_kind is a tools.Kind. p_conclusive says that the lookup began after
+-- lost_sends_end. p_result is the effect's result, or null if the workflow could not use that result.
 CREATE OR REPLACE FUNCTION leasehold.record_lookup(
   p_id text, p_until timestamptz, p_kind text, p_conclusive boolean, p_remote_id text, p_result jsonb, p_evidence jsonb, p_senders jsonb
 ) RETURNS void
@@ -140,8 +143,9 @@ BEGIN
   ELSIF v_sender IS NOT NULL AND looks_elsewhere(v_op.tool_name, v_sender) THEN
     v_finding := 'other settings';
   ELSE
-    -- The service has nothing under this id. That does not release the call, because a task retry in the lost period would have
-    -- used another id. Only clear what an earlier lookup has found, and lift the hold 'failover' if that was its only cause.
+    -- The service has nothing under this id. That does not release the call, because a task retry in the lost history
+    -- would have used another id. Only clear the finding of an earlier lookup. Lift the hold 'failover' if that finding
+    -- was the only reason for the hold.
     UPDATE operation_holds h SET finding = NULL WHERE h.operation_id = p_id AND h.reason = 'failover' AND h.finding IS NOT NULL;
     PERFORM lift_needless_holds(ARRAY[p_id]) WHERE FOUND;
   END IF;
@@ -178,15 +182,17 @@ BEGIN
           ORDER BY e.result IS NULL LIMIT 1);
 END $$;
 
--- record_find handles an effect that a lookup has found under the id of the locked operation p. It stores the effect, and marks
--- p succeeded if the effect is known to be p's. It returns a finding to show to an operator (question.sql), or null.
+-- record_find handles an effect that a lookup has found under the id of the locked operation p. If the effect is known
+-- to be p's, it tries to mark p succeeded. Otherwise it stores the effect, unless lost_effects already has one with
+-- that id. It returns the finding 'key conflict' or 'no result' for an operator (question.sql), or else null.
 CREATE OR REPLACE FUNCTION leasehold.record_find(p leasehold.tool_operations, p_remote_id text, p_result jsonb, p_sender jsonb) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_known  lost_effects := found_effect(p);
   v_answer jsonb := (SELECT h.answer FROM operation_holds h WHERE h.operation_id = p.operation_id AND h.reason = 'failover');
-  -- Prefer the stored remote id, because a tool's list and its query may give one effect different ids. A second row in
-  -- lost_effects would never be linked to an operation, and would keep the family held.
+  -- Prefer the stored remote id, because an audit and a lookup may get different remote ids for one effect. The other
+  -- id would add a second row to lost_effects. That row would never be linked to an operation, and would keep the
+  -- family held.
   v_entry  jsonb := jsonb_build_object('operation_id', p.operation_id, 'tool_name', p.tool_name, 'capabilities', p.capabilities,
     'remote_id', coalesce(v_known.remote_id, p_remote_id), 'at', clock_timestamp(), 'protects', p_sender -> 'protects');
 BEGIN

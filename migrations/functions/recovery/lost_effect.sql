@@ -5,8 +5,9 @@
 -- with once_within also stops repeats (intent.sql), even if its task is lost.
 
 -- id_names_request reports whether p's step id is derived from its whole request, as TOOL:DIGEST:COUNT. A Python call
--- without an id of its own has such an id (internal/python/apphost/naming.go). An effect under that id is then the effect
--- of this request. Finding none proves nothing: the lost history may have made the call with other arguments.
+-- gets such a step id if the code gives it none (internal/python/apphost/naming.go). An effect found under p's
+-- operation id then comes from the same request. Finding no effect proves nothing: the lost history may have made the
+-- call with other arguments.
 CREATE OR REPLACE FUNCTION leasehold.id_names_request(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -63,8 +64,8 @@ BEGIN
     SELECT FROM lost_effects e WHERE e.operation_id = p.operation_id AND e.tool_name = p.tool_name AND e.recorded_as <> p.operation_id);
 END $$;
 
--- can_record reports whether the lost effect e may mark p as succeeded without an operator. The effect must have a result,
--- because the workflow needs one.
+-- can_record reports whether p may be marked succeeded from the lost effect e, without asking an operator. The effect
+-- must have a result, because the workflow needs one.
 CREATE OR REPLACE FUNCTION leasehold.can_record(p leasehold.tool_operations, e leasehold.lost_effects) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT is_same_call(p, e) AND e.result IS NOT NULL AND p.status IN ('prepared','unknown') AND p.settled_at IS NULL
@@ -74,10 +75,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND (p.intent_key IS NULL OR p.registered_incarnation < e.incarnation OR has_fixed_request(p) OR id_names_request(p))
 $$;
 
--- precedes_lost_undo reports whether marking e's operation succeeded could let a run succeed whose effects were undone in the
--- lost history. It is true if both of these hold:
+-- precedes_lost_undo reports whether marking e's operation succeeded could let a run succeed although its effects were
+-- undone in the lost history. It is true if both of these hold:
 --   - e is the only effect of its run that is not yet linked to an operation;
---   - an undo was found for the run's task or an ancestor, and that task is live again since the loss.
+--   - lost_effects has an unlinked undo for the run's task or an ancestor, and that task is live.
 CREATE OR REPLACE FUNCTION leasehold.precedes_lost_undo(e leasehold.lost_effects) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -105,8 +106,9 @@ BEGIN
   END IF;
 END $$;
 
--- account_for_effect links a lost effect to p, which has been marked succeeded. It matches by remote id if both have one,
--- because a model may have made the same call under another operation id.
+-- account_for_effect links a lost effect to p, which has been marked succeeded. If both have a remote id, it matches by
+-- that id, because a model may have made the same call under another operation id. Otherwise it matches by operation
+-- id.
 CREATE OR REPLACE FUNCTION leasehold.account_for_effect(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

@@ -19,8 +19,8 @@ BEGIN
   RETURN (NOT p.capabilities ? 'once_within_ms' OR l.released OR p.tool_name = ANY (l.cleared_tools)) AND (has_certain_id(p) OR (
     p.effect_version = 1 AND p.step_id !~ v_derived AND NOT undoes_uncertain_id(p)
     AND NOT EXISTS (SELECT FROM parent_edges(run_task(p.run_id)) e WHERE e.child ~ v_derived)
-    -- If a task has got several signals since the loss, they may have come in another order than in the lost history. An
-    -- operation id may then have been used for the request that another signal caused.
+    -- If a task has received several signals since the loss, their order may differ from that in the lost history. The
+    -- lost history may then have used p's operation id for a call that another signal caused.
     AND NOT EXISTS (
       SELECT FROM unnest(family_tasks(root_task(p.run_id))) AS t(id)
       WHERE (SELECT count(*) FROM run_events e WHERE e.task_id = t.id AND e.child_run_id IS NULL AND e.created_at >= l.since) > 1)
@@ -37,9 +37,10 @@ BEGIN
   RETURN resend_until(p);
 END $$;
 
--- call_question returns the question for an operator about the call p, or no row. answers lists the allowed answers. It is
--- empty while a lookup is pending, or a request from the lost history may still be running. has_result is true if the operator
--- can answer 'happened' without supplying the call's result.
+-- call_question returns the question for an operator about the call p, or no row. answers lists the allowed answers. It
+-- is empty if the finding is 'pending': a lookup has yet to end, or a request from the lost history may still be
+-- running. has_result is true if the call's result is stored or a lookup can fetch it. The operator can then answer
+-- 'happened' without supplying a result.
 CREATE OR REPLACE FUNCTION leasehold.call_question(p leasehold.tool_operations)
 RETURNS TABLE (finding text, answers text[], remote_id text, has_result boolean)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -48,9 +49,9 @@ DECLARE
   h       operation_holds := (SELECT x FROM operation_holds x WHERE x.operation_id = p.operation_id AND x.reason = 'failover');
   v_found lost_effects := found_effect(p);
   v_held  boolean := (h.starts_at <= now() OR p.hold = 'failover') IS TRUE;
-  -- A call whose idempotency key makes a resend safe is not held. v_keyed is true if the operator is asked about such a call
-  -- anyway. The service may have refused the call in the lost history without storing the key, and would then execute it now. So
-  -- the question is listed until the gate opens, and the operator can answer 'refused'.
+  -- A call is not held while its idempotency key makes a resend safe. v_keyed is true if the operator is asked about
+  -- such a call anyway. The service may have refused the call in the lost history without storing the key, and would
+  -- then execute it now. So the operator can answer 'refused', until the gate opens or the lost inputs are confirmed.
   v_keyed boolean := NOT v_held AND h.starts_at < 'infinity' AND h.answer IS NULL AND NOT inputs_are_confirmed() AND gate_state() <> 'open';
   v_lag   text;
 BEGIN
@@ -92,9 +93,9 @@ BEGIN
   RETURN NEXT;
 END $$;
 
--- has_stopped_writing reports whether the operator confirmed the lost inputs over a minute ago, and p_tasks have had no open
--- call in the last minute, other than read-only ones. Without this test, a task that only polls would stay in recovery forever,
--- and the operator would never be asked about it.
+-- has_stopped_writing reports whether p_tasks have had no open call in the last minute, other than read-only ones. It
+-- is false until a minute after the operator has confirmed the lost inputs. Without this test, a task that only polls
+-- would stay in recovery forever, and the operator would never be asked about it.
 CREATE OR REPLACE FUNCTION leasehold.has_stopped_writing(p_tasks text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -136,8 +137,8 @@ BEGIN
     (SELECT extract(epoch FROM l.last_acknowledged_at) FROM lost_history l)), 'UTF8')), 'hex'), 16);
 END $$;
 
--- recovery_questions lists the open questions for an operator, with up to p_limit about calls and p_limit about tasks. Newer
--- calls come last.
+-- recovery_questions lists the open questions for an operator. It returns at most p_limit questions about calls, oldest
+-- call first, and at most p_limit about tasks.
 CREATE OR REPLACE FUNCTION leasehold.recovery_questions(p_limit integer) RETURNS TABLE (
   kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean
 )
@@ -171,8 +172,14 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.recovery_questions TO leasehold_operator, leasehold_auditor;
 
--- answer_question applies an answer to one subject. p_result is what the workflow gets from a call, or null.
--- Returns ok | conflict (the question has changed, or lacks this answer) | proposed | same_person | behind | not_allowed.
+-- answer_question applies an operator's answer to the question about p_subject. If the subject is a call, p_result is
+-- the result to give its workflow, or null. The function returns one of:
+--   ok           the answer was applied
+--   conflict     the question has changed, or does not allow this answer
+--   proposed     a second operator must confirm the answer
+--   same_person  the operator who proposed the answer cannot confirm it
+--   behind       another operation has the call's intent or its resource
+--   not_allowed  decide_operation has refused the answer
 CREATE OR REPLACE FUNCTION leasehold.answer_question(
   p_kind text, p_subject text, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text
 ) RETURNS text

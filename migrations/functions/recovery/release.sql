@@ -13,8 +13,9 @@ BEGIN
       AND NOT EXISTS (SELECT FROM failover_tasks f WHERE f.task_id = (SELECT root_task(p_run)) AND r.tool = ANY (f.left_out)));
 END $$;
 
--- timed_out_since_loss reports whether a run has failed by a timeout since the loss: its deadline had passed, or it is a
--- plan with no failed call. In the lost history, the run may have succeeded in time.
+-- timed_out_since_loss reports whether a run has failed by a timeout since the loss. That is so if its deadline had
+-- passed when it failed. A timeout is also assumed if its workflow is 'plan' and all its calls have succeeded or were
+-- amended. In the lost history, the run may have succeeded in time.
 CREATE OR REPLACE FUNCTION leasehold.timed_out_since_loss(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -57,10 +58,10 @@ BEGIN
       EXCEPT SELECT j.step_id FROM all_run_journal j WHERE j.run_id = f.run_id AND j.payload ? 'child') s);
 END $$;
 
--- may_have_succeeded reports whether a run that has failed since the loss may have succeeded in the lost history. Its undos would
--- then reverse a result that its caller already has. It is true for any run that has timed out. It is also true after a race or a
--- failed step, which may have led the workflow to a failing call that it did not make before. That second case excludes the
--- built-in workflow 'plan', whose steps are fixed.
+-- may_have_succeeded reports whether a run that has failed since the loss may have succeeded in the lost history. The
+-- run's undos would then reverse a result that a client has already received. It is true for a run that has timed out.
+-- It is also true if raced_since_loss or step_failed_since_loss is, because the workflow may then have taken another
+-- path than in the lost history. Those two tests are skipped for the built-in workflow 'plan', whose steps are fixed.
 CREATE OR REPLACE FUNCTION leasehold.may_have_succeeded(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -77,8 +78,8 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_runs  uuid[] := ARRAY(SELECT a.run_id FROM run_ancestry(p_run) a);
   v_reply run_journal := (SELECT j FROM run_journal j WHERE j.run_id = ANY (v_runs) AND j.payload ->> 'role' = 'reply' ORDER BY j.created_at DESC LIMIT 1);
-  -- v_calls are the reply's calls, if they may be registered one by one. That is so if an outside agent framework makes them
-  -- ('raw'), or if the built-in agent has recorded an order for them ('extends'). Otherwise they are registered together.
+  -- v_calls holds the reply's calls if they may be registered one by one, and is null otherwise. They may be if an
+  -- outside agent framework makes them ('raw'), or if the built-in agent has recorded an order for them ('extends').
   v_calls jsonb := CASE WHEN v_reply.payload -> 'do' ? 'raw' THEN jsonb_path_query_array(v_reply.payload, '$.do.calls[*] ? (@.kind == "tool")')
                         WHEN v_reply.payload ? 'extends' THEN v_reply.payload #> '{do,calls}' END;
 BEGIN
@@ -86,10 +87,10 @@ BEGIN
       SELECT count(DISTINCT o.step_id) FROM tool_operations o WHERE o.run_id = ANY (v_runs) AND o.created_at > v_reply.created_at)) IS TRUE;
 END $$;
 
--- call_lag returns a reason why the family of the open call p may have made later calls in the lost history, or null. p_tool is
--- the tool that the operator releases, or '' for all. For a held call of that tool the reason is normally null: by releasing it,
--- the operator states that it was not sent. If keeps_holds is true, the family's calls that are already held must stay held.
--- Otherwise only its future calls are held.
+-- call_lag returns a reason why the family of the open call p may have made later calls in the lost history, or null.
+-- p_tool is the tool that the operator releases, or '' for all. For a held call of that tool the reason is normally
+-- null: by releasing the call, the operator states that it was not sent. If there is a reason, the family's future
+-- calls must be held. If keeps_holds is also true, its calls that are already held must stay held.
 CREATE OR REPLACE FUNCTION leasehold.call_lag(p leasehold.tool_operations, p_tool text, OUT reason text, OUT keeps_holds boolean)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -131,7 +132,8 @@ BEGIN
   RETURN CASE
     WHEN (SELECT e.payload ? 'blocked' FROM last_entry(p.run_id) e) THEN 'stuck'
     WHEN v_due <= now() THEN CASE WHEN EXISTS (SELECT FROM queue_pauses q WHERE q.queue = p.queue) THEN 'stuck' ELSE 'runnable' END
-    -- A run can keep its lease while it waits for a call, so only a running step shows that it is executing.
+    -- A run can keep its lease while it waits for a call. So if it has an open call, only a running step shows that it
+    -- is executing.
     WHEN p_has_open_call THEN (SELECT 'runnable' FROM running_steps s WHERE s.run_id = p.run_id AND s.revision = p.revision AND s.expires_at > now())
     WHEN EXISTS (SELECT FROM worker_leases l WHERE l.run_id = p.run_id AND l.owner IS NOT NULL) THEN 'runnable'
     WHEN (SELECT e.payload ? 'deferred_success' FROM last_entry(p.run_id) e) THEN NULL
@@ -177,8 +179,8 @@ BEGIN
       SELECT r.root, 'runnable', NULL, true FROM run r WHERE r.root IN (
         SELECT family_root(u.task_id) FROM child_updates u WHERE NOT cancel_is_deferred(u.kind, u.task_id))
       UNION ALL
-      -- A call that was held after the last audit has not been looked up or shown to the operator, so the release must
-      -- not send it.
+      -- The last audit did not cover this held call, so the operator has not been shown it. The release must not let it
+      -- be sent.
       SELECT root_task(split_part(h.operation_id, '/', 2)::uuid), 'unaudited', h.operation_id, true FROM lost_history l, held_by_lost_history() h
       WHERE l.audited_at IS NOT NULL AND NOT p_despite_audit AND p_tool IN ('', h.tool_name, tool_pattern(h.tool_name))
         AND NOT EXISTS (SELECT FROM operation_holds s WHERE s.operation_id = h.operation_id AND s.shown)
@@ -199,10 +201,13 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.lagging_families TO leasehold_operator, leasehold_auditor;
 
--- release_failover_holds_v3 lifts the hold 'failover' from the calls of p_tool, or of all tools if that is empty. The operator
--- thereby states that the lost history has sent only calls that are recorded or that an audit has found. p_despite_audit also
--- discards the found effects that are not recorded, and the pending lookups. released counts the operations that are no longer
--- held. left_out has the first 50 rows of lagging_families, and lagging counts all its rows.
+-- release_failover_holds_v3 lifts the hold 'failover' from the calls of p_tool, or of all tools if that is empty. It
+-- leaves out the families that lagging_families lists. By a release, the operator states that the lost history has sent
+-- only calls that are recorded or that an audit has found. p_despite_audit also discards the found effects that are not
+-- recorded, and the pending lookups.
+--   released  the number of operations that lost the hold
+--   lagging   the number of lagging families
+--   left_out  the first 50 rows of lagging_families
 CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v3(
   p_tool text, p_despite_audit boolean, p_actor text, p_reason text, OUT released bigint, OUT lagging bigint, OUT left_out jsonb
 )
@@ -219,9 +224,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds_v3 TO leasehold_operator;
 
--- release_except lifts the hold 'failover' for p_tool, with two exceptions, which are lists of root tasks. New calls of the
--- families in p_lagging still get the hold, and held calls of the families in p_held keep it. It returns the number of calls
--- released.
+-- release_except lifts the hold 'failover' for p_tool, and returns the number of calls released. p_lagging and p_held
+-- name families by their root tasks. New calls of the families in p_lagging still get the hold. Held calls of the
+-- families in p_held keep it.
 CREATE OR REPLACE FUNCTION leasehold.release_except(
   p_tool text, p_despite_audit boolean, p_lagging text[], p_held text[], p_actor text, p_reason text
 ) RETURNS bigint

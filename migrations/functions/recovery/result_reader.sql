@@ -1,8 +1,9 @@
 -- The steps and undos that will read an operation's result. An operator who marks the operation succeeded must supply the
 -- fields that they read.
 
--- result_readers returns a row for the operation p_id, and for each repeat that waits to reuse its result. p_id need not be
--- registered yet. Three columns show which fields of the result will be read:
+-- result_readers returns a row for the operation p_id, and for each repeat that waits to reuse its result. It skips
+-- operations that have ended or are settled. p_id need not be registered yet. Three columns show which fields of the
+-- result will be read:
 --   plan    the run's input, if the run is a plan
 --   undo    the request template of a compensation that may still run
 --   fields  the field paths of the type that a Go workflow decodes the result into (workflow/shape.go)
@@ -32,7 +33,8 @@ BEGIN
              WHERE own AND plan IS NULL AND c.operation_id = v_id LIMIT 1);
     v_shape := (SELECT j.payload ->> 'shape' FROM run_journal j
                 WHERE j.run_id = v_run.run_id AND j.kind = 'plan' AND j.step_id = result_readers.step_id ORDER BY j.revision DESC LIMIT 1);
-    -- v_shape names the result's type. Search all runs of the task for its fields, because a retry does not journal them again.
+    -- v_shape names the result's type. Search all runs of the task for that type's fields, because a retry does not
+    -- journal them again.
     fields := (SELECT j.payload -> 'shapes' -> v_shape FROM task_runs(v_run.task_id) r, LATERAL (
                  SELECT x.payload FROM all_run_journal x WHERE x.run_id = r.run_id AND x.payload -> 'shapes' ? v_shape OFFSET 0) j
                WHERE v_shape IS NOT NULL LIMIT 1);

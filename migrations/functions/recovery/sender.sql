@@ -11,8 +11,9 @@ LANGUAGE sql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $
     OR capability_ms(p_sender -> 'capabilities', 'retention_ms') < capability_ms(p.capabilities, 'retention_ms'))
 $$;
 
--- lost_path_differs reports whether any process had reported other settings for p_tool before the loss than p_sender has now.
--- It compares the sender's contract (rules/sender.sql), and the URL path for p_part, which is 'call' or 'query'.
+-- lost_path_differs reports whether p_sender's settings for p_tool differ from any that a process had reported before
+-- the loss. It compares the sender's contract (rules/sender.sql), and the URL path for p_part, which is 'call' or
+-- 'query'.
 CREATE OR REPLACE FUNCTION leasehold.lost_path_differs(p_tool text, p_sender jsonb, p_part text) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT EXISTS (SELECT FROM lost_history l WHERE for_tool(l.senders, p_tool) <> jsonb_build_array(p_sender -> 'contract')

@@ -1,7 +1,8 @@
 -- Comparison of a repeat's request with that of its intent's holder. All callers use these functions.
 
--- compare_requests returns 'same', 'different' or 'unknown'. The digests of requests with encrypted values can be compared only
--- if those values have the same purpose label (the key "for" in "$sealed"). A request body is null after a purge.
+-- compare_requests returns 'same', 'different' or 'unknown'. Equal digests mean 'same'. Unequal digests may come from
+-- equal requests whose encrypted values have different purpose labels (the key "for" in "$sealed"). The result is then
+-- 'unknown', unless the unencrypted parts differ. p_other is null if that request was purged.
 CREATE OR REPLACE FUNCTION leasehold.compare_requests(p_digest text, p_body jsonb, p_other_digest text, p_other jsonb) RETURNS text
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -24,9 +25,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_
                   compare_requests(p_digest, p_body, (SELECT i.request_digest FROM operation_intents i WHERE i.operation_id = p_holder), NULL))
 $$;
 
--- later_call returns a call that may have overwritten the effect of p_holder, or null. Such a call has the same resource and
--- another intent, and has succeeded after p_holder or is still open. It searches the resource's newest 1,000 calls before
--- p_before.
+-- later_call returns a call that may have overwritten the effect of p_holder, or null. Such a call has the same
+-- resource and another intent, and has succeeded after p_holder or is still open. Only the resource's last 1,000 calls
+-- before p_before are searched.
 CREATE OR REPLACE FUNCTION leasehold.later_call(p_holder text, p_before timestamptz) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,6 +1,6 @@
--- Duplicate detection for tools that have intent_key but not once_within (for those, see once_within.sql). If a model requests
--- the same charge again in a new step, the call gets a new operation id. Neither an idempotency key nor a lookup at the service
--- would then detect the duplicate.
+-- Duplicate detection for tools that have intent_key but not once_within. If a model requests the same charge again in
+-- a new step, the call gets a new operation id. Neither an idempotency key nor a lookup at the service would then
+-- detect the duplicate. For tools with once_within, see once_within.sql.
 
 -- hold_duplicate_intents holds a new operation for approval if any run of its task has an open
 -- operation with the same intent. If p_ids has two with one intent, the first is not held. An

@@ -1,19 +1,21 @@
 -- The guard against repeated intents, for tools with once_within.
 --
--- An operation can be claimed only after it is admitted, which sets operation_intents.turn to its intent's
--- next number. The first operation of an intent is admitted when it is registered. Every other one gets
--- the hold 'repeat', until decide_repeats admits or stops it.
+-- An operation can be claimed only after it is admitted, which sets operation_intents.turn to its intent's next number.
+-- The first operation of an intent is normally admitted when it is registered. Later ones get the hold 'repeat', until
+-- decide_repeats admits them or stops them (cancels them unsent).
 --
--- A transaction must hold lock_intent to write an intent's rows. It reads them in a later statement than the one that locks, so
--- that its snapshot is current. Nothing waits for that lock: an operation that does not get it is left to decide_repeats. As a
--- second defence, the unique index on turn and the trigger tool_operations_transition refuse a wrong admission.
+-- A transaction must hold lock_intent to write an intent's rows. It reads the rows in a statement after the one that
+-- takes the lock, so that its snapshot is current. Nothing waits for that lock: if registration cannot get it, the
+-- operation is left to decide_repeats. As a second defence, the unique index on turn and the trigger
+-- tool_operations_transition refuse a wrong admission.
 
 CREATE OR REPLACE FUNCTION leasehold.lock_intent(p_tenant text, p_tool text, p_intent text) RETURNS boolean
 LANGUAGE sql VOLATILE AS
 $$ SELECT pg_catalog.pg_try_advisory_xact_lock(pg_catalog.hashtextextended(p_tenant || '/' || p_tool || ' ' || p_intent, 1)) $$;
 
--- register_intents records the intents of the operations with once_within that this transaction has inserted at p_at.
--- p_plans[p_items[i]] is the journal entry that registered p_ids[i].
+-- register_intents records the intents of those operations in p_ids that have once_within and were created at p_at, by
+-- this transaction. It admits each one, or gives it the hold 'repeat'. p_plans[p_items[i]] is the journal entry that
+-- registered p_ids[i].
 CREATE OR REPLACE FUNCTION leasehold.register_intents(p_ids text[], p_items integer[], p_plans jsonb[], p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -75,12 +77,12 @@ BEGIN
   PERFORM record_own_effect(e.operation_id) FROM lost_effects e WHERE e.operation_id = ANY (ARRAY(SELECT n.operation_id FROM unnest(v_new) n));
 END $$;
 
--- intent_holder returns the operation that holds p's intent, or no row if the intent is free. Its state is 'open', 'undoing' or
--- 'done'. The once_within window is read from p_capabilities.
+-- intent_holder returns the operation that holds p's intent, or no row if the intent is free. The holder's state is
+-- 'open', 'undoing' or 'done'. The once_within window is read from p_capabilities.
 --
--- The search starts at the intent's newest admitted operation. That may be a deliberate repeat, whose column follows names the
--- holder before it. If the repeat had no effect, the search continues with that earlier holder. An operation without follows was
--- admitted while the intent was free, so the search ends there.
+-- The search starts at the intent's newest admitted operation. That may be a deliberate repeat, whose "follows" column
+-- names the previous holder. If the repeat had no effect or was undone, the search continues with that previous holder.
+-- If "follows" is null, the operation was admitted while the intent was free, so the search ends there.
 CREATE OR REPLACE FUNCTION leasehold.intent_holder(p leasehold.operation_intents, p_capabilities jsonb, p_at timestamptz)
 RETURNS TABLE (operation_id text, state text, repeat_allowed boolean)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -155,8 +157,9 @@ BEGIN
     PERFORM lift_holds(p.operation_id, '{repeat}', v_at);
     PERFORM record_own_effect(p.operation_id);
     RETURN 'admitted';
-  -- Keep the repeat waiting while the holder's family is under recovery. Also keep it waiting if some process reports a shorter
-  -- once_within window that has already ended: if that setting takes over, the repeat is allowed.
+  -- Keep the repeat waiting while the holder's family is under recovery. Also keep it waiting if some process reports a
+  -- shorter once_within window, under which the intent would be free. The repeat will be admitted if that shorter
+  -- window comes into force.
   ELSIF awaits_recovery(p) OR (v_rules.shortest_window IS NOT NULL AND NOT EXISTS (SELECT FROM intent_holder(p, v_rules.shortest_window, v_at))) THEN
     RETURN NULL;
   END IF;
@@ -193,8 +196,9 @@ BEGIN
   RETURN (SELECT o FROM tool_operations o WHERE o.operation_id = p_op.operation_id);
 END $$;
 
--- repeat_awaits is a cheap check of why the repeat p must keep waiting. It returns 'holder' or 'other', as defined in
--- waiting.sql. It returns null if it finds no reason, and decide_repeat must then make the full check.
+-- repeat_awaits is a cheap check of why the repeat p must keep waiting. It returns 'holder' if the intent's last
+-- admitted operation is open, or 'other' if p awaits a recovery. It returns null if it finds no reason, and
+-- decide_repeat must then make the full check.
 CREATE OR REPLACE FUNCTION leasehold.repeat_awaits(p leasehold.operation_intents) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -306,8 +310,9 @@ GRANT EXECUTE ON FUNCTION leasehold.repeated_operation TO leasehold_operator, le
 CREATE OR REPLACE TRIGGER operation_intents_identity
   BEFORE UPDATE OF operation_id, tenant_id, tool_name, intent, compensable, hold, created_at, undoes, lost_result ON leasehold.operation_intents
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an operation''s intent never changes');
--- operation_intents_decided refuses to change the decision that once_within has admitted or stopped an operation, except in a
--- purge. It also lets restore_intent, during a recovery, turn an admitted but unsent operation back into a waiting repeat.
+-- operation_intents_decided makes it final that once_within has admitted or stopped an operation. There are two
+-- exceptions. A purge may change or delete the row. During a recovery, restore_intent may turn an admitted but unsent
+-- operation back into a waiting repeat.
 CREATE OR REPLACE FUNCTION leasehold.operation_intents_decided() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

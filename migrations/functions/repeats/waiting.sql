@@ -15,12 +15,13 @@ LANGUAGE sql STABLE AS $$
   ORDER BY w.created_at, w.operation_id
 $$;
 
--- note_intent_change is called by the trigger tool_operations_transition when p ends or is settled.
+-- note_intent_change is called by the trigger tool_operations_transition when an operation ends or is settled. p is the
+-- operation's row before that change.
 --
--- It adds a row to intent_changes, so that the repeats of p's intent are decided again. In the usual case, a response ends p and
--- no repeat waits. The function then skips the row, and holds the intent's lock instead. The lock delays the decision on a new
--- repeat until this transaction commits. If p ends in another way, the function always writes the row. It takes no lock then,
--- because one cancellation may end thousands of operations.
+-- It adds a row to intent_changes, so that the repeats of p's intent are decided again. It skips the row in the usual
+-- case: p was dispatching, no repeat waits, and lock_intent succeeds. That lock delays the decision on a new repeat
+-- until this transaction commits. If p was not dispatching, the function takes no lock, because one cancellation may
+-- end thousands of operations.
 CREATE OR REPLACE FUNCTION leasehold.note_intent_change(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off SET enable_sort = off AS $$
 DECLARE
@@ -33,8 +34,9 @@ BEGIN
   END IF;
 END $$;
 
--- wake_repeats makes the repeats of up to 100 changed intents due. If another transaction has locked an intent,
--- its row in intent_changes stays, because that transaction may have read the holder before the holder ended.
+-- wake_repeats marks as due the waiting repeats of up to 100 intents in intent_changes. If another transaction has
+-- locked an intent, the intent stays in intent_changes for a later call. That transaction may have read the intent's
+-- holder before the holder ended.
 CREATE OR REPLACE FUNCTION leasehold.wake_repeats() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -120,8 +122,8 @@ BEGIN
     ORDER BY w.created_at, w.operation_id LIMIT p_limit);
 END $$;
 
--- sweep_tenant_repeats returns a tenant's next p_size repeats that await p_awaits.
--- If the tenant has at most p_size in all, it stores no position.
+-- sweep_tenant_repeats returns a tenant's next p_size repeats with awaits = p_awaits. If more follow, it stores where
+-- the next call continues. Otherwise the next call starts again from the oldest.
 CREATE OR REPLACE FUNCTION leasehold.sweep_tenant_repeats(p_awaits text, p_tenant text, p_size integer) RETURNS leasehold.operation_intents[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -154,8 +156,8 @@ BEGIN
   v_rows := ARRAY(SELECT unnest(tenant_repeats('', s.tenant, NULL, s.share)) FROM repeat_shares('', batch_size(50)) s);
   FOR v_turn IN SELECT * FROM unnest('{holder,other}'::text[]) AS a(awaits), repeat_shares(a.awaits, batch_size(20)) LOOP
     v_taken := (SELECT count(*) FROM unnest(v_rows) w WHERE w.tenant_id = v_turn.tenant AND w.awaits = '');
-    -- Skip the tenant's sweep if not all its due repeats fit in this batch. A repeat from the sweep could be admitted ahead of
-    -- them.
+    -- Skip the tenant's sweep unless all its due repeats fit in this batch. Otherwise a repeat from the sweep could be
+    -- admitted before a due repeat that was left out.
     CONTINUE WHEN cardinality(tenant_repeats('', v_turn.tenant, NULL, v_taken + 1)) > v_taken;
     v_rows := v_rows || sweep_tenant_repeats(v_turn.awaits, v_turn.tenant, v_turn.share);
   END LOOP;

@@ -11,9 +11,10 @@ BEGIN
   PERFORM move_child(p_task, p_parent, p_resume, p_at);
 END $$;
 
--- move_child makes p_parent the parent of p_task. With p_resume, it also retries a child that has failed or was cancelled,
--- unless the child's effects were undone, it has open operations, or an operator has chosen to leave it cancelled. The child's
--- new run always gets the unreceived signals, because no operator is asked whether to keep them.
+-- move_child makes p_parent the parent of p_task. With p_resume, it also retries a child that has failed or was
+-- cancelled. It does not retry if the child's effects were undone, the child has open operations, or an operator has
+-- chosen to leave it cancelled. The child's new run always gets the unreceived signals, because no operator is asked
+-- whether to keep them.
 CREATE OR REPLACE FUNCTION leasehold.move_child(p_task text, p_parent uuid, p_resume boolean, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

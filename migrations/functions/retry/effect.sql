@@ -1,8 +1,8 @@
 -- The effects that a retry would repeat or build on. Their states come from undo/effect.sql.
 
--- repeatable_effects lists the effects that a fresh retry of a task may repeat: those of its family that were not undone. If a
--- descendant is still live, or a purge or failover has removed its records, its effects cannot be listed. That descendant gets a
--- row with a null operation_id.
+-- repeatable_effects lists the effects that a fresh retry of a task may repeat: those of its family that were not
+-- undone. The list may be incomplete if a descendant is still live, or a purge or failover has removed its records.
+-- Each such descendant gets a row with a null operation_id.
 CREATE OR REPLACE FUNCTION leasehold.repeatable_effects(p_task text) RETURNS TABLE (task_id text, operation_id text, tool text, status text)
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

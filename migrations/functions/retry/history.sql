@@ -5,8 +5,9 @@
 -- again. A run's last note also lists the unclear steps: those for which the worker cannot tell whether the code has handled
 -- the failure. An operator chooses which of those to repeat.
 
--- unclear_note returns the revision of a run's last journal entry, if that entry lists unclear steps: failed steps that a retry
--- repeats only if an operator chooses them. Otherwise it returns null.
+-- unclear_note returns the revision of a run's last journal entry if that entry lists unclear steps, or else null.
+-- Notes with the key 'skipped' or 'allowed' are ignored in finding the last entry. An unclear step is a failed step
+-- about which an operator must choose whether a retry repeats it.
 CREATE OR REPLACE FUNCTION leasehold.unclear_note(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -52,8 +53,9 @@ BEGIN
     )
     -- An operator's amendment creates an operation without a journal entry. So use the position of the step's earlier operation.
     SELECT DISTINCT ON (r.step_id) r.step_id, r.operation_id, r.tool_name, r.status, max(r.place) OVER step,
-           -- Compute went_on. Calls that the code starts together are journaled in entries of up to 100 calls. The entry after a
-           -- full one may only hold more calls of the same group. So went_on is false for the calls of a full entry.
+           -- Compute went_on. Calls that the code starts together are journaled in entries of up to 100 calls. The
+           -- entry after a full one might be just the rest of the same group, and so does not prove that the code
+           -- continued. So went_on is false for the calls of a full entry.
            max(r.run_end) OVER step > max(r.place) OVER step AND r.together < 100
     FROM registration r WINDOW step AS (PARTITION BY r.run_id, r.step_id)
     ORDER BY r.step_id, r.status = 'succeeded' DESC, max(r.place) OVER step DESC, r.effect_version DESC;
@@ -87,8 +89,8 @@ BEGIN
       UNION ALL
       SELECT e.step_id, 'cancel', NULL WHERE e.cancel -> 'steps' ? e.step_id AND NOT e.cancel ? 'timed_out'
       UNION ALL
-      -- A note lists steps to retry or restart. A worker marks a note 'final' if it expects the run to end there. Ignore that
-      -- note if further entries follow it.
+      -- A note lists steps to retry or restart. A worker marks a note 'final' if it expects the run to end there.
+      -- Ignore a 'final' note if its run has later entries.
       SELECT s.id, CASE WHEN e.run_id = p_run AND (e.note ? 'final' OR (e.ends_run AND e.note ? 'unclear')) THEN 'returned' ELSE k.key END, NULL
       FROM unnest('{retry,restart}'::text[]) AS k(key), jsonb_array_elements_text(e.note -> k.key) AS s(id)
       WHERE e.ends_run OR NOT e.note ? 'final'
@@ -98,8 +100,9 @@ BEGIN
     WHERE m.step_id <> '';
 END $$;
 
--- step_histories sums up the facts of each step. place is the position of its first fact. failed, rejected, retried and
--- compensated are the positions of its last fact of that kind.
+-- step_histories summarizes step_facts in one row per step. place is the position of the step's first fact. failed,
+-- rejected, retried and compensated are the positions of its last 'error', 'rejected', 'retry' and 'compensate' facts.
+-- retried is 0 if there is no such fact, and the other three are null.
 CREATE OR REPLACE FUNCTION leasehold.step_histories(p_run uuid) RETURNS TABLE (
   step_id text, place bigint, child text, returned boolean, unclear boolean, expired boolean,
   failed bigint, rejected bigint, retried bigint, compensated bigint, cancelled boolean
@@ -116,7 +119,8 @@ BEGIN
     FROM step_facts(p_run) f GROUP BY 1;
 END $$;
 
--- recorded_steps lists the calls, children and failed steps of p_run's line, by position.
+-- recorded_steps lists the calls, children and failed steps of p_run's line, in no particular order.
+--   place        the step's position, as line_entries counts it
 --   has_failure  a replay would give the code a failure
 --   returned     the code returned the step's failure, so the last note of p_run marks the step to be repeated
 --   expired      a deadline caused the failure
@@ -147,8 +151,9 @@ BEGIN
             -- The call's failure is not kept if the call was cancelled only because its run ended. A retry makes that call again.
             AND replayed_status(c.operation_id) = c.status
             AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '') AS keeps_rejection,
-          -- The code returned the failure, but had made a call or started a child after it, so it may have handled the failure.
-          -- Treat the step as unclear here, because workers of earlier releases do not mark it so.
+          -- The code returned the failure, but first made a call or started a child, which may have been its way of
+          -- handling the failure. Treat the step as unclear here, because workers of earlier releases do not mark it
+          -- so.
           s.returned AND greatest(s.failed, s.rejected) BETWEEN s.retried
             AND (SELECT max(e.place) FROM line_entries(p_run) e WHERE e.kind = 'plan' OR NOT e.payload -> 'child' ? 'adopt') AS acted_on
       ) k) x
@@ -182,8 +187,8 @@ BEGIN
     GROUP BY 1;
 END $$;
 
--- failure_sequels returns, for each failed step, the next ten steps, which may have been the code's reaction to the failure.
--- They are only shown to the operator, and do not affect what a retry repeats.
+-- failure_sequels returns, for each failed step, up to ten steps that followed its first failure. They may have been
+-- the code's reaction to the failure. They are only shown to the operator, and do not affect what a retry repeats.
 CREATE OR REPLACE FUNCTION leasehold.failure_sequels(p_run uuid) RETURNS TABLE (step_id text, sequels text[])
 LANGUAGE plpgsql STABLE ROWS 100 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_hashjoin = on SET enable_mergejoin = on AS $$

@@ -57,8 +57,8 @@ BEGIN
       v_step.unclear
       -- The retry would start a child again that an operator has cancelled.
       OR (v_cancelled_by_operator AND (v_step.returned OR NOT v_step.has_failure))
-      -- once_within stopped this call as a repeat of an effect that has since been undone. By default the retry would replay that
-      -- outdated failure instead of sending the call.
+      -- once_within stopped this call as a repeat of an effect that has since been undone, or whose record is purged.
+      -- By default the retry would replay the call's outdated failure instead of sending the call.
       OR (v_step.has_failure AND NOT v_step.returned AND repeats_undone(operation_id, p_run) IS NOT FALSE));
     repeated := CASE WHEN p_named IS NULL THEN v_step.returned ELSE path = ANY (p_named) OR (v_step.returned AND NOT unclear) END;
     action := CASE
@@ -112,8 +112,8 @@ BEGIN
     WITH step AS MATERIALIZED (
       SELECT x.*, count(*) OVER () AS total, (x.unclear IS TRUE AND repeats_undone(x.operation_id, x.run_id)) IS TRUE AS outdated
       FROM retry_steps(p_run, p_fresh, p_named) WITH ORDINALITY x
-      -- A step is outdated if once_within stopped it as a repeat of an effect that has since been undone. Sort those steps first,
-      -- so that the LIMIT cannot drop them. The CLI must not suggest a retry command if there is one.
+      -- A step is outdated if once_within stopped it as a repeat of an effect that has since been undone. The CLI must
+      -- warn about those steps, so sort them first, where the LIMIT cannot drop them.
       ORDER BY outdated DESC, x.action = 'reuse' AND NOT x.unclear, x.ordinality LIMIT 1000
     ), effect AS MATERIALIZED (
       SELECT * FROM repeatable_effects(run_task(p_run)) WHERE p_fresh AND p_run IS NOT NULL
