@@ -70,9 +70,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
     WHERE f.status NOT IN ('pending','running') AND o.status IN ('prepared','dispatching','unknown') ORDER BY 1 LIMIT 100)
 $$;
 
--- undo_refusal returns a reason to refuse the retry of p_run if the retry would rely on an effect that is undone, or else null.
--- Undos that the workflow's own code or its descendants made do not count, because the replayed code knows of them. A fresh retry
--- relies only on the effects from before the last continue-as-new.
+-- undo_refusal returns a reason to refuse the retry of p_run, or null. It refuses while an undo is unfinished, or if
+-- the retry would rely on an effect that is undone. Finished undos that the workflow's own code or its descendants made
+-- do not count, because the replayed code knows of them. A fresh retry relies only on the effects from before the last
+-- continue-as-new.
 -- outcome: compensating | compensated | chain_compensated.
 CREATE OR REPLACE FUNCTION leasehold.undo_refusal(p_run uuid, p_fresh boolean) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$

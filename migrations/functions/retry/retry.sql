@@ -28,10 +28,10 @@ BEGIN
   PERFORM raise_interrupt(p_new) WHERE has_interrupt(p_new);
 END $$;
 
--- retry_task_v3 gives a task a new run, once its active run has ended and none of its operations is
--- open. By default the run resumes: finished steps return their stored results under their old
--- operation ids. A fresh run starts with an empty journal, and would repeat the effects that stand.
--- p_steps are the failed steps that an operator has chosen (plan.sql), or null.
+-- retry_task_v3 gives a task a new run, once its active run has ended and none of its operations is open. By default
+-- the run resumes: finished steps return their stored results under their old operation ids. A fresh run starts with an
+-- empty journal, so it would repeat the standing effects. p_steps are the paths of the failed steps that an operator
+-- has chosen to repeat (plan.sql), or null.
 -- outcome: ok | missing | run_live | open_operations | effects_exist | undo_followed | archived | caller_acted,
 -- or an outcome of undo_refusal, steps_refusal or parent_refusal. For the last, effects has the id of the ancestor concerned.
 CREATE OR REPLACE FUNCTION leasehold.retry_task_v3(
@@ -66,8 +66,9 @@ BEGIN
   DELETE FROM stopped_compensations s WHERE s.run_id = (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = p_task)
     AND NOT EXISTS (SELECT FROM own_failed_undos(s.run_id));
   v_new := retry_run_id(v_active);
-  -- Put the task under recovery in two cases. While a recovery is unfinished, the lost commits may already include this retry.
-  -- And if the old run ended during the recovery, it may have made calls that are not recorded.
+  -- Put the task under failover recovery in two cases. Until an operator's release, the lost history may already
+  -- include this retry. And if the old run predates the failover and ended during the recovery, it may have made calls
+  -- that are not recorded.
   INSERT INTO failover_tasks (task_id, incarnation) SELECT p_task, l.incarnation FROM lost_history l
   WHERE NOT l.released OR (v_active <= l.last_survivor AND v_old.finished_at BETWEEN l.acknowledged_at AND l.confirmed_at) ON CONFLICT DO NOTHING;
   PERFORM drain_pending_signals(v_active, p_task);  -- deliver them first, so that the code below sees every signal

@@ -1,7 +1,8 @@
 -- The setting separate_approver.
 
--- approver_outcome applies separate_approver: whoever created the task, or amended a version of the
--- step's request, cannot approve it. outcome: ok | creator | amender | unknown_creator.
+-- approver_outcome checks whether p_actor may approve operation p. If p has separate_approver, whoever created the task
+-- or amended a version of the step's request cannot approve it.
+-- outcome: ok | creator | amender | unknown_creator.
 CREATE OR REPLACE FUNCTION leasehold.approver_outcome(p leasehold.tool_operations, p_actor text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

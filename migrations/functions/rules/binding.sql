@@ -3,9 +3,10 @@
 --
 -- The rules can change between any two statements. So a decision reads them in one statement, and passes them on.
 
--- bound_capabilities adds the rules in force, p_required, to the capabilities p of the request p_body. If the request lacks a
--- field that intent_key or resource_key names, it leaves out the rules that use those keys, and sets waits. The caller then gives
--- the operation the hold 'rule'. Refusing the operation instead would fail its run in the middle of a rollout.
+-- bound_capabilities adds the rules in force, p_required, to an operation's capabilities p. If the request p_body lacks
+-- a field that intent_key or resource_key names, the function leaves out the rules that use those keys, and sets waits.
+-- The caller then gives the operation the hold 'rule'. Refusing the operation instead would fail its run in the middle
+-- of a rollout.
 CREATE OR REPLACE FUNCTION leasehold.bound_capabilities(
   p jsonb, p_required jsonb, p_body jsonb, p_new boolean, OUT capabilities jsonb, OUT waits boolean
 )
@@ -143,9 +144,10 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
     SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
 $$;
 
--- begin_relaxation returns the new tool_rules.relaxed_at for a transaction that shortens or removes a once_within window. Calls
--- registered before that time switch to the new window (relaxed_capabilities). A call registered later keeps the window that it
--- reads, so it must not read the old one. The lock makes such registrations wait until this transaction commits (await_relaxation).
+-- begin_relaxation returns the new tool_rules.relaxed_at for a transaction that shortens or removes a once_within
+-- window. A waiting repeat that was registered before that time switches to the new window (relaxed_capabilities). A
+-- call registered later keeps the window that it reads, so it must not read the old one. The lock makes such
+-- registrations wait until this transaction commits (await_relaxation).
 CREATE OR REPLACE FUNCTION leasehold.begin_relaxation() RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -153,8 +155,9 @@ BEGIN
   RETURN clock_timestamp();
 END $$;
 
--- await_relaxation waits for a transaction that has called begin_relaxation. A registration calls it after reading the clock
--- and before reading the rules, so it either gets the new window or is older than relaxed_at.
+-- await_relaxation waits for the end of any transaction that has called begin_relaxation. The code that registers an
+-- operation calls it after reading the clock and before reading the rules. So the operation either gets the new
+-- once_within window, or is older than tool_rules.relaxed_at.
 CREATE OR REPLACE FUNCTION leasehold.await_relaxation() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -166,8 +169,9 @@ EXCEPTION WHEN raise_exception THEN
   NULL;
 END $$;
 
--- relaxed_capabilities returns the capabilities of a waiting repeat. If the once_within in force was shortened or removed after
--- the repeat was registered, the result has the shorter window, or none.
+-- relaxed_capabilities returns the capabilities of operation p, which change only if p is a waiting repeat (it has the
+-- hold 'repeat'). If the once_within in force was shortened or removed after that repeat was registered, the result has
+-- the shorter window, or none.
 CREATE OR REPLACE FUNCTION leasehold.relaxed_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

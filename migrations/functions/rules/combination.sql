@@ -56,8 +56,8 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.combine_reports(p_actor text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
-  -- Read the live processes once. If one stops during this call, the digest in tool_rules.basis still counts it as live. The
-  -- next call then computes another digest, and combines the reports again.
+  -- Read the live processes once. If one stops while this function runs, the digest in tool_rules.basis still counts it
+  -- as live. The next combine_reports then computes another digest, and combines the reports again.
   v_live uuid[] := ARRAY(SELECT p.process_id FROM process_reports p WHERE p.expires_at > now());
   v      record;
 BEGIN
@@ -88,8 +88,9 @@ BEGIN
   WHERE p.process_id = n.process_id AND p.differing IS DISTINCT FROM n.subjects;
 END $$;
 
--- combine_tool stores the rules of one tool, and audits a change. p_basis is a digest of the tool's reports, by which
--- combine_reports skips unchanged tools. It is null if the tool has no report.
+-- combine_tool stores the rules in force of one tool, and audits a change. p_basis is a digest of the tool's reports,
+-- which combine_reports uses to skip unchanged tools. A null p_basis means that the tool has no report, and its rules
+-- are deleted.
 CREATE OR REPLACE FUNCTION leasehold.combine_tool(p_tool text, p_basis text, p_actor text, p_at timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -14,8 +14,8 @@ END $$;
 CREATE OR REPLACE TRIGGER tool_rules_encrypted AFTER INSERT OR UPDATE ON leasehold.tool_rules
   FOR EACH ROW EXECUTE FUNCTION leasehold.remember_encrypted_fields();
 
--- sender_rules returns each tool's rules in force, and the fields that it has ever encrypted. Senders
--- poll it, so it reads no reports.
+-- sender_rules returns each tool's rules in force, and the fields that the tool has ever encrypted. Senders poll this
+-- function, so it avoids the cost of reading the processes' reports.
 CREATE OR REPLACE FUNCTION leasehold.sender_rules() RETURNS jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

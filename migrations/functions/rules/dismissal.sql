@@ -22,9 +22,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.dismiss_report TO leasehold_operator;
 
--- dismiss_stale_reports drops the reports of stopped processes for p_tool, or for all tools if that is empty. Unless
--- p_change_intents is true, it keeps a report without which once_within might compute intents differently, and so miss repeats
--- of earlier calls. It returns the tools whose reports it has kept.
+-- dismiss_stale_reports drops the reports of stopped processes for p_tool, or for all tools if p_tool is empty. It
+-- keeps a report if dropping it might change how intents are computed, because once_within would then miss repeats of
+-- earlier calls. With p_change_intents, it drops those too. It returns the tools whose reports it has kept.
 CREATE OR REPLACE FUNCTION leasehold.dismiss_stale_reports(p_tool text, p_change_intents boolean, p_actor text, p_reason text) RETURNS text[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -45,8 +45,9 @@ BEGIN
   RETURN ARRAY(SELECT DISTINCT r.subject FROM rule_reports r WHERE r.process_id = ANY (v_stopped) AND p_tool IN ('', r.subject) ORDER BY 1);
 END $$;
 
--- dismiss_reports dismisses the process p_process, or else the stale reports of p_tool. It returns the members of
--- rules.Dismissed. A dry run does the same, and rolls it back.
+-- dismiss_reports drops the reports of the process named p_process. If p_process is empty, it calls
+-- dismiss_stale_reports for p_tool instead. It returns a rules.Dismissed as JSON. A dry run returns the same, but rolls
+-- the changes back.
 CREATE OR REPLACE FUNCTION leasehold.dismiss_reports(
   p_process text, p_tool text, p_change_intents boolean, p_dry_run boolean, p_actor text, p_reason text
 ) RETURNS jsonb

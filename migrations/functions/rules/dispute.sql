@@ -1,5 +1,6 @@
 -- Which processes differ from the rules in force (combination.sql), and which process reported each rule. A rule is
--- disputed while a live process lacks it. A disputed rule may make a call wait, but never fails or cancels one.
+-- disputed while a process lacks it or has another value. Only reports with can_dispute (tool_reports) count. A
+-- disputed rule may make a call wait, but never fails or cancels one.
 
 -- differing_members lists the members in which two objects differ. The order within a list does not count.
 CREATE OR REPLACE FUNCTION leasehold.differing_members(p_one jsonb, p_other jsonb) RETURNS text[]
@@ -9,8 +10,8 @@ BEGIN
                WHERE (a.value @> b.value AND b.value @> a.value) IS NOT TRUE ORDER BY 1);
 END $$;
 
--- disputed_members lists the keys of p_rules that some process lacks or reports with another value. It adds 'paths' if the live
--- dispatchers report different URL paths for the tool.
+-- disputed_members lists the keys of p_rules that some report with can_dispute (tool_reports) lacks or has with another
+-- value. It adds 'paths' if the live dispatchers report different URL paths for the tool.
 CREATE OR REPLACE FUNCTION leasehold.disputed_members(p_tool text, p_rules jsonb) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -22,9 +23,9 @@ BEGIN
     ORDER BY 1);
 END $$;
 
--- awaits_leading_sender reports whether a sender must take no work of a tool, because processes disagree on the tool's settings.
--- It uses the leader of the sender's role: the live sender that most others agree with, or in a tie the oldest. It is true in two
--- cases, in which sending could fail runs:
+-- awaits_leading_sender reports whether a sender must take no work of a tool, because processes disagree on the tool's
+-- settings. The leader is the live sender of the role p_role that most other senders agree with, or in a tie the
+-- oldest. The result is true in two cases, in which sending could fail runs:
 --   - The rules in force protect a result field that the leader does not protect. Later steps may need that field.
 --   - The sender is a dispatcher with the leader's contract, but with other URL paths. The service may reject those paths.
 -- A different host is allowed, because it may be intended, as with a proxy in each zone.
@@ -100,9 +101,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.differing_reports TO leasehold_operator, leasehold_auditor;
 
--- rule_sources returns a rules.Source for each rule of a tool on which processes disagree, and for each rule in p_also. Each row
--- names the oldest process that reports the rule, and prefers live ones. If processes disagree on the protected fields, the row
--- names a process that protects a field which another process does not.
+-- rule_sources returns a rules.Source for each rule of a tool on which processes disagree, and for each rule in p_also.
+-- Each row names the oldest live process that reports the rule, or the oldest stopped one if none is live. If processes
+-- disagree on the protected fields, the row names a process that protects a field which another process does not.
 CREATE OR REPLACE FUNCTION leasehold.rule_sources(p_tool text, p_also text[])
 RETURNS TABLE (tool text, setting text, role text, process text, stopped boolean, others bigint, disputed boolean)
 LANGUAGE plpgsql STABLE STRICT ROWS 2 SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

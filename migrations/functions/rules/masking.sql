@@ -45,8 +45,8 @@ BEGIN
           SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = r.run_id AND c.in_lineage AND CASE
             WHEN EXISTS (SELECT FROM child_tasks k WHERE k.parent_run_id = r.run_id) THEN NOT lineage_is_plain(r.tenant_id, r.run_id) END
           UNION ALL
-          -- Add the tasks whose results this run got through stopped repeats. The range matches the ids that begin with
-          -- tenant/run/, because '0' is the character after '/'.
+          -- Add the tasks whose results this run reused when once_within stopped its calls as repeats. The range
+          -- matches the operation ids that begin with tenant/run/, because '0' is the character after '/'.
           SELECT run_task(h.run_id::uuid) FROM (
             SELECT DISTINCT split_part(i.repeats, '/', 2) FROM operation_intents i
             WHERE i.operation_id > r.tenant_id || '/' || r.run_id || '/' AND i.operation_id < r.tenant_id || '/' || r.run_id || '0'
@@ -57,8 +57,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.value_sources TO leasehold_operator, leasehold_auditor;
 
--- any_hidden_values reports whether any operation has hidden fields, or had them before its purge. If none has,
--- no family needs to be read.
+-- any_hidden_values reports whether any operation has hidden fields, or had them before its purge. If none has, callers
+-- need not search a task's family for hidden values.
 CREATE OR REPLACE FUNCTION leasehold.any_hidden_values() RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off SET enable_bitmapscan = off AS $$
@@ -76,9 +76,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.hides_listed_results TO leasehold_operator, leasehold_auditor;
 
--- hidden_tasks returns those of p_tasks whose data every view must mask entirely. A task is masked if its own or an ancestor's
--- input is hidden, or if one of its value_sources has an operation with hidden fields, or had one before a purge. The
--- operations are read once for each family, starting at its root. p_tools is passed to input_is_hidden.
+-- hidden_tasks returns those of p_tasks whose data every view must mask entirely. A task is masked if its own or an
+-- ancestor's input is hidden (input_is_hidden, which gets p_tools). It is also masked if one of the value_sources of
+-- its family's root has an operation with hidden fields, or had one before a purge. Starting at the root means that the
+-- operations are read once for each family.
 CREATE OR REPLACE FUNCTION leasehold.hidden_tasks(p_tasks text[], p_tools text[]) RETURNS SETOF text
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$

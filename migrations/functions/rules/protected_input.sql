@@ -1,7 +1,8 @@
 -- Checks of a task's input for fields that a data policy hides or encrypts. They work before the task has any operation.
 
--- names_tool reports whether a task's input mentions one of p_tools, directly or through a pattern, as a step's "tool" or in an
--- agent's "tools". In a plan, it does not search inside the requests, where such a key is only data.
+-- names_tool reports whether a task's input mentions one of p_tools, directly or through a pattern, as a step's "tool"
+-- or in an agent's "tools". For the built-in workflow 'plan', it does not search inside the steps' requests, where such
+-- a key is only data.
 CREATE OR REPLACE FUNCTION leasehold.names_tool(p_workflow text, p_input jsonb, p_tools text[]) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -42,9 +43,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.unencrypted_field TO leasehold_operator, leasehold_auditor;
 
--- input_is_hidden reports whether a task's whole input must be masked: it names a tool with fields that are omitted from logs, or
--- has plain text in a field that should be encrypted. p_tools are further such tools from the caller's own configuration, which
--- no process may have reported yet.
+-- input_is_hidden reports whether a task's whole input must be masked. That is so if the input names a tool with fields
+-- that are omitted from logs, or has plain text in a field that should be encrypted. p_tools lists more tools with
+-- omitted fields. They come from the caller's own configuration, and may not be in any report yet.
 CREATE OR REPLACE FUNCTION leasehold.input_is_hidden(p_workflow text, p_input jsonb, p_tools text[]) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
@@ -53,8 +54,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.input_is_hidden TO leasehold_operator, leasehold_auditor;
 
--- require_encrypted_v2 refuses, under edition 2, a new task whose input has plain text in a field that the rules in force
--- encrypt. It skips a task that already exists, because submitting that again stores nothing.
+-- require_encrypted_v2 refuses, under edition 2, a new task of the workflow 'plan' whose input has plain text in a
+-- field that the rules in force encrypt. It skips a task that already exists, because submitting that again stores
+-- nothing.
 CREATE OR REPLACE FUNCTION leasehold.require_encrypted_v2(p_tasks text[], p_workflows text[], p_inputs jsonb[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -48,9 +48,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.report_rules TO leasehold_worker, leasehold_dispatcher, leasehold_reconciler, leasehold_operator;
 
--- renew_report extends a report that has not expired, and returns what report_rules does. It returns null if the process must
--- send its rules again. It does not wait for the lock of lock_reports: when many processes start at once, their reports could
--- expire while they wait.
+-- renew_report extends a report that has not expired, and returns the subjects in which the process differs from the
+-- fleet. It returns null if the process must send its rules again. It does not wait for the lock of lock_reports: when
+-- many processes start at once, their reports could expire while they wait.
 CREATE OR REPLACE FUNCTION leasehold.renew_report(p_id uuid, p_role text, p_ttl_ms bigint) RETURNS text[]
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '2s' AS $$
@@ -104,9 +104,9 @@ BEGIN
   WHERE e.n > 1 AND e.expires_at <= now() AND (r.subject, r.process_id) = (e.subject, e.process_id);
 END $$;
 
--- lapse_reports expires the reports of stopped processes, for the tools that the live process p_process also reports on. It adds
--- the elapsed time to their column outlived, and deletes them at one minute, unless awaits_dismissal is true. It returns whether
--- it has deleted any.
+-- lapse_reports expires the reports of stopped processes, for the tools that the live process p_process also reports
+-- on. It adds the elapsed time to each report's column outlived. It deletes a report once outlived reaches one minute,
+-- unless awaits_dismissal is true. It returns whether it has deleted any.
 CREATE OR REPLACE FUNCTION leasehold.lapse_reports(p_process uuid, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -118,8 +118,8 @@ BEGIN
     RETURN false;
   END IF;
   v_subjects := ARRAY(SELECT r.subject FROM rule_reports r WHERE r.process_id = p_process);
-  -- Processes report every 10 seconds, so a gap counts as at most 15 seconds; the rest was an outage. A row is updated at
-  -- most every 3 seconds, which limits the writes of a large fleet.
+  -- Count at most 15 seconds of the time since counted_at. Processes report every 10 seconds, so a longer gap was an
+  -- outage. A row is updated at most every 3 seconds, which limits the writes of a large fleet.
   UPDATE rule_reports r SET outlived = r.outlived + least(greatest(p_at - r.counted_at, '0'), '15 seconds'), counted_at = p_at
   WHERE r.process_id = ANY (v_stopped) AND (p_at - r.counted_at BETWEEN '0' AND '3 seconds') IS NOT TRUE AND r.outlived < '1 minute'
     AND v_subjects && ARRAY[r.subject, tool_pattern(r.subject)];
@@ -149,8 +149,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
      AND EXISTS (SELECT FROM rule_reports o WHERE o.subject = p.subject AND o.rules ? 'once_within_ms' AND NOT same_intents(o.rules, p.rules))
 $$;
 
--- awaits_dismissal reports whether report p stays until an operator dismisses it. Under edition 2, a report that the stored
--- intents depend on does not lapse.
+-- awaits_dismissal reports whether report p stays until an operator dismisses it. That is so under edition 2 if
+-- keeps_intents is true: without p, new calls might not match the stored intents.
 CREATE OR REPLACE FUNCTION leasehold.awaits_dismissal(p leasehold.rule_reports) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT keeps_intents(p) AND fleet_edition() >= 2 $$;
 

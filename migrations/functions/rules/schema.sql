@@ -48,9 +48,10 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.reported_values TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
--- hold_misfit holds a new operation whose request fits no schema. The schemas may have changed since the worker read them, so a
--- reconciler checks the request again (unchecked_misfits). That is skipped for a request with encrypted values: the reconciler
--- cannot read those, and might let an invalid one pass.
+-- hold_misfit holds a new operation whose request fits no schema. The schemas may have changed since the worker read
+-- them, so a reconciler checks the request again (unchecked_misfits). A request with encrypted values is instead marked
+-- as already checked against the current schemas. The reconciler cannot read such values, and might let an invalid one
+-- pass.
 CREATE OR REPLACE FUNCTION leasehold.hold_misfit(p leasehold.tool_operations) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -70,8 +71,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.unchecked_misfits TO leasehold_reconciler;
 
--- record_misfits stores the results of a reconciler's check of unchecked_misfits. Each item lists the schemas that its request
--- does not fit. The list is null if the request fits a schema, and its hold can then be lifted.
+-- record_misfits stores the results of a reconciler's check of unchecked_misfits. Each item lists the schemas that its
+-- request does not fit. The list is null if the request fits a schema, and the operation's hold can then be lifted. It
+-- skips locked operations, and returns the number of the others.
 CREATE OR REPLACE FUNCTION leasehold.record_misfits(p_checked jsonb) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

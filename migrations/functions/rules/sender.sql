@@ -20,8 +20,9 @@ BEGIN
       FROM operation_journal j WHERE j.operation_id = v_op.operation_id AND j.kind = 'claim';
       CONTINUE WHEN v.contract IS NULL;
     END IF;
-    -- Leave the operation to a live reconciler that has the call's original paths, which avoids a manual review. The random
-    -- delay keeps the caller from always taking the operation first.
+    -- If this reconciler has other URL paths, leave the operation to a live reconciler that has the call's original
+    -- paths. That avoids a manual review. The delay is random, so that this reconciler does not always take the
+    -- operation first.
     IF v.paths <> v_sender -> 'paths'
        AND EXISTS (SELECT FROM tool_reports(v_op.tool_name) r WHERE r.live AND r.role = 'reconciler' AND r.rules -> 'paths' = v.paths) THEN
       UPDATE tool_operations o SET next_attempt_at = clock_timestamp() + (0.1 + random()) * interval '1 second' WHERE o.operation_id = v_op.operation_id;

@@ -48,8 +48,9 @@ BEGIN
   END IF;
 END $$;
 
--- submit_task creates a task, or returns the active run of the same task. NULL stands for the
--- default. A conflict is an error, so that a caller cannot overlook it and commit.
+-- submit_task creates a task. If the id exists with the same definition, it returns that task's active run. If the
+-- definition differs, it raises an error, so that a caller cannot overlook the conflict and commit. NULL in an optional
+-- argument selects its default.
 CREATE OR REPLACE FUNCTION leasehold.submit_task(
   task_id text, workflow text, input jsonb DEFAULT NULL, tenant_id text DEFAULT NULL, queue text DEFAULT NULL,
   priority bigint DEFAULT NULL, max_attempts bigint DEFAULT NULL, deadline timestamptz DEFAULT NULL,
@@ -186,8 +187,9 @@ BEGIN
   RETURN v_text::jsonb;
 END $$;
 
--- task_result returns the state of a task's active run, or no row for an unknown task. It is one
--- statement, because a run can be replaced or archived at any time. A purged task has only its status.
+-- task_result returns the state of a task's active run, or no row for an unknown task. It reads the task and the run in
+-- one statement, because the run can be replaced or archived at any time. For a purged task, result and failure are
+-- null.
 CREATE OR REPLACE FUNCTION leasehold.task_result(task_id text) RETURNS TABLE (run_id uuid, status text, result jsonb, failure jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,6 +1,6 @@
--- A canary sends a share of a queue's new tasks to another queue, which new workers serve. The
--- choice depends only on the task id, so it is the same in every process. The task's definition and
--- digest keep the original queue, so a repeated creation finds the task.
+-- A canary sends a share of a queue's new tasks to another queue, which new workers serve. Whether a task is sent there
+-- depends only on its id, so every process decides alike. The digest of the task's definition uses the original queue,
+-- so submitting the task again is not a conflict.
 
 -- canaried returns the queue of each task. The share is in ten-thousandths of the hashed ids.
 CREATE OR REPLACE FUNCTION leasehold.canaried(p_queue text[], p_task text[]) RETURNS text[]

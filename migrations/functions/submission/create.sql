@@ -120,8 +120,8 @@ BEGIN
   RETURN v_run;
 END $$;
 
--- create_tasks_v2 is insert_tasks behind the gate. p_labels, or any of its elements, may be NULL.
--- p_lock_timeout_ms limits the wait for a task id that an open transaction has inserted.
+-- create_tasks_v2 checks that the gate allows writes, and creates tasks as insert_tasks does. p_labels, or any of its
+-- elements, may be NULL. p_lock_timeout_ms limits the wait for a task id that an open transaction has inserted.
 CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],

@@ -51,8 +51,9 @@ BEGIN
                       ARRAY[p.concurrency_key], ARRAY[p.concurrency_limit]) c);
 END $$;
 
--- create_schedule stores a schedule whose first tick is in the future. Repeating a definition
--- changes nothing. outcome: created | exists | conflict.
+-- create_schedule stores a schedule. Only ticks after its creation fire. If the name is taken, nothing changes: the
+-- outcome is 'exists' if the definition is the same, and 'conflict' otherwise.
+-- outcome: created | exists | conflict.
 CREATE OR REPLACE FUNCTION leasehold.create_schedule(
   p_name text, p_cron text, p_time_zone text, p_overlap text, p_catch_up text,
   p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_labels jsonb, p_priority integer, p_max_attempts integer,
@@ -97,8 +98,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_schedule TO leasehold_operator;
 
--- set_schedule_paused pauses or resumes a schedule. Resuming drops all past ticks. It ignores
--- the gate, so that an operator can drop a backlog before opening it. False: no such schedule.
+-- set_schedule_paused pauses or resumes a schedule. Resuming drops all past ticks. The function ignores the gate, so
+-- that an operator can drop a backlog of ticks before opening the gate. It returns false if there is no such schedule.
 CREATE OR REPLACE FUNCTION leasehold.set_schedule_paused(p_name text, p_paused boolean, p_actor text, p_reason text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -142,8 +143,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.next_schedule_due TO leasehold_reconciler;
 
--- due_schedules lists up to 100 schedules that are due. The column at is normally the current time. If an update has replaced a
--- cron expression that still has due ticks, the row has the old expression, and at is the time of that update.
+-- due_schedules lists up to 100 schedules that are due. The column "at" is normally the current time. If an update has
+-- replaced a cron expression that still has due ticks, the row has the old expression, and "at" is the time of that
+-- update.
 CREATE OR REPLACE FUNCTION leasehold.due_schedules() RETURNS TABLE (
   schedule_id uuid, name text, cron text, time_zone text, catch_up text, handled_until timestamptz, at timestamptz
 )

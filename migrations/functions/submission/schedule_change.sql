@@ -1,8 +1,8 @@
 -- Operator actions on an existing schedule. Each locks the schedule's row, as a tick does.
 
--- update_schedule changes a schedule in place. A null expression, zone or policy keeps the stored
--- one, and a null p_workflow keeps the whole template. The pause, the counters and handled_until
--- stay, so no tick is dropped or repeated. False: no such schedule.
+-- update_schedule changes a schedule in place. A null p_cron, p_time_zone, p_overlap or p_catch_up keeps the stored
+-- value, and a null p_workflow keeps the whole task template. A paused schedule stays paused. The counters and
+-- handled_until do not change, so no tick is dropped or repeated. It returns false if there is no such schedule.
 CREATE OR REPLACE FUNCTION leasehold.update_schedule(
   p_name text, p_cron text, p_time_zone text, p_overlap text, p_catch_up text,
   p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_labels jsonb, p_priority integer, p_max_attempts integer,
@@ -53,8 +53,8 @@ BEGIN
     RETURN true;
   END IF;
 
-  -- The old expression still applies to the time before the update. Otherwise its due ticks would be lost,
-  -- and the new one would fire for all the time since the last tick.
+  -- Keep the old cron expression for the time before the update. Otherwise its due ticks would be lost, and the new
+  -- expression would fire for all the time since the last tick.
   v.earlier_timings := unhandled_timings(v_old);
   IF (v.cron, v.time_zone) <> (v_old.cron, v_old.time_zone) AND v.due_at IS NOT NULL THEN
     v.earlier_timings := v.earlier_timings || jsonb_build_object('cron', v_old.cron, 'time_zone', v_old.time_zone, 'until', v_at);
@@ -75,8 +75,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.update_schedule TO leasehold_operator;
 
--- trigger_schedule creates a task from the template, also while the schedule is paused. The task's
--- id holds p_key, so a repeated call creates nothing. Ticks and their counters are unaffected.
+-- trigger_schedule creates a task from a schedule's template, even while the schedule is paused. The task's id contains
+-- p_key, so a second call with the same key creates nothing. Ticks and their counters are unaffected.
 -- outcome: created | exists | conflict | overlap | missing. For overlap, task_id is the unfinished task.
 -- conflict: the key's task belongs to another tenant.
 CREATE OR REPLACE FUNCTION leasehold.trigger_schedule(p_name text, p_key text, p_actor text, p_reason text)

@@ -1,7 +1,7 @@
 -- Creating a task and signalling it in one transaction.
 
--- signal_with_start_v2 creates a task unless it exists, and sends it a signal. A task that it creates
--- is live and has an empty mailbox, so it never refuses the signal.
+-- signal_with_start_v2 creates a task unless it exists, and sends it a signal. A newly created task never refuses the
+-- signal, because it is live and has no unreceived signals.
 -- outcome: task_conflict, or that of send_signal_v2.
 CREATE OR REPLACE FUNCTION leasehold.signal_with_start_v2(
   p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,

@@ -18,9 +18,9 @@ BEGIN
     WHERE t.compensates = p_run;
 END $$;
 
--- open_compensations lists the effects, existing or possible, that have a declared undo and are not yet undone, given up
--- or part of a compensation task. It searches p_run's line (own is then true), the lines that led to it by
--- continue-as-new, and the descendants that p_through selects.
+-- open_compensations lists the effects, existing or possible, that have a declared undo and are not yet undone, given
+-- up or part of a compensation task. It searches p_run's line, the lines that led to it by continue-as-new, and the
+-- descendants that p_through selects (see family_runs). own is true for the effects of p_run's line.
 CREATE OR REPLACE FUNCTION leasehold.open_compensations(p_run uuid, p_through text) RETURNS TABLE (
   task_id text, own boolean, operation_id text, step_id text, tool text, status text, call jsonb, undone_by text[], place bigint
 )
@@ -53,8 +53,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.uncompensated_effects TO leasehold_operator, leasehold_auditor;
 
--- child_compensated reports whether the event p_name, 'compensated/<child>', exists for p_run: the
--- child has ended, no cancellation below it is pending, and its family's compensations have finished.
+-- child_compensated reports whether the event p_name, 'compensated/<child>', has happened for p_run. It has once that
+-- child of p_run has ended, no cancellation of its descendants is pending, and the compensations of the child and its
+-- descendants have finished.
 CREATE OR REPLACE FUNCTION leasehold.child_compensated(p_run uuid, p_name text) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
@@ -225,9 +226,9 @@ BEGIN
   SELECT children_are_undoing(t.compensates) INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undoes_in_order(t.compensates);
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
-           -- The worker undoes only a succeeded operation. Report 'cancelled' if the effect is already undone or given up, so
-           -- that the worker skips it. Report 'unknown' while the workflow's own undo is open, or children must be undone
-           -- first, so that it waits.
+           -- The worker undoes only a succeeded operation. Report 'cancelled' if the effect is already undone or given
+           -- up, so that the worker skips it. Report 'unknown' to make the worker wait while the workflow's own undo is
+           -- open, or while children must be undone first.
            CASE WHEN u.state IN ('undone','given_up') THEN 'cancelled' WHEN u.state = 'being_undone' OR v_waits THEN 'unknown' ELSE o.status END,
            o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
     FROM agent_runs r

@@ -37,8 +37,9 @@ BEGIN
     FROM unnest(p_undos) AS u(id), find_operation(u.id) o);
 END $$;
 
--- undo_progress returns how far the runs of a compensation have got with one of its steps. undos are the calls so
--- far, oldest first.
+-- undo_progress returns the state of the effect that the compensation step p_step undoes. p_runs are the runs of the
+-- compensation task. undos are the ids of the undo calls so far: first those of the workflow's own code, then those of
+-- p_runs, oldest first.
 CREATE OR REPLACE FUNCTION leasehold.undo_progress(p_runs uuid[], p_step jsonb, OUT state text, OUT undos text[])
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -225,9 +226,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.unsent_calls TO leasehold_operator, leasehold_auditor;
 
--- task_effects returns the fields of store.TaskEffects, or no row if there is no such task. For a compensation task, it returns
--- the effects of the task that is being undone. It returns at most 1,000 effects. It drops standing and undone effects first, and
--- older ones before newer ones.
+-- task_effects returns the fields of store.TaskEffects, or no row if there is no such task. For a compensation task, it
+-- returns the effects of the task that is being undone. It returns at most 1,000 effects. If there are more, it leaves
+-- out standing and undone effects first, and older ones before newer ones.
 CREATE OR REPLACE FUNCTION leasehold.task_effects(p_task text) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

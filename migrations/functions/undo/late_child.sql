@@ -19,8 +19,8 @@ BEGIN
   RETURN EXISTS (SELECT FROM open_compensations(v_run, 'succeeded') c WHERE c.call @> '{"inherited":true}');
 END $$;
 
--- missed_cancellations lists the rows p_ids of child_updates that came too late: a parent's end has cancelled a child, but the
--- child has already succeeded.
+-- missed_cancellations lists those of the rows p_ids of child_updates that came too late: the end of a parent's run has
+-- requested a child's cancellation, but the child has already succeeded.
 CREATE OR REPLACE FUNCTION leasehold.missed_cancellations(p_ids bigint[])
 RETURNS TABLE (update_id bigint, parent_run_id uuid, child_run_id uuid)
 LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -43,8 +43,8 @@ BEGIN
     WHERE u.kind = 'cancel' AND u.ended_run_id IS NOT NULL AND u.task_id IN (SELECT e.child FROM parent_edges(p_task) e));
 END $$;
 
--- undo_late_children starts the undos of the children that succeeded before their cancellation arrived. It handles the rows
--- p_ids of child_updates, and returns how many it has deleted.
+-- undo_late_children starts the inherited undos of the children that succeeded before their cancellation arrived. It
+-- deletes those cancellations from among the rows p_ids of child_updates, and returns how many it has deleted.
 --
 -- It locks the parent's task, so that the grandparent's retry cannot resume the parent meanwhile. It must not wait for
 -- that lock: its caller, relay_child_updates_v2, already holds leases, and other calls lock tasks before leases.
@@ -75,8 +75,8 @@ BEGIN
   RETURN EXISTS (SELECT FROM task_runs(p_parent) r, call_entries(r.run_id, NULL) j WHERE j.payload ->> 'discharged_child' = p_child);
 END $$;
 
--- compensation_cause returns the run whose end has caused the compensation of p_run. That is p_run itself, or its parent's run
--- if p_run succeeded while that parent failed or was cancelled.
+-- compensation_cause returns the run whose end has caused the compensation of p_run. That is the parent's run if p_run
+-- succeeded before that parent's cancellation of it arrived (undo_late_children). Otherwise it is p_run itself.
 CREATE OR REPLACE FUNCTION leasehold.compensation_cause(p_run uuid) RETURNS uuid
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -1,8 +1,9 @@
 -- A bug in a tool must not start an undo.
 
--- read_tool_bug returns a dbquery.ToolBug for operation p_id. recorded is true if its latest failed attempt ended in a bug in the
--- tool's code. waits is true, under edition 2, if the call must not fail, because that could fail its run and start an undo.
--- waits is false for a call that a model made: the model reads the error, and the run continues.
+-- read_tool_bug returns a dbquery.ToolBug for operation p_id. recorded is true if its latest failed attempt ended in a
+-- bug in the tool's code. waits is true, under edition 2, if failing the call could fail its run and start an undo, so
+-- the call must wait instead. waits is false for a call that a model made: the model reads the error, and the run
+-- continues.
 CREATE OR REPLACE FUNCTION leasehold.read_tool_bug(p_id text) RETURNS TABLE (recorded boolean, waits boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN

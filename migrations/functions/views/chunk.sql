@@ -15,9 +15,9 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.chunk_is_current TO leasehold_operator, leasehold_auditor;
 
--- write_chunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. Sending a chunk twice is
--- harmless. It also deletes the outdated chunks of the runs p_ended. For one of those runs, a chunk with start 0 replaces
--- all its stored text.
+-- write_chunks takes at most one chunk for each run, and returns the runs whose chunk it accepted. Sending a chunk
+-- twice is harmless. The function also deletes the outdated chunks (see chunk_is_current) of the runs p_ended. For one
+-- of those runs, a chunk with start 0 replaces all the run's stored text.
 CREATE OR REPLACE FUNCTION leasehold.write_chunks(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_revision bigint[], p_step text[], p_start integer[], p_data bytea[], p_ended uuid[]
 ) RETURNS uuid[]
@@ -75,8 +75,8 @@ BEGIN
     SELECT h.run_id FROM head h WHERE NOT chunk_is_current(h.run_id, h.owner, h.epoch, h.revision) LIMIT batch_size(1000));
 END $$;
 
--- forget_chunks deletes the chunks that workers have left behind. A sweep does it, so that ending
--- a run costs no extra statement.
+-- forget_chunks deletes the outdated chunks that workers have left behind. It runs periodically, so that ending a run
+-- needs no extra statement to delete them.
 CREATE OR REPLACE FUNCTION leasehold.forget_chunks() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
