@@ -14,9 +14,9 @@ import (
 // changed.
 var ErrLocked = errors.New("another migration holds the lock")
 
-// Advisory lock IDs ("lease" and "ledge" in ASCII). The first covers all of Up, and the second is
-// held by goose's own session. If a server restart or an administrator ends the first session, the
-// second lock keeps the next migrator from starting while goose still runs a statement.
+// Advisory lock IDs ("lease" and "ledge" in ASCII). One session holds upLockID while Up migrates, and goose's own
+// session holds gooseLockID. If the session with upLockID ends early, gooseLockID keeps the next migrator from starting
+// while goose still runs a statement.
 const (
 	upLockID    = 0x6c65617365
 	gooseLockID = 0x6c65646765

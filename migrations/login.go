@@ -11,8 +11,8 @@ import (
 type Login struct {
 	Name  string
 	Group string // one of Logins; determines the privileges
-	// Password is set if it is not empty. It is sent as a SCRAM verifier, so the server and its log
-	// never see the plain text.
+	// Password becomes the login's password, unless it is empty. It is sent as a SCRAM verifier, so the server and its
+	// log never see the plain text.
 	Password string
 	// PlainPassword sends Password itself, for a service that refuses verifiers. The connection must
 	// use TLS. The server may log the password.
@@ -22,10 +22,9 @@ type Login struct {
 // loginSettings returns the session defaults for a login in group. They end forgotten or stuck
 // transactions. They are not a security boundary, because a client can override them.
 //
-// Only groups whose calls are all short get a statement_timeout. An operator or reconciler may
-// acknowledge a failover, which updates every live row, and `leasehold doctor` sets its own limit.
-// The timeouts never interrupt a wait for a standby, because PostgreSQL stops the timer before the
-// commit.
+// Only groups whose calls are all short get a statement_timeout. Operators and reconcilers get none, because they may
+// acknowledge a failover, which updates every live row. `leasehold doctor` sets its own limit. The timeouts never
+// interrupt a wait for a standby, because PostgreSQL stops the timer before the commit.
 func loginSettings(group string) [][2]string {
 	if group == "submitter" {
 		return nil // the login also runs the application's own queries

@@ -20,7 +20,7 @@ type Problem struct {
 func (p Problem) String() string { return p.Subject + ": " + p.Detail + ". Fix: " + p.Fix }
 
 // Preflight checks the server against what the installed functions need. It also returns the features that were
-// disabled at installation. It changes nothing, and any login may call it, also on a standby.
+// disabled at installation. It changes nothing, and it works with any login and on a standby.
 func Preflight(ctx context.Context, dsn string) (problems []Problem, without Without, err error) {
 	db, err := openReading(dsn)
 	if err != nil {
@@ -148,16 +148,16 @@ func serverFunctions() []serverFunction {
 	}
 }
 
-// functionPrivilegeSQL checks the owner's EXECUTE privilege. If the owner does not exist yet, it
-// checks PUBLIC, whose privileges the owner will have.
+// functionPrivilegeSQL checks whether leasehold_owner may execute the pg_catalog functions named $1. If that role does
+// not exist yet, it checks PUBLIC, whose privileges the role will have.
 const functionPrivilegeSQL = `-- name: FunctionPrivilege
 SELECT pg_is_in_recovery(), g.name, count(p.oid) > 0,
   coalesce(string_agg(p.oid::regprocedure::text, ', ') FILTER (WHERE NOT has_function_privilege(g.name, p.oid, 'EXECUTE')), '')
 FROM (SELECT coalesce(to_regrole('leasehold_owner')::text, 'public')) AS g(name)
 LEFT JOIN pg_proc p ON p.proname = $1::text AND p.pronamespace = 'pg_catalog'::regnamespace GROUP BY g.name`
 
-// check returns the problem with the function, or nil. It also calls the function, because a managed service may have it in the
-// catalogue and still refuse every call.
+// check returns the problem with the function, or nil. Unless the server is a standby, it also runs f.call, if set,
+// because a managed service may have the function in the catalogue and still refuse every call.
 func (f serverFunction) check(ctx context.Context, conn *pgx.Conn) (*Problem, error) {
 	var (
 		standby, exists bool

@@ -13,7 +13,7 @@ import (
 const (
 	// Protocol is the version that this program and its embedded functions use.
 	Protocol = 8
-	// MinProtocol is the oldest version of a program that may call these functions.
+	// MinProtocol is the oldest protocol version that a program may use to call the embedded functions.
 	//
 	// Invariant: it does not exceed the previous release's Protocol, because that release keeps
 	// running during a rolling upgrade.

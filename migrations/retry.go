@@ -11,9 +11,9 @@ import (
 	"github.com/sethvargo/go-retry"
 )
 
-// shortLockTimeoutSQL bounds how long a migration waits for one lock. All other queries on a
-// table queue behind a waiting DDL statement. The limit is also far below deadlock_timeout, so
-// that in a lock cycle the migration gives way, and not a worker.
+// shortLockTimeoutSQL bounds how long a migration waits for one lock. All other queries on a table queue behind a
+// waiting DDL statement. The limit is also far below deadlock_timeout, so that a deadlock aborts the migration's
+// statement rather than a worker's.
 const shortLockTimeoutSQL = `SET lock_timeout = '100ms'`
 
 // retryOnContention repeats a step that gave way to other sessions, for up to Options.Wait.
@@ -51,9 +51,9 @@ func (r run) retryOnContention(ctx context.Context, step func() error) error {
 	return nil
 }
 
-// isContention reports whether a statement failed because of a concurrent transaction. Roles
-// belong to the whole server and advisory locks to one database, so the migrations of two
-// databases can collide in the role catalogues.
+// isContention reports whether a statement failed because of a concurrent transaction. That includes collisions in the
+// role catalogues: all databases of a server share the roles, but the migration's advisory lock covers only one
+// database.
 func isContention(err error) bool {
 	refused, ok := errors.AsType[*pgconn.PgError](err)
 	if !ok {
@@ -87,8 +87,9 @@ func (r run) oldestLockHolder(ctx context.Context) (holder string, found bool) {
 const slowSubmissionSQL = `-- name: SlowSubmission
 SELECT EXISTS (SELECT FROM leasehold.open_submissions() WHERE age > interval '100 ms')`
 
-// hasSlowSubmission reports whether a transaction that submitted a task has outlasted the lock
-// timeout. The query fails on a database of protocol 1, which has no such transactions.
+// hasSlowSubmission reports whether a transaction that submitted a task has been open for longer than the migration's
+// lock timeout. It returns false if its query fails. That happens on a database of protocol 1, which has no such
+// transactions.
 func (r run) hasSlowSubmission(ctx context.Context) (slow bool) {
 	err := r.conn.QueryRowContext(ctx, slowSubmissionSQL).Scan(&slow)
 	return err == nil && slow

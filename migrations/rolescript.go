@@ -91,9 +91,8 @@ type RoleChange struct {
 	What   string `json:"what"`
 }
 
-// ApplyRoles runs [RolesScript] in one transaction, sets the given passwords and returns the
-// changes. A repeated call changes nothing, except that a given password is always reported,
-// because only a superuser could compare it with the old one.
+// ApplyRoles runs [RolesScript] in one transaction, sets the given passwords and returns the changes. It is idempotent.
+// However, a given password is always reported as a change, because only a superuser could compare it with the old one.
 //
 // dsn must connect as a superuser, or as the database's owner with CREATEROLE. If a privilege is
 // missing, the error names it and nothing is changed.

@@ -56,10 +56,9 @@ type Inventory struct {
 // matches protocol.ErrConflict.
 var ErrOldWriters error = conflictError("tables can still be written directly")
 
-// directWriters is a CTE of the roles that can write Leasehold's tables directly. It follows
-// memberships transitively, because a member can SET ROLE. It includes the database's owner, which
-// old programs often log in as. It excludes superusers, whose access cannot be revoked; their
-// sessions are checked instead.
+// directWriters is a CTE of the roles that can write Leasehold's tables directly. It follows memberships transitively,
+// because a member can SET ROLE. The database's owner is not exempt, because old programs often log in as that role.
+// The CTE excludes superusers, whose access cannot be revoked; their sessions are checked instead.
 const directWriters = `
   WITH RECURSIVE kept AS (
     SELECT c.oid, c.relname::text AS name, c.relacl, c.relowner
@@ -219,8 +218,8 @@ func revocableWriters(ctx context.Context, conn *pgx.Conn) ([]Writer, error) {
 	return slices.DeleteFunc(list, func(w Writer) bool { return w.Migrator }), err
 }
 
-// waitForDrain waits until no superuser, direct writer or one of roles is connected. It ignores
-// sessions whose application name is in except.
+// waitForDrain waits until no session belongs to a superuser, a direct writer or a role named in roles. It ignores
+// sessions whose application name is in except. If a session remains after deadline, the error wraps [ErrOldWriters].
 func waitForDrain(ctx context.Context, conn *pgx.Conn, roles, except []string, deadline time.Time) error {
 	for {
 		all, err := sessions(ctx, conn, roles)

@@ -27,8 +27,8 @@ type Options struct {
 	Repair bool
 	// Without disables features. Changing it on an installed database needs Repair.
 	Without Without
-	// Detect ignores Without. An installed database keeps its features, and a new one gets those that
-	// the server and the login allow. [Preflight] returns the result.
+	// Detect makes [Up] ignore Without and choose the features itself. An installed database keeps its features, and a
+	// new one gets those that the server and the login allow. [Preflight] reports which features were disabled.
 	Detect bool
 }
 
@@ -113,8 +113,8 @@ func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, e
 	return report, err
 }
 
-// withContextError makes err match the error of an ended context. The driver reports a statement
-// that was interrupted at some points only as a closed connection.
+// withContextError makes a non-nil err also match ctx.Err() if ctx has ended. The driver sometimes reports a cancelled
+// statement only as a closed connection.
 func withContextError(ctx context.Context, err error) error {
 	if err == nil || ctx.Err() == nil || errors.Is(err, ctx.Err()) {
 		return err

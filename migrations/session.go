@@ -108,7 +108,7 @@ SELECT set_config('lock_timeout', '10s', false),
 //
 //   - lock_timeout, because other queries queue behind a DDL statement that waits for a long
 //     transaction. [Up] shortens it further and retries.
-//   - idle_in_transaction_session_timeout, because a frozen migrator blocks them in the same way.
+//   - idle_in_transaction_session_timeout, because a frozen migrator blocks other queries in the same way.
 //   - no idle_session_timeout, because the session with the lock is idle while another one works.
 func prepareSession(ctx context.Context, conn *pgx.Conn, role string) error {
 	if err := refusePooler(ctx, conn); err != nil {

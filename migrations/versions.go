@@ -7,8 +7,8 @@ import (
 	"github.com/pressly/goose/v3/database"
 )
 
-// versionStore accesses goose's version table. When it records a version, it also adds the migration's new columns to the
-// archive tables. That is done here because no other step of goose runs inside each migration's transaction.
+// versionStore accesses goose's version table. When it records a version, it also adds the migration's new columns to
+// the archive tables. That is done here because goose has no other hook that runs inside each migration's transaction.
 type versionStore struct{ database.StoreExtender }
 
 func newVersionStore() (versionStore, error) {

@@ -17,8 +17,9 @@ import (
 // Without disables features that a managed server may not offer. Leases, revisions and the ledger
 // do not depend on them. docs/operations/managed.md describes the consequences.
 type Without struct {
-	// WAL disables all calls of PostgreSQL's WAL and pg_control functions. A server restart then looks the same as a standby's
-	// promotion, so both must be acknowledged as a failover. If contract.durability is "platform", a reconciler can do that.
+	// WAL disables all calls of PostgreSQL's WAL and pg_control functions. A server restart then looks the same as a
+	// standby's promotion, so both must be acknowledged as a failover. If contract.durability is "platform", a
+	// reconciler can acknowledge them.
 	WAL bool
 	// Watchdog: pg_signal_backend and pg_read_all_stats are not needed. The connection of a frozen
 	// client is not terminated.

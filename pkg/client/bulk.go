@@ -7,8 +7,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// ApplyBulk cancels, retries or continues one batch of the runs that match a filter. For the next, set
-// r.Filter.After to the batch's Next. A batch may be empty although more follow.
+// ApplyBulk cancels, retries or continues one batch of the runs that match a filter. For the next batch, set
+// r.Filter.After to the returned Next. A batch may be empty even if more batches follow.
 func (c *Client) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.BulkBatch, error) {
 	f := r.Filter
 	body := map[string]any{

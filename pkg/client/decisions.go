@@ -74,8 +74,8 @@ func (c *Client) AmendOperation(ctx context.Context, a store.Amendment) (protoco
 	return got.OperationID, err
 }
 
-// AllowRepeat lets one more call with the intent of a succeeded operation be sent, although once_within would stop it.
-// id is the succeeded operation, or a call that was stopped as its repeat.
+// AllowRepeat allows one more call that has the same intent as a succeeded operation, and that once_within would
+// otherwise stop. id is the succeeded operation, or a call that was stopped as its repeat.
 func (c *Client) AllowRepeat(ctx context.Context, id protocol.OperationID, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "operations", string(id), "allow-repeat")
 }
@@ -89,8 +89,8 @@ func (c *Client) AcknowledgeContradiction(ctx context.Context, id protocol.Opera
 	return got.Contradictions, err
 }
 
-// QueryDoubts schedules immediate queries for the given unknown operations.
-// Without ids it selects all of the tool's, or of every tool if tool is empty.
+// QueryDoubts schedules immediate queries for the given unknown operations. If ids is empty, it selects all unknown
+// operations of tool, or of every tool if tool is empty too.
 func (c *Client) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by store.Actor) (store.Queried, error) {
 	if len(ids) == 0 {
 		return do[store.Queried](ctx, c, post(map[string]any{"reason": by.Reason, "tool": tool}, "doubts", "query"))

@@ -12,8 +12,7 @@
 // To list runs, use [Client.Runs], which fetches pages as you iterate. Use [Client.ListRuns] only
 // for the runs of one task. [Client.BrowseRuns] returns just the first page of [Client.Runs].
 //
-// A write that gets no response returns [ErrOutcomeUnknown] and may have
-// been applied. The client retries only reads, signals with a key and task
-// creation, which is idempotent by task ID. Writes that carry an expected revision
-// or digest are also safe to repeat: a duplicate is a conflict.
+// A write that gets no response returns [ErrOutcomeUnknown] and may have been applied. The client retries only
+// idempotent requests: reads, bulk dry runs, signals with a key, task creation, and the creation or triggering of a
+// schedule. Writes that carry an expected revision or digest are also safe to repeat: a duplicate is a conflict.
 package client

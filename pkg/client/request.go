@@ -14,14 +14,16 @@ import (
 // requestTimeout limits a request whose context has no deadline.
 const requestTimeout = time.Minute
 
-// Request sends a signal that the workflow receives as a workflow.Request, and returns the workflow's reply to it.
-// The signal needs a TaskID or a Start, and a Key. It retries through outages until the deadline of ctx, or for a minute without one.
+// Request sends a signal that the workflow receives as a workflow.Request, and returns the workflow's reply to it. The
+// signal needs a Key, and either a TaskID or a Start. Request waits, and retries through outages, until the deadline of
+// ctx. If ctx has no deadline, the limit is one minute.
 //
 // A request that has timed out may still be handled. Repeat it with the same key and data: it is handled once,
 // and gets the same reply at least until the run that handled it is archived.
 //
 // If the task ends without a reply, the error is a [*FailedError], or matches [ErrCancelled] or [ErrTerminal].
-// Otherwise it matches [ErrMasked] or the error of ctx, or is one of [Client.SendSignal].
+// Otherwise it matches [ErrMasked] or the error of ctx, or is an error from [Client.SendSignal] or from decoding the
+// reply.
 func Request[T any](ctx context.Context, c *Client, signal Signal) (out T, err error) {
 	if signal.Start != nil {
 		signal.TaskID = cmp.Or(signal.TaskID, signal.Start.TaskID)

@@ -14,9 +14,8 @@ import (
 // maxStartBytes limits the task in a signal request.
 const maxStartBytes = 1 << 20
 
-// SendSignal sends a signal to a run or a task, and with signal.Start creates the task unless it
-// exists. See [store.Store.SendSignal]. After a lost response, the call is repeated only if the
-// signal has a key.
+// SendSignal sends a signal to a run or a task, and first creates the task if signal.Start is set and the task does not
+// exist. See [store.Store.SendSignal]. After a lost response, the call is repeated only if the signal has a key.
 //
 // An agent's conversation takes the signal "message", with an agent.UserMessage as its data. For example,
 // {"text": "Stop", "interrupt": true} interrupts the agent.

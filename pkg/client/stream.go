@@ -19,8 +19,8 @@ import (
 // maxSilence is three of the server's keep-alive intervals.
 const maxSilence = 45 * time.Second
 
-// TaskEvents yields a task's values, turns, text and end as they happen. It starts after the event whose ID is
-// cursor, or at the task's first run if cursor is empty.
+// TaskEvents yields a task's events as they happen, such as published values, agent turns and streamed model text. It
+// starts after the event whose ID is cursor, or at the task's first run if cursor is empty.
 //
 // The sequence ends with the event "end" or with an error. Once it has connected, it resumes through
 // outages until ctx ends, and neither loses nor repeats an event.
@@ -28,8 +28,8 @@ func (c *Client) TaskEvents(ctx context.Context, id TaskID, cursor string) iter.
 	return c.taskEvents(ctx, id, cursor, false)
 }
 
-// TaskProgress is [Client.TaskEvents] with the events "step" and "cause". They report the current state
-// when it has changed, and a step event can be repeated after an outage.
+// TaskProgress is like [Client.TaskEvents], but also yields "step" and "cause" events. These report the current state
+// of a step, or why the run is stuck, whenever that changes. A step event can be repeated after an outage.
 func (c *Client) TaskProgress(ctx context.Context, id TaskID, cursor string) iter.Seq2[TaskEvent, error] {
 	return c.taskEvents(ctx, id, cursor, true)
 }

@@ -57,8 +57,9 @@ func (c *Client) TaskResult(ctx context.Context, id TaskID, wait time.Duration) 
 	return do[store.TaskResult](ctx, c, request)
 }
 
-// TaskValue returns a task's latest published value of a name, with one long poll. It returns when the value's version
-// differs from the argument after, when the task ends, or when wait has passed.
+// TaskValue returns the latest value that a task has published under name, with one long poll. It returns when the
+// value's version differs from the argument after, when the task ends, or when wait has passed. wait is capped at 20
+// seconds.
 func (c *Client) TaskValue(ctx context.Context, id TaskID, name, after string, wait time.Duration) (store.TaskValue, error) {
 	request := get("tasks", string(id), "values", name)
 	request.query = values("wait", min(max(wait, 0), longPoll).String(), "after", after)
@@ -76,9 +77,8 @@ func (d database) TaskResult(ctx context.Context, id TaskID, wait time.Duration)
 
 // Wait waits for a task to finish and decodes its result. Ending ctx does not affect the task.
 //
-// The error is a [*FailedError], matches [ErrCancelled], [ErrMasked] or [ErrPurged], or is one of
-// [WaitFinished].
-// With ErrMasked, the visible part of the result is returned too.
+// The error is a [*FailedError], matches [ErrCancelled], [ErrMasked] or [ErrPurged], or comes from [WaitFinished] or
+// from decoding the result. With ErrMasked, the visible part of the result is returned too.
 func Wait[T any](ctx context.Context, from Results, id TaskID) (result T, err error) {
 	r, err := waitSucceeded(ctx, from, id)
 	switch {

@@ -33,8 +33,8 @@ func (d *Dispatcher) trustedServers() map[string]tools.Describer {
 	return servers
 }
 
-// watchAnnotations records a server's read-only tools for the workers until ctx ends. While the
-// server is down, its last list stays in place.
+// watchAnnotations periodically stores which tools of an MCP server are read-only, so that workers can read the list.
+// It runs until ctx ends. While the server is down, the stored list is kept.
 func (d *Dispatcher) watchAnnotations(ctx context.Context, pattern string, server tools.Describer) {
 	for failures := 0; ctx.Err() == nil; {
 		pause := backoff.Spread(annotationInterval)

@@ -10,8 +10,8 @@ import (
 // reportPolls is the number of poll intervals between two reports.
 const reportPolls = 3
 
-// reportBottlenecks passes the time lost to each limit to Hooks.Limited until ctx ends. It also
-// stores the limits that blocked a tool for more than half of the time.
+// reportBottlenecks periodically tells Hooks.Limited how long each limit has blocked each tool, until ctx ends. It also
+// stores the limits that blocked a tool for more than half of the period.
 func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
 	every := reportPolls * d.cfg.Poll
 	for loops.Sleep(ctx, every); ctx.Err() == nil; loops.Sleep(ctx, every) {

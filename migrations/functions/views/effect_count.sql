@@ -1,7 +1,7 @@
 -- The effects of many families at once, for a page of a list. These functions only read.
 
--- family_size counts the runs, journal entries and operations of a family. It reads at most p_limit runs and
--- p_limit operations, so a size of p_limit or more is a lower bound.
+-- family_size returns the total number of runs, journal entries and operations of p_task and its descendants. It reads
+-- at most p_limit runs and p_limit operations, so a size of p_limit or more is a lower bound.
 CREATE OR REPLACE FUNCTION leasehold.family_size(p_task text, p_limit integer) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -17,8 +17,9 @@ BEGIN
     FROM (SELECT FROM run r, LATERAL (SELECT FROM all_operations x WHERE x.run_id = r.run_id OFFSET 0) o LIMIT p_limit) s);
 END $$;
 
--- count_effects returns for each task an object with the number of its family's effects in each state. States are derived
--- from the journals, so it skips a large family, and any that would take the whole call over its budget.
+-- count_effects returns for each task an object with the number of its family's effects in each state. Deriving the
+-- states reads the journals, so the work is limited by family_size. A task gets no row if its family's size reaches
+-- v_largest, or what is left of v_budget.
 CREATE OR REPLACE FUNCTION leasehold.count_effects(p_tasks text[]) RETURNS TABLE (task_id text, counts jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

@@ -61,8 +61,9 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT x.run_id, bool_or(x.parent IS NULL), max(x.parent::text) FROM (SELECT * FROM walk LIMIT 10000) x GROUP BY 1
 $$;
 
--- run_facts returns a dbquery.RunFacts for each run of with_awaited_descendants. 'names_tool' says whether the run's input
--- mentions one of p_tools. An input may be large, so that is checked only for a run that has an error or an open question.
+-- run_facts returns a dbquery.RunFacts for each of p_runs and for each live descendant that they wait for. 'names_tool'
+-- says whether the run's input mentions one of p_tools. An input may be large, so that is checked only for a run that
+-- has an error or an open question.
 CREATE OR REPLACE FUNCTION leasehold.run_facts(p_runs uuid[], p_partial boolean, p_tools text[]) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$

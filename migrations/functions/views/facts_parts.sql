@@ -2,7 +2,8 @@
 
 -- recent_entries returns a run's last journal entries, newest first, each with its entry_role and any error or model reply. It is inlined.
 --
--- A step with a retry policy journals its error and then a backoff. A failed model call is journaled as a reply.
+-- The column error is set by the note that a failed step journals before its retry backoff. A failed model call is
+-- journaled as a reply, so its error is in the column reply.
 CREATE OR REPLACE FUNCTION leasehold.recent_entries(p_run uuid, p_workflow text, p_limit integer)
 RETURNS TABLE (revision bigint, kind text, step_id text, created_at timestamptz, error jsonb, reply jsonb, role text)
 LANGUAGE sql STABLE AS $$
@@ -81,8 +82,8 @@ BEGIN
           FROM run_slots s WHERE s.concurrency_key = p_key COLLATE "C" AND s.state = 'admitted' ORDER BY s.priority, s.available_at, s.arrival LIMIT 1);
 END $$;
 
--- holds_schedule_since returns since when the scheduled task p_task has made its schedule skip or delay later runs, because it
--- has not ended. It returns null if that has not happened.
+-- holds_schedule_since returns the time at which p_task's schedule began to skip or delay later runs because p_task has
+-- not ended. It returns null if p_task is not holding up its schedule.
 CREATE OR REPLACE FUNCTION leasehold.holds_schedule_since(p_task text) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -94,9 +95,10 @@ END $$;
 -- calls_before_undo returns the ids of the calls in other runs that the compensation task p_task waits for. run_waits does not
 -- list these calls, because the compensation polls them through read_compensated_v2.
 --
--- A compensation cannot undo an effect while the call that causes it is still open. It also waits for an open call with which the
--- workflow's own code undoes that effect. It stops at the first such effect. Under edition 2, it also waits for the compensations
--- of descendant tasks, so the result includes the calls that those compensations wait for.
+-- A compensation cannot undo an effect while the call that causes it is still open. The compensation also waits for an
+-- open call with which the workflow's own code undoes that effect. Only the first such open call is returned for each
+-- compensation. Under edition 2, a compensation also waits for the compensations of descendant tasks, so the result
+-- includes the calls that those compensations wait for.
 CREATE OR REPLACE FUNCTION leasehold.calls_before_undo(p_task text) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -115,8 +117,9 @@ BEGIN
     WHERE r.finished_at IS NULL LIMIT 1000);
 END $$;
 
--- operation_facts describes the open operations that a run waits for, the oldest of each tool and state. It leaves out those that
--- a dispatcher is sending now. An executing run has no row in run_waits, so all its open operations count.
+-- operation_facts describes the open operations that a run waits for, the oldest of each tool and state. It describes
+-- at most ten, and leaves out those that a dispatcher is sending now. An executing run has no row in run_waits, so all
+-- its open operations count.
 CREATE OR REPLACE FUNCTION leasehold.operation_facts(p_run uuid, p_tenant text, p_awaited text[], p_executing boolean) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -146,8 +149,8 @@ BEGIN
       'read_only', o.read_only, 'max_attempts', o.max_attempts, 'ended', r.ended, 'basis_from_query', v.evidence ? 'asked',
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
-      -- Only programs of earlier releases read the key 'evidence'. The newest journal entry may be a reconciler's, which lacks
-      -- the tool's error text, so that text is added here.
+      -- Only programs of earlier releases read the key 'evidence'. The operation's newest journal entry may come from a
+      -- reconciler and lack the tool's error text. That text is added here if the operation needs an operator.
       'evidence', (v.evidence - 'answer') || jsonb_strip_nulls(jsonb_build_object('error_text',
         CASE WHEN o.attention IS NOT NULL THEN decision_detail(o.operation_id, o.revision + 1) -> 'tool_error' END)),
       'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (

@@ -1,7 +1,8 @@
 -- What the console reads for an application that follows its task.
 
--- failure_code says why a run has failed, and names the operation concerned. The worker stores the kind of the
--- error, and the operation's journal says how a call ended. The code is empty if the worker stored no kind.
+-- failure_code says why a run has failed, and names the operation concerned. The code comes from the error_kind or
+-- reason in the run's failure record, and is empty if that value is missing or not recognized. For a failed tool call,
+-- the operation's journal tells whether the call was denied or rejected.
 CREATE OR REPLACE FUNCTION leasehold.failure_code(p_run uuid) RETURNS TABLE (code text, operation_id text)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
@@ -57,9 +58,10 @@ BEGIN
     WHERE entry IS NOT NULL ORDER BY r.created_at DESC LIMIT 1);
 END $$;
 
--- published_value returns the active run of a task, and the unmasked journal entry with its latest value of a name.
--- The search follows retries and continue-as-new backwards, and ends at a fresh retry. It covers 20 runs, and then tries
--- old_reply. If p_seen_run is still the active run, it reads only the entries after p_seen_revision.
+-- published_value returns the active run of a task, and the unmasked journal entry in which the task last published a
+-- value named p_name. The search follows retries and continue-as-new backwards, and ends at a fresh retry. If 20 runs
+-- have no such entry, it tries old_reply. If p_seen_run is still the active run, it reads only the entries after
+-- p_seen_revision.
 CREATE OR REPLACE FUNCTION leasehold.published_value(p_task text, p_name text, p_seen_run uuid, p_seen_revision bigint)
 RETURNS TABLE (run_id uuid, revision bigint, status text, entry jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

@@ -1,5 +1,6 @@
--- The vacuum horizon. PostgreSQL keeps every row version that the oldest snapshot may need. While
--- the horizon stands still, each acquisition and each statistics query reads more dead rows.
+-- The vacuum horizon is the oldest transaction whose row versions a snapshot may still need. Vacuum cannot remove rows
+-- that died after it. While it does not advance, queries that acquire runs or gather statistics read ever more dead
+-- rows.
 
 -- horizon_holders lists the sessions, standbys, prepared transactions and replication slots that keep vacuum from removing dead
 -- rows, and how many transactions old each one is. holder is a login or a slot's name. since is null for a slot or a standby, and

@@ -1,7 +1,7 @@
 -- What the remote service last said about an unknown operation. These functions only read, and mask nothing.
 
--- latest_evidence returns a textfmt.LatestEvidence: the evidence of the last send and of the last query after it, and whether
--- the call has been resent since.
+-- latest_evidence returns a textfmt.LatestEvidence: the evidence of the last send that has an outcome, and of the last
+-- query after that send. It also says whether the call was resent after that send.
 CREATE OR REPLACE FUNCTION leasehold.latest_evidence(p_id text) RETURNS jsonb
 LANGUAGE plpgsql STABLE STRICT SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

@@ -1,4 +1,5 @@
--- What a worker reads to budget its slots and memory. These functions return no inputs, requests or results, and need no lease.
+-- A worker calls these functions to budget its slots and memory. They return no inputs, requests or results, and need
+-- no lease.
 
 -- loaded_size estimates a document's size as text. Only a compressed one has to be read for that. It is inlined.
 CREATE OR REPLACE FUNCTION leasehold.loaded_size(p jsonb) RETURNS integer

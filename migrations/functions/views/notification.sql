@@ -1,14 +1,15 @@
--- Notifications. A route is a tool that receives them. A reconciler polls for work that needs an operator (events), and creates a
--- one-step plan that calls the route's tool. The plan and the record of its events commit together, so each event is
--- announced once. The transactions that cause events do no extra work for notifications.
+-- Notifications. A route is a tool that receives notifications, and an event is work that needs an operator. A
+-- reconciler polls for events, and creates a task of the built-in workflow "plan" that calls the route's tool once.
+-- That task and the record of its events commit together, so each event is announced once. The transactions that cause
+-- events do no extra work for notifications.
 --
 -- A poll has two calls, due_events and announce_events. Between them, the reconciler writes the messages.
 --
--- The plans belong to the tenant leasehold.notify. Their own events are never announced.
+-- These tasks belong to the tenant leasehold.notify. Their own events are never announced.
 
--- unannounced_events lists up to 10,000 events of the given kinds that a route has not announced.
--- detail is unmasked text from the run or the tool. p_stuck maps the id of each run that has been stuck too long to its cause's
--- 'kind' and start time ('since').
+-- unannounced_events lists up to 10,000 events of the given kinds that the route p_tool has not announced, or is due to
+-- announce again. detail is unmasked text from the run or the tool. p_stuck maps the id of each run that has been stuck
+-- too long to its cause's 'kind' and start time ('since').
 CREATE OR REPLACE FUNCTION leasehold.unannounced_events(p_tool text, p_events text[], p_failed_after timestamptz, p_stuck jsonb)
 RETURNS TABLE (event text, key text, run_id uuid, operation_id text, subject text, detail text, task_id text, tenant_id text, workflow text)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -60,8 +61,9 @@ BEGIN
     LIMIT batch_size(10000);
 END $$;
 
--- is_under_way reports whether the notification run p_run was created by p_since, has not finished, and does not wait for an
--- operator. A run on a queue other than p_queue does not count: it may be stuck on a wrong queue that the route no longer uses.
+-- is_under_way reports whether the notification run p_run was created at or before p_since, has not finished, and does
+-- not wait for an operator. A run on a queue other than p_queue does not count: it may be stuck on a wrong queue that
+-- the route no longer uses.
 CREATE OR REPLACE FUNCTION leasehold.is_under_way(p_run uuid, p_queue text, p_since timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
@@ -91,8 +93,9 @@ END $$;
 -- is null while a notification has been under way for over ten seconds, so the events of an outage collect into one summary.
 -- If there are no events, the result is an empty list once a minute. That makes the reconciler call announce_events to clean up.
 --
--- Messages may quote only the first few events; the result's member "quoted" is their number. Only these events get the members
--- "detail" and "response". An event gets neither if p_brief is set, or if a data policy hides fields of its task.
+-- Only the first few events get the members "detail" and "response", which messages may quote. The result's member
+-- "quoted" is the number of those events. An event gets neither if p_brief is set, or if a data policy hides fields of
+-- its task.
 CREATE OR REPLACE FUNCTION leasehold.due_events(p_tool text, p_events text[], p_queue text, p_console text, p_brief boolean, p_stuck jsonb)
 RETURNS jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

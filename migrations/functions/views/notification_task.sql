@@ -1,8 +1,8 @@
 -- The tasks that deliver notifications: their creation, their outcome and their erasure.
 
--- insert_notification creates the task that announces events, and returns its run. The request's members are fixed here,
--- so that a reconciler cannot register a call of its choice. A summary has its first event's ids, so that the tool's body
--- template, which may use those ids, also works for summaries.
+-- insert_notification creates the task that announces events, and returns its run. The request's members are fixed
+-- here, so that a reconciler cannot register a call of its choice. A summary carries the task, run and operation ids of
+-- its first event, because the tool's body template may require them.
 CREATE OR REPLACE FUNCTION leasehold.insert_notification(p_tool text, p_queue text, p_events jsonb[], p_quoted integer, p_summary_url text, p_text text)
 RETURNS uuid
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$

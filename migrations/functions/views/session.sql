@@ -17,13 +17,13 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.fleet_sessions TO leasehold_operator, leasehold_auditor;
 
--- silent_sessions lists sessions whose client has frozen inside a transaction. Every function is
--- one statement in autocommit, but a client that stops before it sends Sync, or before it reads the
--- response, leaves the backend holding its locks (ClientRead, ClientWrite).
+-- silent_sessions lists sessions that are waiting for their client inside a transaction, however briefly. Leasehold
+-- calls each SQL function as one autocommit statement. Even so, the backend keeps its locks if the client freezes
+-- before it sends the protocol's Sync message (wait event ClientRead) or reads the response (ClientWrite).
 --
--- Only Leasehold's programs, and other sessions that write under a runtime role, are listed.
--- Readers such as pg_dump are not. Neither is a commit that waits for a standby (SyncRep), because
--- terminating it would make an unreplicated commit visible.
+-- Only Leasehold's programs, and other sessions that write under one of the runtime_roles, are listed. Readers such as
+-- pg_dump are not. Neither is a commit that waits for a standby (SyncRep), because terminating it would make an
+-- unreplicated commit visible.
 CREATE OR REPLACE FUNCTION leasehold.silent_sessions() RETURNS TABLE (pid integer, since timestamptz)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT a.pid, a.xact_start
@@ -43,9 +43,9 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
     END
 $$;
 
--- end_stuck_backends terminates sessions that have been silent for p_after_ms. It reads them twice,
--- because pg_stat_activity does not sample state and wait event atomically: a session that has just
--- finished can appear to wait inside its transaction.
+-- end_stuck_backends terminates the silent_sessions whose transaction began more than p_after_ms ago, unless the
+-- watchdog is disabled. It reads the sessions twice, because pg_stat_activity does not sample state and wait event
+-- atomically: a session that has just finished can appear to wait inside its transaction.
 CREATE OR REPLACE FUNCTION leasehold.end_stuck_backends(p_after_ms bigint) RETURNS integer
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE

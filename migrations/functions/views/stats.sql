@@ -1,8 +1,8 @@
 -- The reconciler's idle poll, and the counts behind its metrics.
 
--- look_for_work tells an idle reconciler, in one round trip, which of its periodic jobs have work. silent_ms is the age of the
--- oldest transaction whose client has stopped responding (silent_sessions). It takes no lock, so each job checks again under its
--- own locks.
+-- look_for_work tells an idle reconciler, in one round trip, which of its periodic jobs have work. silent_ms is the age
+-- of the oldest transaction that is waiting for its client (silent_sessions). This function takes no lock, so each job
+-- checks again under its own locks.
 CREATE OR REPLACE FUNCTION leasehold.look_for_work(p_tools text[]) RETURNS TABLE (
   claims boolean, leases boolean, doubts boolean, silent_ms bigint, at timestamptz
 )
@@ -27,11 +27,11 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.look_for_work TO leasehold_reconciler;
 
--- ledger_stats returns the counts behind the reconciler's metrics. Counts stop at 10,000 for each
--- tool, so that a backlog stays cheap to measure.
+-- ledger_stats returns the counts behind the reconciler's metrics. It counts at most 10,000 'prepared' operations for
+-- each tool, so that a backlog stays cheap to measure.
 --
--- A tool's 'prepared' operations are either 'throttled', if they only wait for their tenant's rate, or
--- 'claimable'. More dispatchers would help only the latter.
+-- 'prepared' excludes held operations. Each operation that it counts is also counted as either 'throttled', if it
+-- waits only for its tenant's rate limit, or 'claimable'. More dispatchers would help only the latter.
 CREATE OR REPLACE FUNCTION leasehold.ledger_stats() RETURNS TABLE (
   status text, tool_name text, operations bigint, oldest_ms bigint, attention bigint
 )
@@ -72,8 +72,8 @@ SET statement_timeout = '5s' AS $$
     AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
   GROUP BY o.tool_name
   UNION ALL
-  -- Runs that a worker may take now, outside paused queues. The age is that of the oldest counted
-  -- run. Each part follows its index, so runs that are not due are not read.
+  -- Runs that a worker may take now, outside paused queues. The age is that of the oldest counted run. Each half of the
+  -- union below is ordered to match an index, so runs that are not due are not read.
   SELECT 'queued', '', count(*), coalesce(milliseconds(clock_timestamp() - min(q.available_at)), 0), 0::bigint
   FROM (SELECT r.available_at FROM (SELECT x.available_at FROM run_queue x
                                     WHERE x.ready AND x.queue <> ALL (ARRAY(SELECT p.queue FROM queue_pauses p))

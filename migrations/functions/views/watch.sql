@@ -13,8 +13,9 @@ BEGIN
         AND i.repeats IS NOT NULL OFFSET 0)));
 END $$;
 
--- plain_result returns the result of a task's run if nothing in it must be masked, and otherwise null. One poll of watch_tasks_v2
--- serves all clients and must be fast. So this also returns null for a large result, and if the check would have to read a family.
+-- plain_result returns the result of a task's run if nothing in it must be masked, and otherwise null. One poll of
+-- watch_tasks_v2 serves all clients and must be fast. So this also returns null for a large result, and if checking for
+-- hidden values would have to read other runs of the task's family.
 CREATE OR REPLACE FUNCTION leasehold.plain_result(p_task text, p_run uuid, p_result jsonb, p_tools text[]) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -55,8 +55,9 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.live_workers TO leasehold_operator, leasehold_auditor;
 
--- report_steps records the running step of each run whose lease the caller holds, and deletes some expired records.
--- It takes no lock on a run, so readers compare a record's owner and revision with the run's.
+-- report_steps records the running step of each run whose lease the caller holds, and deletes some expired records. It
+-- takes no lock on a run, so a record may be stale. Readers detect that by comparing its owner and revision with the
+-- run's.
 CREATE OR REPLACE FUNCTION leasehold.report_steps(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_revision bigint[], p_step text[], p_age_ms bigint[]
 ) RETURNS void
