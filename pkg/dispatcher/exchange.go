@@ -7,9 +7,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// maxExchange is the most operations that an exchange claims. Its database response also has the outcomes of up to 100 results,
-// and must fit in the socket buffer. Otherwise PostgreSQL would block on sending to a frozen dispatcher, with the transaction's
-// locks held.
+// maxExchange is the most operations that an exchange claims. The database's response holds those operations and the
+// outcomes of up to 100 results. It must fit in the socket buffer, or PostgreSQL would block on sending it to a frozen
+// dispatcher while the transaction holds its locks.
 const maxExchange = 50
 
 // exchange stores results and claims more operations in one transaction, if a claim is due. It

@@ -2,9 +2,9 @@ package dispatcher
 
 import "time"
 
-// Hooks holds the callbacks through which a dispatcher reports events. Any of them may be nil. Tool
-// names and other strings come from the configuration or from fixed lists, so they are safe as
-// metric labels. The exception is trace. A tool is reported by its tools.Registry.Group.
+// Hooks holds the callbacks through which a dispatcher reports events. Any of them may be nil. Their string arguments,
+// except trace, come from the configuration or from fixed lists, so they are safe as metric labels. A tool is reported
+// under the name that [tools.Registry.Group] returns, which may be a pattern.
 type Hooks struct {
 	// Beat is called in each iteration of the named loop, even if the database is down.
 	Beat func(loop string)

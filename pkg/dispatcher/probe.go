@@ -9,8 +9,8 @@ import (
 )
 
 // watchPauses ends the probing of a paused tool once the tool has responded to a reconciler's resend. While probing,
-// this process sends one call at a time, so a slow probe would delay all other calls although the tool is back. The
-// database is queried only while a tool is being probed.
+// this process sends that tool one call at a time, so a slow probe would delay the tool's other calls although the tool
+// is back. The database is queried only while a tool is being probed.
 func (d *Dispatcher) watchPauses(ctx context.Context) {
 	responding := func(probed []string) []string {
 		call, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)

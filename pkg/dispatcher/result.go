@@ -61,9 +61,9 @@ func (d *Dispatcher) write(ctx context.Context, items []result) ([]error, error)
 	errs := make([]error, len(outcomes))
 	for i, o := range outcomes {
 		errs[i] = o.Err
-		// The result has freed a resource or a fleet slot, so wake the claim loop for its tool. That is unnecessary if d.exchange
-		// has just claimed operations of the tool. An exchange that claimed none does not prove that none are waiting: another
-		// dispatcher may have held the resource's lock.
+		// If storing the result has freed a resource or a fleet slot, wake the claim loop for its tool. That is
+		// unnecessary if d.exchange has just claimed operations of the tool. An exchange that claimed none does not
+		// prove that none are waiting: another dispatcher may have held the resource's lock.
 		if r := items[i]; o.Err == nil && r.frees && got[r.tool] == 0 {
 			d.slots.Release(r.tool)
 		}
@@ -109,9 +109,9 @@ func refusedByState(err error) bool {
 		errors.Is(err, protocol.ErrIntentMismatch)
 }
 
-// reduce returns a result that can always be stored. It keeps the kind of response and requests
-// manual review. The status becomes unknown, because a success without its content would let the
-// run continue without the result.
+// reduce returns r without the response's content, for use after the database has refused that content. The new result
+// keeps the kind of response and requests manual review. Its status is unknown, because a success would let the run
+// continue without the content.
 func (r result) reduce() result {
 	r.reduced = true
 	r.Call = protocol.NewCallID()

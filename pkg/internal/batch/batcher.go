@@ -42,9 +42,10 @@ type Config[T any] struct {
 	Overlap time.Duration
 }
 
-// Batcher queues items and flushes them in order of arrival, one batch at a time. An item that
-// finds the Batcher idle is flushed at once. Items that arrive during a flush form the next
-// batch, so batches grow with the load. An idle Batcher has no goroutine.
+// Batcher queues items and flushes them in order of arrival. Each partition flushes one batch at a time, unless
+// Config.Overlap is set. An item that finds its partition idle is flushed at once, unless Config.Linger delays it.
+// Items that arrive during a flush form the next batch, so batches grow with the load. An idle Batcher has no
+// goroutine.
 type Batcher[T any] struct {
 	cfg  Config[T]
 	work sync.WaitGroup // counts queues, flushes and calls of Do
@@ -80,9 +81,9 @@ func New[T any](cfg Config[T]) *Batcher[T] {
 
 // Do flushes item and returns nil after Flush and Finish have returned.
 //
-// If ctx ends while Do waits, the error wraps its cause. It also wraps protocol.ErrOutcomeUnknown
-// if the item is already in a shared flush; the caller must then not touch the item. After any
-// other error the item is never flushed.
+// If ctx ends while Do waits, the error wraps the cause of ctx. If the item is already in a shared flush by then, the
+// error also wraps protocol.ErrOutcomeUnknown, and the caller must not touch the item again. If an error does not wrap
+// protocol.ErrOutcomeUnknown, the item is never flushed.
 func (b *Batcher[T]) Do(ctx context.Context, item T) error {
 	if ctx.Err() != nil {
 		return notSent(ctx)
@@ -258,9 +259,9 @@ func (b *Batcher[T]) drain(q *queue[T], released int) {
 	}
 }
 
-// gather yields to the scheduler, so that the callers of the previous batch can queue their next
-// items. Without it, 64 writers alternate between batches of 1 and 63. It returns when all of
-// them are back, or when no more items arrive.
+// gather yields to the scheduler, so that the callers of the previous batch can queue their next items. Without it, 64
+// writers alternate between batches of 1 and 63. released is the number of those callers. gather returns when q has
+// grown by that many items, when q has MaxItems items, or when no more items arrive.
 func (b *Batcher[T]) gather(q *queue[T], released int) {
 	n := b.Waiting(q.partition)
 	want := min(n+released, b.cfg.MaxItems)

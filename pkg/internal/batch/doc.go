@@ -1,6 +1,5 @@
-// Package batch combines small database calls into larger ones. A call costs the server about as
-// much as twenty of its items, so a busy process waits briefly for more items. An idle one never
-// waits.
+// Package batch combines small database calls into larger ones. The server's fixed cost for a call is about that of
+// twenty items, so a busy process waits briefly for more items. An idle one never waits.
 //
 // A [Batcher] serves callers that bring the items, such as writes and notifications:
 //

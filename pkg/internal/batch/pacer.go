@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// Policy sets two delays between the database calls of a loop. The pause is the minimum delay. The linger is a wait for more
-// items, and ends early when the next call would get a full batch. Both count from the end of the previous call.
+// Policy sets two delays between the database calls of a loop. The pause is the minimum delay. The linger is a wait for
+// more items, which the loop can end early (see [Pacer.Wait]). Both count from the end of the previous call.
 type Policy struct {
 	// MaxPause limits the pause, which is twice the previous call's duration.
 	MaxPause time.Duration
@@ -67,8 +67,8 @@ func (p *Pacer) Wait(ctx context.Context, more <-chan struct{}, full func() bool
 	Linger(ctx, p.linger-time.Since(p.ended), more, full)
 }
 
-// Linger waits until d has passed, ctx ends or full reports true. It calls full at the start and
-// after each receive from more. Both may be nil.
+// Linger waits until d has passed, ctx ends or full reports true. It calls full at the start and after each receive
+// from more. Both more and full may be nil.
 func Linger(ctx context.Context, d time.Duration, more <-chan struct{}, full func() bool) {
 	if d <= 0 {
 		return

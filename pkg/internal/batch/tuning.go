@@ -19,8 +19,9 @@ const (
 	loadedItems = 4
 	loadMemory  = 250 * time.Millisecond
 
-	// Under load, a Batcher delays a flush until its queue is as long as recent batches were. It waits at most lingerFlushes times
-	// the duration of a flush, and at most maxLinger. Waiting pays off because a call's fixed cost equals that of about twenty items.
+	// Under load, a Batcher delays a flush until its queue is as long as recent batches were, or has FullItems items.
+	// It waits at most lingerFlushes times the duration of a flush, and at most maxLinger. Waiting pays off because a
+	// call's fixed cost equals that of about twenty items.
 	lingerFlushes = 6
 	maxLinger     = 3 * ShortDelay
 

@@ -48,9 +48,9 @@ type Key struct {
 	deadline int64
 }
 
-// Scopes lists the cancellable contexts with a deadline between root and ctx, outermost first.
-// context.WithTimeout returns a context without a timer if its parent ends sooner, which can differ
-// between executions. Such contexts are listed too, so that the depth of a scope is stable.
+// Scopes lists the cancellable contexts with a deadline between root and ctx, outermost first. context.WithTimeout
+// returns a context without a timer if its parent ends sooner. Whether that happens can differ between executions of a
+// workflow. Scopes therefore lists such contexts too, so that a scope keeps its index in the list.
 func Scopes(ctx, root context.Context) (scopes []Scope) {
 	rootDeadline, _ := root.Deadline()
 	for c := ctx; c != nil; {

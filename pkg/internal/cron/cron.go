@@ -1,7 +1,7 @@
 // Package cron computes the ticks of a cron expression in a time zone. It reads no clock.
 //
-// A library parses the expression and matches it against wall-clock times. This package maps
-// those to instants, because the library returns a daily time twice when clocks go back.
+// A library parses the expression and matches it against wall-clock times. This package converts those times to
+// instants itself, because the library would fire a daily schedule twice when clocks go back.
 package cron
 
 import (
@@ -86,8 +86,9 @@ func parseFields(text string) (gocron.Schedule, error) {
 
 // Next returns the first tick after t, in UTC.
 //
-// An expression that matches every hour follows elapsed time when clocks change. Any other
-// fires a repeated time at its first occurrence, and a skipped time at the moment of the change.
+// When clocks change, an expression that matches every hour fires in both occurrences of a repeated hour, and does not
+// make up for a skipped hour. Any other expression fires only at the first occurrence of a repeated time. If its time
+// is skipped, it fires at the moment of the change.
 func (e Expression) Next(t time.Time) time.Time {
 	if e.fields == nil {
 		return time.Unix((t.Unix()/e.every+1)*e.every, 0).UTC()

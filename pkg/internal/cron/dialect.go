@@ -20,9 +20,10 @@ func Check(text string) error {
 	return err
 }
 
-// CheckDialect returns an error if text has the syntax of another scheduler, and names that scheduler. It accepts expressions
-// that mean the same here, such as Quartz's "0 0 12 ? * FRI". Two of the patterns below match expressions that Parse accepts,
-// so a stored schedule can have them. The doctor check schedule-dialect has a copy of those two.
+// CheckDialect returns an error if text has the syntax of another scheduler. The error names that scheduler.
+// Expressions that mean the same in Leasehold, such as Quartz's "0 0 12 ? * FRI", are accepted. Two of the patterns in
+// dialects match expressions that Parse accepts, so a stored schedule can have such an expression. The doctor check
+// schedule-dialect has a copy of those two patterns.
 func CheckDialect(text string) error {
 	if len(text) > maxLength {
 		return nil // Parse reports it

@@ -19,8 +19,8 @@ const sendTimeout = 500 * time.Millisecond
 
 func nameOf(text string) string { return store.ToolHintName(text) }
 
-// Run takes part in the election until ctx ends. listen must pass on a channel's notifications until its context ends.
-// If db is nil, the replica takes no part, and so polls after each notification.
+// Run takes part in the election until ctx ends. listen must call its callback for each notification on the named
+// channel, until its context ends. If db is nil, Run returns at once, and the replica polls after each notification.
 func (e *Election) Run(ctx context.Context, db dbquery.Database, listen func(context.Context, string, func(store.Hint))) {
 	if db == nil {
 		return

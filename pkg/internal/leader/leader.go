@@ -1,17 +1,18 @@
 // Package leader keeps identical replicas from all polling after the same notification.
 //
-// The replicas elect a leader, which polls after each notification. Its followers skip them. A replica becomes
-// the leader by announcing it with NOTIFY. PostgreSQL delivers notifications to all listeners in one order, so
-// they agree that the last announcement wins.
+// The replicas elect a leader, which polls after each notification of new work. Its followers skip those notifications.
+// A replica becomes the leader through an announcement that is sent with NOTIFY. PostgreSQL delivers announcements to
+// all replicas in the same order, and the last one wins.
 //
 //   - Within 375 ms of skipping a notification, a follower polls and takes the lead, unless another has done so.
 //     That replaces a dead or frozen leader, and makes the replicas known to each other.
-//   - A leader that has taken its share of work appoints the replica that has waited longest.
-//   - A leader resigns when it is full or knows no other replica, and any replica when it shuts down.
+//   - A leader that has taken its share of work appoints the replica that has waited longest. If it knows no other
+//     replica, it resigns instead.
+//   - A leader also resigns when it can take no more work. A replica that has ever announced resigns at shutdown.
 //   - A replica that knows of no leader polls after each notification, as those of older releases do.
 //
-// The lead affects only load and latency. It grants no right: two leaders cost some empty polls, and all replicas
-// keep their periodic polls.
+// The lead affects only load and latency. It grants no right: two leaders cost some empty polls, and all replicas keep
+// their periodic polls.
 package leader
 
 import (
@@ -42,8 +43,8 @@ const (
 
 // Election is one replica's part in the election. Its methods do not block, except for Run.
 type Election struct {
-	// group and self are names in notifications. An announcement has the names of the group, the sender and
-	// the new leader. A resignation has only the first two.
+	// group identifies the election in its messages, and self identifies this replica. An announcement consists of
+	// three names: the group, the sender and the new leader. A resignation has only the first two.
 	group, self string
 	poll        func()
 	// outbox holds the newest message that has not been sent.
@@ -109,9 +110,9 @@ func (e *Election) SetReady(ready bool) {
 	}
 }
 
-// takeLead runs when the takeover timer fires. A follower first polls for the notifications that it has skipped, and then
-// announces itself as the leader. The other followers can therefore cancel their own takeovers. A replica that is not ready
-// stops following, but announces nothing.
+// takeLead runs when the takeover timer fires. A follower first polls for the work whose notifications it has skipped,
+// and then announces itself as the leader. The other followers can therefore cancel their own takeovers. A replica that
+// is not ready (see SetReady) stops following, but announces nothing.
 func (e *Election) takeLead() {
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -136,8 +137,9 @@ func (e *Election) receive(names []string) {
 	}
 	sender, leader := names[1], names[2]
 	e.peers = append(e.peers, sender)
-	// A sender that names itself the leader has already polled, so this replica can cancel its own takeover. The exception is
-	// a replica that is missing from peers. It keeps its takeover, whose announcement adds it to every replica's peers again.
+	// A sender that names itself the leader has already polled, so this replica can cancel its own takeover. But if
+	// this replica is missing from peers, it keeps the takeover, because announcing itself adds it to every replica's
+	// peers.
 	if sender == leader && e.takeover != nil && slices.Contains(e.peers, e.self) {
 		e.takeover.Stop()
 		e.takeover = nil
@@ -160,8 +162,8 @@ func (e *Election) become(next state) {
 	e.state, e.taken = next, 0
 }
 
-// announce names the next leader, or resigns if that is empty. Until the message comes back, this replica polls after
-// each notification. The caller holds e.mu.
+// announce queues a message that names leader as the next leader, or a resignation if leader is empty. Until this
+// replica next receives an announcement, it polls after each notification. The caller holds e.mu.
 func (e *Election) announce(leader string) {
 	e.become(unknown)
 	select {

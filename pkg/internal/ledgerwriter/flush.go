@@ -79,8 +79,8 @@ func (w *Writer[T]) handleCallError(ctx context.Context, entries []*entry[T], er
 	w.limit = max(1, len(entries)/2)
 	switch {
 	case !isFinal(err) && !isDataError(err):
-		// Usually the database is unavailable. But a single item can also cause a timeout or a serialization failure
-		// every time. So retry an item that failed alone later, and let the other items go first.
+		// Usually the database is unavailable. But one item can also cause a timeout or a serialization failure every
+		// time. So if the failed call had only one item, retry that item later and let the other items go first.
 		if len(entries) == 1 {
 			w.retryLater(entries[0], true)
 		}
@@ -119,8 +119,8 @@ func isFinal(err error) bool {
 	}, func(final error) bool { return errors.Is(err, final) })
 }
 
-// isDataError reports whether the database refused the data of a call (SQLSTATE classes 22, 23
-// and P0). Any other error of a call counts as an outage, however long it lasts.
+// isDataError reports whether the database refused the data of a call (SQLSTATE classes 22, 23 and P0). If an error is
+// neither a data error nor final (see isFinal), handleCallError treats it as an outage and retries without limit.
 func isDataError(err error) bool {
 	var state interface{ SQLState() string }
 	if !errors.As(err, &state) || len(state.SQLState()) != 5 {

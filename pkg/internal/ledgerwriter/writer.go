@@ -59,8 +59,8 @@ type Writer[T any] struct {
 
 	// Only flush uses these.
 	failures int // consecutive calls that failed as a whole
-	// limit is the size of the next call. It halves when a call fails, which isolates an item that
-	// makes every call fail, and doubles when one succeeds.
+	// limit is the most items in the next call of Write. After a failed call it is half that call's size, which
+	// isolates an item that makes every call fail. After a successful call it doubles, up to MaxItems.
 	limit int
 }
 
@@ -127,8 +127,8 @@ func (w *Writer[T]) Run(ctx context.Context) error {
 	}
 }
 
-// Drain waits up to limit for all results to be settled, and returns those that are not. Run must
-// have been started, and has returned when Drain returns.
+// Drain waits up to limit for all results to be settled, and returns those that are not. Run must have been started.
+// Drain stops Run and waits for it to return.
 func (w *Writer[T]) Drain(limit time.Duration) []T {
 	w.mu.Lock()
 	w.draining = true

@@ -1,6 +1,6 @@
-// Package rejection reads how a tool or a model refuses a request: by the Retry-After header, or by the errors
-// with which a Go function says that the request has had no effect, or has not finished. Function tools and the stubs of
-// workflowtest read those errors in the same way.
+// Package rejection reads how a tool or a model refuses a request. For HTTP, it parses the Retry-After header. For Go
+// functions, it defines the errors which say that a request has had no effect, or has not finished. Function tools and
+// the stubs of workflowtest read those errors in the same way.
 package rejection
 
 import (
@@ -38,8 +38,8 @@ func Is(err error) bool {
 	return ok
 }
 
-// As returns the E that err is or wraps. One that is joined with another error does not
-// count, because the other may describe an effect.
+// As returns the E that err is or wraps. Unlike errors.As, it ignores an E that is joined with another error, because
+// the other error may mean that the request has had an effect.
 func As[E error](err error) (found E, ok bool) {
 	for ; err != nil && !ok; err = errors.Unwrap(err) {
 		found, ok = err.(E) //nolint:errorlint // errors.As would look into joined errors

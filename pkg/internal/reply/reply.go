@@ -1,5 +1,5 @@
-// Package reply names the published value that answers a request. The Python and TypeScript clients derive
-// the same name, so that any client can repeat another's request.
+// Package reply names the value that a workflow publishes to answer a request, which is a signal that asks for a reply.
+// The Python and TypeScript clients derive the same name, so that any client can repeat another's request.
 package reply
 
 import (
@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// prefix starts the name of every reply. The sender of a signal chooses that name, and could otherwise make the reply overwrite
-// another published value, such as the workflow's status.
+// prefix starts the name of every reply. The sender of a signal chooses the reply's name. Without a required prefix,
+// the sender could make the reply overwrite another published value, such as the workflow's status.
 const prefix = "reply."
 
 // Request is the data of a signal that asks for a reply.

@@ -57,15 +57,14 @@ func invoke(
 	ctx, stop := d.context(ctx)
 	defer stop()
 
-	// This is the last check before the adapter. A process that was frozen after its claim resumes
-	// here. The claim may have expired long ago, and the remote service may be about to forget the
-	// idempotency key.
+	// Check the deadline before calling the adapter, because the process may have been frozen since its claim. The
+	// claim may then have expired long ago, and the remote service may be about to forget the idempotency key.
 	if err := ctx.Err(); err != nil {
 		return kind.skip(fmt.Sprintf("not sent: %v", cause(ctx, err)))
 	}
-	// Do not start a call that the deadline could interrupt. An unsent request is simply sent
-	// later. An interrupted one has an unknown outcome, and may need manual review. A query can be
-	// interrupted safely, and must start although its tool's timeout exceeds the reconciler's claim.
+	// Do not start a call that the deadline could interrupt. An unsent request is simply sent later. An interrupted one
+	// has an unknown outcome, and may need manual review. Queries are exempt: interrupting one is safe, and it must
+	// start even if the tool's timeout is longer than the time that the reconciler has left.
 	if kind != forQuery && d.Left() < toolcall.Timeout(tool) {
 		return kind.skip("not sent: too little time was left for a whole call")
 	}
@@ -109,8 +108,9 @@ func invoke(
 		verdict.bug, verdict.panicked = isBug(facts.Ended), panicked
 	}
 	verdict.Took = took
-	// Two outcomes say nothing about the tool's health: an inconclusive one after this process cancelled the call, and a
-	// rejection that the adapter made without a response, for example because the request does not fit the tool's URL template.
+	// Two outcomes say nothing about the tool's health. One is an inconclusive outcome after this process cancelled the
+	// call. The other is a rejection by the adapter itself, without a response from the tool, for example because the
+	// request does not fit the tool's URL template.
 	verdict.Local = ctx.Err() != nil && !verdict.Status.Final() || verdict.Kind == tools.Rejected && outcome.Answer == nil
 	return verdict
 }

@@ -60,9 +60,10 @@ func (g *CallGroup) longCallsLeft() time.Duration {
 	return max(0, time.Until(g.longUntil))
 }
 
-// Drain waits for the calls in flight. After limit, it cancels them with [ErrDrain], and waits for the long ones.
-// After a further grace it returns, so that an adapter that ignores its context cannot block shutdown. It
-// returns the number of calls that are still running. Do not call Go afterwards.
+// Drain waits for the calls in flight. After limit, it cancels them with [ErrDrain], except for long calls (see
+// [CallGroup.CallContext]). It then waits at most until the last deadline of a long call, if any, plus grace. An
+// adapter that ignores its context therefore cannot block shutdown. Drain returns the number of calls that are still
+// running. Do not call Go afterwards.
 func (g *CallGroup) Drain(limit, grace time.Duration) int {
 	done := make(chan struct{})
 	go func() {

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Deadline is the time by which sending must end: the start of the claim or grant call, plus the
-// TTL, minus a margin. The database counts from a later instant, so its deadline is never earlier.
+// Deadline is the time by which sending must end. It is the time at which the claim or grant was requested, plus the
+// TTL, minus a margin. The database counts the TTL from a later instant, so the claim or grant never expires earlier.
 type Deadline struct {
 	elapsed func() time.Duration
 	limit   time.Duration
@@ -18,13 +18,14 @@ type Deadline struct {
 	usualTTL time.Duration
 }
 
-// NewDeadline returns the deadline of a claim or grant. elapsed returns the time since just before
-// it was requested, including any time that the machine was suspended.
+// NewDeadline returns the deadline of a claim or grant. elapsed returns the time since just before the claim or grant
+// was requested, including any time that the machine was suspended.
 func NewDeadline(elapsed func() time.Duration, ttl, margin time.Duration) Deadline {
 	return Deadline{elapsed: elapsed, limit: ttl - margin}
 }
 
-// CallDeadline is like NewDeadline, but lengthens ttl if the tool's timeout does not fit in it, as the claim or grant does.
+// CallDeadline is like NewDeadline, but lengthens ttl if the tool's timeout does not fit in it. The claim or grant is
+// lengthened by the same rule, [toolcall.ClaimLength].
 func CallDeadline(elapsed func() time.Duration, tool tools.Tool, ttl, margin time.Duration) Deadline {
 	length := toolcall.ClaimLength(tool, ttl, margin)
 	d := NewDeadline(elapsed, length, margin)

@@ -18,9 +18,10 @@ type attemptFacts struct {
 	Busy     bool `json:"busy,omitempty"`
 }
 
-// window says how long an attempt that has ended can still take effect. It is recorded only if the claim was lengthened for the
-// tool's long timeout. Without it, a resend would wait for the whole claim and then for max_request. With a ten-minute timeout
-// that is twenty minutes, even if the call failed at once. The SQL function send_window_end reads the window.
+// window says how long an attempt that has ended can still take effect. It is recorded only if the claim was lengthened
+// for the tool's long timeout. Without a window, a resend would wait for the claim to expire, and then for the tool's
+// max_request (how long an abandoned request can still execute). With a ten-minute timeout that is twenty minutes, even
+// if the call failed at once. The SQL function send_window_end reads the window.
 type window struct {
 	// LeftMS counts from when the result is stored.
 	LeftMS int64 `json:"left_ms"`
@@ -28,9 +29,9 @@ type window struct {
 	MaxRequestMS int64 `json:"max_request_ms"`
 }
 
-// checkEnding corrects o.Ended, the adapter's report of how a call ended. It clears the report if the call was cancelled,
-// because an error then comes from the cancellation and not from the tool. It reports a timeout if the call has used up the
-// tool's timeout.
+// checkEnding corrects o.Ended, the adapter's report of how a call ended. It clears the report if ctx has ended,
+// because an error then comes from the cancellation and not from the tool. It also clears it unless o.Kind is Unknown
+// or NotExecuted. Otherwise it sets EndedByTimeout if the call has used up the tool's timeout.
 func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took time.Duration) {
 	timeout := toolcall.Timeout(tool)
 	switch {

@@ -12,9 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/batch"
 )
 
-// Intake is the loop that claims operations for free slots. It claims again immediately while there
-// is more work. Otherwise it waits for a notification, a freed slot, a rate limit or the next poll.
-// Polling alone is sufficient, because a pooler may not deliver notifications.
+// Intake is the loop that claims operations for free slots. While there is more work, it claims again after only the
+// delay of Pacing. Otherwise it waits for a notification, a freed slot, the end of a rate limit's delay or the next
+// poll. The loop also works without notifications, which a connection pooler may not deliver.
 type Intake struct {
 	Slots *Slots
 	// Batch is the maximum number of operations per claim.
@@ -95,10 +95,10 @@ func (in Intake) Run(ctx context.Context) {
 	}
 }
 
-// awaitWork blocks until the next pass is due. It reports whether idle tools may have new work.
+// awaitWork blocks until the next pass of the claim loop is due. It reports whether idle tools may have new work.
 //
-// If claimed is set, it does not block: more work may be waiting, also for tools that the last claim did not ask for.
-// It runs the select even then. Otherwise, while one tool stays busy, the loop would never receive the poll timer or the
+// claimed means that the last pass called Claim. More work may then be waiting, so awaitWork does not block. It still
+// runs the select, because otherwise one busy tool would keep the loop from ever receiving the poll timer or the
 // notifications that reactivate idle tools.
 func (in Intake) awaitWork(ctx context.Context, poll *time.Timer, claimed bool) (refill bool) {
 	var retry <-chan time.Time
@@ -136,9 +136,9 @@ func (in Intake) refill(ctx context.Context) error {
 	return err
 }
 
-// TryWith makes one pass with claim in place of in.Claim, unless another pass is in progress. claim may store results in the
-// same transaction. released names the tools for which those results free a resource or a fleet slot. TryWith discards errors;
-// Run reports only the errors of its own passes.
+// TryWith makes one pass of the claim loop with claim in place of in.Claim, unless another pass is in progress. claim
+// may store call results in the transaction in which it claims. released names the tools for which those results free a
+// resource or a fleet slot. TryWith discards errors; Run reports only the errors of its own passes.
 func (in Intake) TryWith(ctx context.Context, released []string, claim ClaimFunc) {
 	if in.ClaimMu.TryLock() {
 		defer in.ClaimMu.Unlock()

@@ -18,8 +18,8 @@ func statusOf(o tools.Outcome) int {
 	return response.Status
 }
 
-// pauseReason says why a tool is paused, without quoting the service's response. Other tasks show the reason, and the
-// response may contain a value that this call's data policy hides.
+// pauseReason says why a tool is paused, without quoting the service's response. The reason is also shown on other
+// tasks that wait for the tool, and the response may contain a value that this call's data policy hides.
 func pauseReason(v Verdict, o tools.Outcome) string {
 	if v.Kind == tools.NotSent {
 		return v.Detail

@@ -36,8 +36,9 @@ type PauserConfig struct {
 	Share func(ctx context.Context, tool string, d time.Duration, reason string) error
 	// Tenants does that for one tenant. If it is nil, only whole tools are paused.
 	Tenants TenantPauser
-	// Suspects, if not nil, is the database in which to record that unknown outcomes caused a pause. The fault may then lie in
-	// the oldest queued requests and not in the tool, so the database also picks the newest call as a probe.
+	// Suspects, if not nil, is the database in which to record that unknown outcomes caused a pause. The fault may then
+	// lie in the oldest queued requests and not in the tool. For a pause so recorded, the database also tries the
+	// newest queued operation as a probe.
 	Suspects dbquery.Database
 	// Paused is called for each pause that this process starts or extends.
 	Paused func(tool string, d time.Duration)
@@ -103,8 +104,8 @@ func (p *Pauser) EndProbing(responding func(probed []string) []string) (raised b
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, tool := range names {
-		// Keep probing if the pause changed during the query. A call has then failed here, possibly after the tool
-		// responded to the other process.
+		// Keep probing if the pause changed while responding ran. A change means that a call has failed in this
+		// process, possibly after the tool responded to the other process.
 		if t := p.tools[scope{tool: tool}]; t != nil && t.until.Equal(probed[tool]) {
 			delete(p.tools, scope{tool: tool})
 			raised = true
@@ -151,8 +152,9 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 	return max(p.pause(ctx, whole, v, began), v.RetryAfter)
 }
 
-// observeStranded counts a call with [Verdict.Stranded] towards a pause of its tenant and of the whole tool. The whole tool can be
-// paused even with PauseByTenant. Otherwise an outage would leave several unknown calls of every tenant for an operator to decide.
+// observeStranded counts a call with [Verdict.Stranded] towards a pause of its tenant (own) and of the whole tool. With
+// PauseByTenant, the call counts towards the whole tool only while its tenant is not yet failing (see isFailing). If it
+// never counted, an outage would leave several unknown calls of every tenant for an operator to decide.
 func (p *Pauser) observeStranded(ctx context.Context, whole, own scope, v Verdict, began time.Time) {
 	switch {
 	case own == whole || !v.PauseByTenant:
@@ -227,8 +229,8 @@ func (p *Pauser) recordFailure(s scope, v Verdict, began, now time.Time) (pause,
 	return pause, max(0, t.until.Sub(now))
 }
 
-// share reports and stores a pause. If storing fails, a tool's pause still applies in this process, and
-// other processes detect the failure themselves.
+// share logs a pause and stores it in the database. If storing fails, a pause of the whole tool still applies in this
+// process. Other processes then pause the tool when their own calls fail.
 func (p *Pauser) share(ctx context.Context, s scope, d time.Duration, v Verdict) (stored bool) {
 	reason := v.PauseReason
 	p.cfg.Paused(s.tool, d)

@@ -13,8 +13,8 @@ import (
 // delays a call: the claim could expire during that delay.
 type toolRate struct {
 	limiter *rate.Limiter
-	// minInterval is the shortest time between claims at the limit. At 1,000 calls per second,
-	// operations are claimed ten at a time instead of singly.
+	// minInterval is the shortest wait for the next claim once the rate limit is reached. The wait lets tokens
+	// accumulate: at 1,000 calls per second, operations are claimed ten at a time instead of singly.
 	minInterval time.Duration
 	// since is when the limit began to block the tool, or zero if it is not blocked.
 	since time.Time

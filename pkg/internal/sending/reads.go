@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// RejectExhaustedRead fails a read-only call for good once the tool has answered all its allowed attempts with an error. It then
-// returns a rejection with the last error as the result. If attempts remain, or the tool has an outage, the outcome stays unknown
-// and the read is resent.
+// RejectExhaustedRead turns v into a final rejection if the tool has answered all allowed attempts of a read-only call
+// with an error. The last error becomes the result. The outcome stays unknown if attempts remain, the tool has an
+// outage, the adapter panicked, the read waits for a bug fix ([Verdict.AwaitsFix]), or db is nil or cannot be read.
 //
-// Call it after [Pauser.Observe], which may take the error in v as the start of an outage. db may be nil.
+// Call it after [Pauser.Observe], which may take the error in v as the start of an outage.
 func RejectExhaustedRead(ctx context.Context, db dbquery.Database, timeout time.Duration, tool tools.Tool, id protocol.OperationID, v Verdict) Verdict {
 	if v.lastError == nil || db == nil {
 		return v
@@ -46,8 +46,9 @@ func isBug(ended tools.Ending) bool {
 	return ended == tools.EndedWithBug || ended == tools.EndedWithBadResult
 }
 
-// lastError returns the tool's error as the result of a rejection, if this may be the last attempt of a read.
-// The data policy has been applied to o.
+// lastError returns the tool's error, encoded as the result of a rejection. It returns nil unless the tool answered
+// with an error and this may be the last allowed attempt of a read-only call. The caller must have applied the data
+// policy to o.
 func lastError(tool tools.Tool, req tools.Request, ended tools.Ending, o tools.Outcome) json.RawMessage {
 	c := tool.Capabilities
 	answered := ended == tools.EndedWithError || isBug(ended)

@@ -10,11 +10,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Slots computes how many calls may start now, from the per-tool slots, the total slots and
-// optionally the tools' rate limits.
+// Slots computes how many calls may start now, from the per-tool slots, the total slots and optionally the tools' rate
+// limits.
 //
-// An offer is the number of operations of each tool that the next claim asks for. A tool is idle if its last claim returned fewer
-// than that. Offers leave it out until it is woken, so that the total is not spent on tools without work.
+// An offer is the number of operations of each tool that the next claim asks for. A tool becomes idle when a claim
+// returns fewer than that, unless the tool was deferred (see [Slots.Defer]). Offers leave an idle tool out until it is
+// woken, so that the total slots are not spent on tools without work.
 type Slots struct {
 	freed chan struct{}
 	// group returns the name whose slots a tool uses. All fields below are keyed by such names.
@@ -27,9 +28,9 @@ type Slots struct {
 	size  map[string]int
 	// active holds the tools that may have work. The others are idle.
 	active map[string]bool
-	// woken holds the tools that were woken since the last offer. The next offer adds them to active. They are kept apart until
-	// then, so that a claim in progress cannot mark them idle again. The value is true if Release woke the tool. The next offer
-	// then also ends the tool's wait for fleet slots in deferred.
+	// woken holds the tools that were woken since the last offer. Only the next offer adds them to active, so that a
+	// claim in progress cannot mark them idle again. The value is true if Release woke the tool. In that case, if the
+	// tool is deferred for lack of fleet slots, the next offer also ends the deferral.
 	woken    map[string]bool
 	deferred map[string]deferral
 	// alarms has the time at which a throttled tenant of each tool can be served.
@@ -169,8 +170,8 @@ func (s *Slots) Offer(most int, limit func(tool string) int) map[string]int {
 	return shares
 }
 
-// room returns how many calls of a tool may start now. If none may, it names the limit,
-// unless the cause is a pause or another process's claim.
+// room returns how many calls of a tool may start now. If none may, the second result names the limit that was reached.
+// It is empty if the cause is the function limit, for example because the tool is paused.
 func (s *Slots) room(name string, limit func(tool string) int, now time.Time) (int, store.ToolLimit) {
 	if d, ok := s.deferred[name]; ok {
 		if left := d.until.Sub(now); left > 0 {
@@ -319,12 +320,12 @@ func (s *Slots) wake(tool string, released bool) {
 	}
 }
 
-// maxDeferral limits how long Defer keeps a tool out of offers. If the tool's queued operations are cancelled
-// meanwhile, it would otherwise still be reported as held back by a limit.
+// maxDeferral limits how long Defer keeps a tool out of offers. A deferred tool is reported as held back by a limit.
+// During a long deferral, that report would remain even if all the tool's queued operations had been cancelled.
 const maxDeferral = 5 * time.Second
 
-// Defer keeps a tool out of offers for d, because a fleet-wide limit held it back. If the limit is one tenant's rate, the tool
-// stays available for the other tenants, and Defer only schedules a wake-up after d.
+// Defer keeps a tool out of offers for d, at most maxDeferral, because a fleet-wide limit held it back. If the limit is
+// one tenant's rate, the tool stays available for the other tenants, and Defer only schedules a wake-up after d.
 func (s *Slots) Defer(tool string, limit store.ToolLimit, d time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

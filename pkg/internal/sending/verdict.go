@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// AttentionKeyConflict is the reason for manual review when the remote service has seen the key
+// AttentionKeyConflict is the reason for manual review when the remote service has seen the operation's idempotency key
 // with another request. Neither resending nor waiting can resolve that.
 const AttentionKeyConflict = "the tool knows this operation's key for another request"
 
@@ -27,8 +27,8 @@ type Verdict struct {
 	// Kind is the kind that the adapter returned, or Unknown if that kind is invalid for the
 	// request.
 	Kind tools.Kind
-	// Status is succeeded or failed_final if the outcome is proven, and otherwise unknown. That
-	// includes NotSent, because an operation never returns to prepared.
+	// Status is succeeded or failed_final if the outcome is proven, and otherwise unknown. It is unknown even for the
+	// kind NotSent, because an operation never returns to prepared.
 	Status   protocol.OperationStatus
 	RemoteID string
 	Result   json.RawMessage
@@ -50,13 +50,14 @@ type Verdict struct {
 	// RequestScoped is set if the request was not executed for a reason that need not apply to the
 	// tool's other requests.
 	RequestScoped bool
-	// PauseReason is shown as the reason if this outcome pauses the tool. Other tasks show it too, so it never quotes the
-	// response.
+	// PauseReason is shown as the reason if this outcome pauses the tool. It is also shown on other tasks that wait for
+	// the tool, so it never quotes the response.
 	PauseReason string
 	// ClientError is set if the outcome is unknown, but a 4xx shows that the service is up.
 	ClientError bool
-	// Stranded is set if the outcome is unknown, ClientError is not set, and the call cannot simply be resent for free.
-	// Unless it took effect, the call will fail, need an operator, or have used one of its limited attempts.
+	// Stranded is set if an unknown outcome counts towards a pause of the tool. For a tool with limited attempts, only
+	// a first attempt counts. For any other tool, a call counts if the reconciler would not resend it automatically.
+	// Stranded is never set together with ClientError, or for a call that is annotated as read-only.
 	Stranded bool
 	// AwaitsFix is set for a read that has used up its attempts, but is resent because its tool has a bug.
 	AwaitsFix bool
