@@ -59,8 +59,9 @@ func holdsNUL(quoted []byte) bool {
 	return err != nil || bytes.IndexByte(s, 0) >= 0
 }
 
-// PlainIntegers rewrites canonical JSON so that no whole number has an exponent. The canonical form writes numbers of 22 or more
-// digits with one, as in 1e+21, and a remote service would not recognize that as an id. Canonical undoes the change.
+// PlainIntegers rewrites canonical JSON so that no whole number has an exponent. The canonical form uses an exponent
+// for whole numbers of 22 or more digits, as in 1e+21, which a remote service would not recognize as an id. [Canonical]
+// undoes the rewrite.
 func PlainIntegers(canonical []byte) ([]byte, error) {
 	if !bytes.Contains(canonical, []byte("e+")) {
 		return canonical, nil

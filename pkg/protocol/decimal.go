@@ -6,9 +6,8 @@ import (
 	"strings"
 )
 
-// MaxNumberDigits limits the digits on each side of the decimal point when a
-// number is written without an exponent. Every double fits. The limit keeps input
-// such as 1e99999 from expanding in the database.
+// MaxNumberDigits limits how many digits a number may have on each side of the decimal point, once any exponent is
+// expanded. Every double fits. The limit keeps input such as 1e99999 from expanding in the database.
 const MaxNumberDigits = 1100
 
 // decimal is the exact value of a JSON number: 0.digits * 10^point, negated if

@@ -13,9 +13,8 @@ var (
 	// the run.
 	ErrLeaseLost = errors.New("lease lost")
 
-	// ErrRenewalUnconfirmed means that a renewal got no response in time. The lease
-	// may still be held. Start no steps or effects and let it expire; do not fail the
-	// run.
+	// ErrRenewalUnconfirmed means that a renewal failed or got no response in time. The lease may still be held. Start
+	// no steps or effects, and let the lease expire. Do not fail the run.
 	ErrRenewalUnconfirmed = errors.New("lease renewal unconfirmed")
 
 	// ErrConflict means that the revision is not the expected one. Nothing was
@@ -60,9 +59,8 @@ var (
 	// Try again.
 	ErrBusy = errors.New("row is locked by another transaction")
 
-	// ErrOutcomeUnknown means that the response to a write was lost, so it may have
-	// committed. Before anything else, repeat it with the same call ID or reread the
-	// journal. Do not fail the run.
+	// ErrOutcomeUnknown means that the response to a write was lost, so the write may have committed. Before anything
+	// else, repeat the write with the same call ID or reread the journal. Do not fail the run.
 	ErrOutcomeUnknown = errors.New("outcome of the write is unknown")
 
 	// ErrGateClosed means that a failover or an operator closed the gate to this kind

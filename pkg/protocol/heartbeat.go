@@ -147,9 +147,9 @@ func (c HeartbeatConfig) beat(ctx context.Context) error {
 	}
 }
 
-// attempt calls renew with Timeout, capped at the rest of the trust window, because the run's
-// context must end with that window. If the window has already ended, the call gets the full
-// Timeout.
+// attempt calls renew with a time limit of Timeout, or the rest of the trust window if that is shorter. The shorter
+// limit lets Heartbeat cancel the run's context when the window ends. If the window has already ended, renew gets the
+// full Timeout.
 func (c HeartbeatConfig) attempt(ctx context.Context, renew func(context.Context) error) error {
 	limit := c.Timeout
 	if left := c.Trust.Left(); left > 0 {

@@ -47,8 +47,8 @@ func UUIDKey(id OperationID) string {
 	return u.String()
 }
 
-// DNSLabelKey derives a DNS-1123 label: start, a hyphen and 26 letters and
-// digits. Start begins with a letter, so the label is a DNS-1035 label too.
+// DNSLabelKey derives a DNS-1123 label: start, a hyphen and 26 letters and digits. It requires start to begin with a
+// letter, so the label is a DNS-1035 label too.
 func DNSLabelKey(id OperationID, start string) (string, error) {
 	if len(start) > MaxDNSLabelStart || !dnsLabelStart.MatchString(start) {
 		return "", fmt.Errorf("%w: start %q is not 1 to %d of a-z 0-9 - beginning with a letter", ErrInvalid, shorten(start), MaxDNSLabelStart)

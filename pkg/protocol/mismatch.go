@@ -30,7 +30,8 @@ type MismatchDetail struct {
 	Repeats bool `json:"repeats,omitempty"`
 	// Unreadable is set if a stored value does not fit the code's type. A run that continues gets an error or an empty field for it.
 	Unreadable bool `json:"unreadable,omitempty"`
-	// Returned is set if that value is the result of a call. It names the tool and the kind of value, as in "tool pay returned null".
+	// Returned is set if the unreadable value is the result of a tool call. It names the tool and the kind of value, as
+	// in "tool pay returned null".
 	Returned string `json:"returned,omitempty"`
 	// Error and Traceback describe a bug in the code. They can quote values, so data rules apply to them.
 	Error     string `json:"error,omitempty"`

@@ -95,8 +95,8 @@ func digestForm(canonical []byte) []byte {
 	return canonicalBox.ReplaceAll(canonical, []byte("$1$2"))
 }
 
-// Intent lists the entries of Fields that are part of a once_within intent. Such a field has the
-// same digest in every operation, so that repeats can be recognized.
+// Sealing records how a request was encrypted at registration, so that replay computes the same digest after the data
+// policy or the primary encryption key changes.
 type Sealing struct {
 	// Fields are JSON Pointers into the request.
 	Fields []string `json:"fields"`

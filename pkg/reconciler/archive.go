@@ -65,8 +65,8 @@ func (r *Reconciler) archive(ctx context.Context) error {
 	}
 }
 
-// dueSince returns rules that archive only what was already due at began. A pass that also took what
-// becomes due meanwhile might never end under load, and then no purge would start.
+// dueSince returns rules that archive only the tasks that were already due at began. Under load, a pass that also
+// archived tasks that became due later might never end, and then no purge would start.
 func dueSince(rules store.Retention, began time.Time) store.Retention {
 	rules = slices.Clone(rules)
 	for i := range rules {

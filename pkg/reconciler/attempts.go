@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// countDelivered returns how many attempts of the operation the tool may have executed, for tools.Facts.Delivered. If the store
-// cannot tell, every attempt counts.
+// countDelivered returns how many attempts of the operation the tool may have executed, for tools.Facts.Delivered. If
+// the tool is read-only or the store cannot read past attempts, it counts every attempt, unless none was executed.
 func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) {
 	if rd.op.NoneExecuted {
 		return 0, nil
@@ -24,8 +24,9 @@ func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) 
 	return past.Delivered, err
 }
 
-// recordAbsence journals that a query has proven the effect absent, which allows a resend. If the write fails, the database
-// refuses the resend, unless an idempotency key makes it safe or an operator has authorized it.
+// recordAbsence asks the database to journal a query's "not found" as proof that the effect is absent, which allows a
+// resend. It does nothing unless resolution.RecordsAbsence requires that proof. If the proof is not journaled, the
+// database refuses the resend, unless an idempotency key makes it safe or an operator has authorized it.
 func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Step, reply sending.Verdict) {
 	if !resolution.RecordsAbsence(rd.capabilities, reply.Kind) {
 		return

@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// intake returns the claim loop. It starts a round for each claimed operation. It ignores tool
-// pauses: a late response can resolve an operation without a call, and the database refuses resends
+// intake returns the claim loop, which starts a round for each claimed operation. The loop also claims operations of
+// paused tools, because a late response can resolve an operation without calling the tool. The database refuses resends
 // during a pause anyway.
 func (r *Reconciler) intake(calls *sending.CallGroup) sending.Intake {
 	return sending.Intake{
@@ -52,8 +52,8 @@ func (r *Reconciler) finder() func(context.Context) ([]string, error) {
 	}
 }
 
-// claim claims unknown operations and starts a round for each. The call ignores the end of ctx,
-// because an interrupted claim could block its operations until it expires.
+// claim claims unknown operations and starts a round for each. Its database call continues even if ctx ends. An
+// interrupted call could still commit the claim, which would block the operations until the claim expires.
 func (r *Reconciler) claim(ctx context.Context, offer map[string]int, calls *sending.CallGroup) (map[string]int, error) {
 	owner := protocol.NewOwner()
 	before := protocol.Now()

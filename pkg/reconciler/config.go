@@ -12,9 +12,9 @@ import (
 
 // Config configures a [Reconciler]. Start from [DefaultConfig].
 type Config struct {
-	// ClaimTTL is how long a claim on an unknown operation lasts, and also a grant for a resend or
-	// cancellation. Requests must end Margin before either expires.
-	// A tool whose timeout does not fit gets longer grants, and a shutdown waits for its calls.
+	// ClaimTTL is how long a claim on an unknown operation lasts. A grant for a resend or cancellation lasts equally
+	// long. Requests to a tool must end Margin before their claim or grant expires. If a tool's timeout does not fit in
+	// that time, the tool gets longer grants, and a shutdown waits for its calls.
 	ClaimTTL time.Duration
 	Margin   time.Duration
 	// Slots limits the operations in progress across all tools. Zero means the sum of the tools'

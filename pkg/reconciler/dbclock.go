@@ -45,8 +45,9 @@ const (
 	clockDrift = 2000
 )
 
-// read adds a reading. steady is how long the clock is known to have run without a jump. maxJump is
-// the largest jump that could have gone undetected, given the duration of the readings.
+// read records that the database's clock showed at, some time between the local instants before and after. steady is
+// how long the clock is known to have run without a jump. maxJump is the largest jump that could have gone undetected,
+// given how long the readings took.
 func (c *dbClock) read(at time.Time, before, after protocol.Instant) (steady, maxJump time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// earlyQueryGap is the longest time between the queries of a call that can still take effect. Once the attempt is older
-// than ten times this gap, the limit is a tenth of the attempt's age instead.
+// earlyQueryGap limits the time between queries for a call that can still take effect. Once the attempt is older than
+// ten times earlyQueryGap, the limit is a tenth of the attempt's age instead.
 const earlyQueryGap = 30 * time.Second
 
 // delay returns the time until the operation's next round. A known wait, such as the time until no

@@ -16,9 +16,9 @@ import (
 // database reserves capacity for the resend for one second, so the delay must be well below that.
 const fleetRetry = 100 * time.Millisecond
 
-// grantResend requests a grant for a resend within the tool's fleet-wide limits. If a limit refuses the request, it retries for a
-// short time. The send deadline counts from *granted. So that the retries do not use up the time for sending, each retry first
-// sets *granted to the time at which the refused request began.
+// grantResend requests a grant for a resend within the tool's fleet-wide limits. If a limit refuses the request, it
+// retries for a short time. The send deadline counts from *granted. Each retry first moves *granted forward to the
+// start of the refused request, so that the retries do not use up the time for sending.
 func (r *Reconciler) grantResend(ctx context.Context, rd round, granted *protocol.Instant) (protocol.Claim, *refusal) {
 	const what = "sending again"
 	limits, limited := r.fleet[rd.op.Tool]

@@ -19,10 +19,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// recovery is a reconciler's work after a restore or a failover that lost commits. A task may then repeat a tool call that already
-// took effect in the lost history. The database therefore holds calls with effects, and recovery looks each one up at its tool
-// before it is sent. The database decides what the lookup's outcome means. recovery also calls the SQL function advance_recovery
-// periodically. That takes a family out of recovery once it has finished, or an operator has decided all its held calls.
+// recovery is a reconciler's work after a restore or a failover that lost commits. A task may then repeat a tool call
+// that already took effect in the lost history. The database therefore holds calls with effects, and recovery looks
+// each one up at its tool before it is sent. The database decides what the lookup's outcome means.
+//
+// recovery also calls the SQL function advance_recovery periodically. That function takes a family out of recovery once
+// the family has finished, or an operator has decided all its held calls.
 type recovery struct {
 	*Reconciler
 

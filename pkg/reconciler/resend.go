@@ -63,8 +63,8 @@ func (r *Reconciler) endProbing(ctx context.Context, grant protocol.Claim) {
 // grantFunc is a store method that grants a resend or a cancellation.
 type grantFunc = func(context.Context, protocol.Claim, protocol.CallID, time.Duration) (protocol.Claim, error)
 
-// refusal is the end of a round whose grant was refused. If claimHeld is false, the claim was lost
-// and there is nothing to store.
+// refusal says how a round ends when its grant was refused or is unconfirmed. If claimHeld is false, the claim was lost
+// and there is no conclusion to store.
 type refusal struct {
 	conclusion conclusion
 	claimHeld  bool
@@ -104,8 +104,8 @@ func (r *Reconciler) warnOfShortRetentions() {
 	for _, name := range r.tools.Names() {
 		tool, _ := r.tools.Get(name)
 		c := tool.Capabilities
-		// A resend can start only after the first claim has expired and max_request has passed. The key must then last
-		// until the resend's grant ends, which takes as long as a claim.
+		// A resend can start only after the first claim has expired and max_request has passed. The service must then
+		// remember the idempotency key until the resend's grant ends. A grant lasts as long as a claim.
 		needs := 2*toolcall.ClaimLength(tool, r.cfg.ClaimTTL, r.cfg.Margin) + c.MaxRequest()
 		if allowed := tools.Legal(c).Resend; c.Class == tools.ClassIdempotencyKey && c.RetentionMS > 0 && allowed <= needs {
 			r.log.Warn("a tool's retention leaves no time for a resend, so a lost response can need an operator",

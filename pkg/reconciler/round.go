@@ -17,9 +17,8 @@ import (
 // round is one attempt to resolve an unknown operation, under one claim.
 type round struct {
 	op store.Doubt
-	// The database made the claim, and computed the delays in op, between before and after.
-	// Deadlines count from before, and minimum waits count from after, so that both err on the safe
-	// side.
+	// before and after are the local times just before and after the database call that made the claim and computed the
+	// delays in op. Deadlines count from before, and minimum waits count from after, so that both err on the safe side.
 	before, after protocol.Instant
 	tool          tools.Tool
 	// calls is the group in which the round runs.

@@ -18,8 +18,8 @@ const (
 	tickLifetime = time.Minute
 )
 
-// fireSchedules handles one tick of each due schedule. It always returns false for more. If a schedule has changed, it
-// wakes Reconciler.watch instead, which reads when the next schedule is due.
+// fireSchedules handles one tick of each due schedule. It never requests another pass: more is always false. Instead,
+// if the pass has updated a schedule, it wakes Reconciler.watch, which reads when the next schedule is due.
 func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
 	st := r.store.schedules
 	if st == nil {

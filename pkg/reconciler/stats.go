@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// reportStats passes the ledger's statistics to Hooks.Stats. It adds up the tools that this process
-// does not have, for the reason given at [OtherTools].
+// reportStats passes the ledger's statistics to Hooks.Stats. For tools that this process does not have, it reports only
+// the total numbers of prepared and unknown operations, for the reason given at [OtherTools].
 func (r *Reconciler) reportStats(ctx context.Context) (more bool, err error) {
 	stats, err := r.store.LedgerStats(ctx)
 	if err != nil {
@@ -32,8 +32,9 @@ func (r *Reconciler) reportStats(ctx context.Context) (more bool, err error) {
 	return false, nil
 }
 
-// splitByTool returns the counts of this process's tools by group, and the names and total of the others.
-// known includes zeros, so that gauges return to zero.
+// splitByTool splits counts that are keyed by tool name. known has the counts of this process's tools, summed by
+// tools.Registry.Group. It includes zeros, so that gauges return to zero. others names the remaining tools that have a
+// positive count, and total is the sum of their counts.
 func (r *Reconciler) splitByTool(byTool map[string]int64) (known map[string]int64, others []string, total int64) {
 	known = make(map[string]int64)
 	for _, name := range r.tools.Groups() {

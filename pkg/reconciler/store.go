@@ -12,10 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// Store is the part of *store.Store that a reconciler requires. Connect as leasehold_reconciler.
-// Each method is one short transaction.
+// Store is the part of *store.Store that a reconciler requires. Connect as leasehold_reconciler. Each method except
+// ArchiveTasks is one short transaction.
 //
-// A wrapper should embed *store.Store, because this interface hides optional methods.
+// A wrapper should embed *store.Store, not this interface. Embedding the interface would hide the optional methods that
+// a reconciler looks for, such as those of [ScheduleStore].
 type Store interface {
 	// ExpireClaims marks up to limit operations with expired claims as unknown.
 	ExpireClaims(ctx context.Context, limit int) ([]store.ExpiredClaim, error)

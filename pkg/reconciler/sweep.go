@@ -12,15 +12,15 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// fallbackIntervals is the number of intervals after which a loop queries the database even if its
-// trigger is not set. It bounds the delay if the watch misses work.
+// fallbackIntervals is the number of intervals after which a loop queries the database even if its trigger is not set.
+// It bounds the delay if Reconciler.watch misses work.
 const fallbackIntervals = 30
 
 // sweep is a periodic job.
 type sweep struct {
 	name  string
 	every time.Duration
-	// due, if not nil, is set by the watch when there is work. If it is nil, the sweep runs at
+	// due, if not nil, is a trigger that Reconciler.watch sets when there is work. If due is nil, the sweep runs at
 	// every interval.
 	due *trigger
 	// once makes one pass. more requests another pass immediately.
@@ -110,9 +110,9 @@ func (r *Reconciler) requeueRuns(ctx context.Context) (more bool, err error) {
 	return len(outcomes) >= r.cfg.SweepLimit, nil
 }
 
-// clampLeases shortens leases that are too long because the database's clock was set back. It runs
-// when the watch detects a jump. It also runs at start-up and periodically, because a jump may have
-// preceded this process.
+// clampLeases shortens leases that are too long because the database's clock was set back. It runs when
+// Reconciler.watch detects a jump. It also runs at start-up and periodically, because a jump may have preceded this
+// process.
 func (r *Reconciler) clampLeases(ctx context.Context) (more bool, err error) {
 	clamped, err := r.store.ClampLeases(ctx, r.cfg.SweepLimit)
 	if err != nil {

@@ -29,8 +29,8 @@ type NamedIntent struct{ Tool, Value string }
 
 type togetherKey struct{}
 
-// WithTogether returns a context whose calls count as one group, whatever steps come between them. Within a group, a
-// second call with the same tool and intent_key value needs approval.
+// WithTogether returns a context whose tool calls count as one group, even if other steps come between them. Within a
+// group, a second call with the same tool and intent_key value needs approval.
 func WithTogether(ctx context.Context) context.Context {
 	return context.WithValue(ctx, togetherKey{}, map[NamedIntent]struct{}{})
 }
@@ -45,8 +45,8 @@ func Together(ctx context.Context) map[NamedIntent]struct{} {
 type AgentReportError struct {
 	// Usage has the members of an agent.Usage.
 	Usage map[string]int `json:"usage"`
-	// Requests has, for each effect of the sub-agent, the first bytes of its request. The parent's model reads them to avoid a
-	// repeat.
+	// Requests has, for each effect of the sub-agent, the first bytes of the call's request. The parent's model reads
+	// them so that it does not request the same effects again.
 	Requests map[protocol.OperationID]string `json:"requests"`
 }
 

@@ -11,9 +11,10 @@ import (
 
 type refusalKey struct{ step protocol.StepID }
 
-// Fill resolves the references of a step's request with fill, and returns the context for its call. If a reference names a
-// value that a data policy has masked, [Refusal] returns an error for that context, so no new call is registered. Fill does not
-// return that error itself, because a call that is already recorded must still replay.
+// Fill resolves the references in a step's request template by calling fill. It returns the context for the step's tool
+// call, and the resolved request. If a reference names a value that a data policy has masked, [Refusal] returns an
+// error for that context, so no new call is registered. Fill does not return that error itself, because a call that is
+// already recorded must still replay.
 func Fill(
 	ctx context.Context, step protocol.StepID, template json.RawMessage, fill func(json.RawMessage) (json.RawMessage, error),
 ) (context.Context, json.RawMessage, error) {

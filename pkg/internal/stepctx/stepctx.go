@@ -41,8 +41,8 @@ func WithProgress(ctx context.Context, progress bool) context.Context {
 // IsProgress reports whether the step of ctx resets the run's attempts.
 func IsProgress(ctx context.Context) bool { return ctx.Value(noProgressKey{}) == nil }
 
-// WithoutReaction marks local steps whose results cannot depend on an earlier step's failure. A task retry can then
-// repeat the failed step without asking an operator, although these steps followed it.
+// WithoutReaction returns a context for local steps whose results cannot depend on an earlier step's failure. If only
+// such steps followed a failed step, a task retry can repeat the failed step without asking an operator.
 func WithoutReaction(ctx context.Context) context.Context {
 	return context.WithValue(ctx, noReactionKey{}, true)
 }
