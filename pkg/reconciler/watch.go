@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// silentSlack makes terminateStuck schedule the next poll slightly after an unresponsive database client reaches
-// StuckAfter. A poll that came just before that moment would have to be repeated.
+// silentSlack makes terminateStuck schedule the next poll slightly after an unresponsive client's transaction reaches
+// the age StuckAfter. A poll that came just before that moment would have to be repeated.
 const silentSlack = 20 * time.Millisecond
 
 // watch polls for all kinds of work with one query, and sets the triggers of the loops that have
@@ -78,9 +78,9 @@ func (r *Reconciler) poll(ctx context.Context) (next time.Duration, err error) {
 	return r.terminateStuck(ctx, found.Silent, next)
 }
 
-// terminateStuck disconnects database clients that have held locks and sent nothing for StuckAfter. silent is the longest
-// such time of any client, or negative if there is no such client. next is the delay until the next poll. The result is
-// next, shortened if a client will reach StuckAfter sooner.
+// terminateStuck disconnects database clients that have stopped responding in a transaction older than StuckAfter.
+// silent is the age of the oldest transaction of any unresponsive client, or negative if there is none. next is the
+// delay until the next poll. The result is next, shortened if that transaction will reach StuckAfter sooner.
 func (r *Reconciler) terminateStuck(ctx context.Context, silent, next time.Duration) (time.Duration, error) {
 	if silent < 0 {
 		return next, nil

@@ -32,8 +32,8 @@ type Program struct {
 	Tools []tools.Factory
 	// KMS are the key management services that `data.kms_uri` may name.
 	KMS []datapolicy.KMS
-	// Models are chat models in addition to those of the configuration. A worker that has any model
-	// runs the built-in agent workflow, unless Workflows has one of that name.
+	// Models are chat models in addition to those of the configuration. A worker that has any model runs the built-in
+	// agent workflow, unless Workflows has one of that name or the setting worker.workflows excludes it.
 	Models map[string]agent.Model
 }
 

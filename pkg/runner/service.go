@@ -23,9 +23,9 @@ const (
 	RoleReconciler Role = "reconciler"
 )
 
-// Service runs roles inside your own program. It reads no flags or LEASEHOLD_ settings from the
-// environment, handles no signals, and listens only if reconciler.callbacks.listen is set. End the context
-// of [Service.Run] on SIGTERM, or each deploy leaves the outcome of the running calls unknown.
+// Service runs roles inside your own program. It reads no flags or LEASEHOLD_ environment variables, and handles no
+// signals. It opens a port only if reconciler.callbacks.listen is set. Cancel the context of [Service.Run] on SIGTERM.
+// Otherwise each deploy leaves the outcome of the running tool calls unknown.
 //
 // Do not change or copy a Service while it runs.
 type Service struct {
@@ -40,17 +40,17 @@ type Service struct {
 	Settings map[string]string
 	// Logger defaults to slog.Default().
 	Logger *slog.Logger
-	// Registerer holds the metrics while Run runs, each with the label "role". Nil exports none.
-	// Services that share a registry each need a label from prometheus.WrapRegistererWith.
-	// A program that exports its own pgxpool_* metrics needs a separate registry.
+	// Registerer holds the metrics while Run runs, each with the label "role". If it is nil, no metrics are exported.
+	// Services that share a registry each need a distinguishing label from prometheus.WrapRegistererWith. If your
+	// program exports its own pgxpool_* metrics, give the Service a separate registry.
 	Registerer prometheus.Registerer
 
 	embedded app.Embedded
 }
 
-// Run blocks until ctx ends, drains the roles, and returns nil. It waits for a database that is
-// unreachable or not yet migrated. An invalid configuration is an error before any role starts. If
-// one role fails, the others drain. Run may be called again after it has returned.
+// Run runs the roles until ctx ends, drains them, and returns nil. It waits for a database that is unreachable or not
+// yet migrated. If the configuration is invalid, Run returns an error before any role starts. If one role fails, Run
+// drains the others and returns that role's error. Run may be called again after it has returned.
 func (s *Service) Run(ctx context.Context) error {
 	roles, err := s.roles()
 	if err != nil {

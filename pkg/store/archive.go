@@ -27,12 +27,12 @@ func (a *Archived) Add(b Archived) {
 
 const archiveRunsSQL = `SELECT tasks, runs, entries, 0 FROM leasehold.archive_runs($1, $2, $3, $4, $5, $6)`
 
-// ArchiveTasks runs one step of a pass over all runs. It examines the runs that follow after, and
-// archives up to limit (at most 100) tasks whose retention period has ended. The runs of a
-// continue-as-new chain are archived one by one, even while the chain is live.
+// ArchiveTasks runs one step of a pass over all runs. Among the runs with ids greater than after, it selects up to
+// limit (at most 100) whose retention period has ended. It archives their tasks where possible, and may archive those
+// tasks' children too. A run that has continued as new can be archived while its task is still live.
 //
-// A pass starts at the zero id. next is the start of the following step, or the zero id when the
-// pass is complete. Repeating a step archives nothing twice.
+// To start a pass, give the zero id as after. next is the value of after for the following step, or the zero id when
+// the pass is complete. Repeating a step archives nothing twice.
 func (s *Store) ArchiveTasks(
 	ctx context.Context, after protocol.RunID, limit int, r Retention, by string,
 ) (moved Archived, next protocol.RunID, err error) {
@@ -110,8 +110,8 @@ const checkArchiveSQL = `SELECT t.task_id, CASE
   CROSS JOIN LATERAL (SELECT leasehold.archive_digest(t.task_id) AS digest OFFSET 0) d
   ORDER BY t.task_id`
 
-// CheckArchive verifies every row of up to limit archived tasks whose ids follow after. It returns
-// the number of tasks checked, the last task's id, and the faults.
+// CheckArchive verifies every row of up to limit archived tasks with ids greater than after. It returns the number of
+// tasks checked, the last task's id, and the faults.
 func (s *Store) CheckArchive(
 	ctx context.Context, after protocol.TaskID, limit int,
 ) (checked int, last protocol.TaskID, faults []ArchiveFault, err error) {

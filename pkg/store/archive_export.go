@@ -32,13 +32,13 @@ const archiveEntriesSQL = `(SELECT a.task_id, a.archived_at, a.digest, ` + noRun
    ORDER BY c.archived_at, c.task_id, c.run_id LIMIT $5)
   ORDER BY 2, 1, 4 LIMIT $5`
 
-// ArchiveEntries lists up to limit entries that follow after, in order of archiving. The zero
-// ArchivedTask starts the list. It omits entries archived less than settled ago.
+// ArchiveEntries lists up to limit entries in order of archiving. The list begins behind the entry given as after, or
+// at the first entry if after is zero. It omits entries whose time in the archive is shorter than the duration settled.
 func (s *Store) ArchiveEntries(ctx context.Context, after ArchivedTask, settled time.Duration, limit int) ([]ArchivedTask, error) {
 	return s.archiveEntries(ctx, after, settled, limit, true)
 }
 
-// ArchivedTasks is [Store.ArchiveEntries] without the runs of chains.
+// ArchivedTasks is like [Store.ArchiveEntries], but omits the entries for single runs of continue-as-new chains.
 //
 // Deprecated: An export of these tasks lacks the runs that were archived before them. Use
 // [Store.ArchiveEntries] and [Store.ArchiveEntryRows].
@@ -86,8 +86,9 @@ func (s *Store) FindExported(ctx context.Context, entries []ArchivedTask) ([]Exp
 
 const recordExportSQL = `SELECT leasehold.record_export($1, $2, $3)::text`
 
-// RecordExport states that a verified export holds every entry that was archived up to through. Retention rules with
-// RequireExport may then purge those entries. The time replaces the one that an earlier call has recorded.
+// RecordExport records that a verified export holds every entry that was archived up to the time through. Retention
+// rules with RequireExport may then purge those entries. through replaces the previously recorded time, even if that is
+// later.
 func (s *Store) RecordExport(ctx context.Context, through time.Time, by Actor) error {
 	return s.exec(ctx, retried("record the export", recordExportSQL, through, by.Name, by.Reason).limitedTo(retentionTaskLimit))
 }

@@ -82,8 +82,9 @@ func (s *Store) retentionCandidates(ctx context.Context, purge bool, after uuid.
 
 const reportRetentionFailureSQL = `SELECT leasehold.report_retention_failure($1, $2, $3)::text`
 
-// isolating calls apply for all runs at once. If the database raises an error, it calls apply for each
-// run alone, and reports and counts those that fail, so that one task cannot stop a pass.
+// isolating calls apply for all runs at once. If that fails with an error that causedByRows accepts, it calls apply for
+// each run alone, so that one task cannot stop a pass. It counts the runs that still fail that way, and records them in
+// the database. Any other error is returned at once.
 func (s *Store) isolating(
 	ctx context.Context, action string, runs []uuid.UUID, apply func(runs []uuid.UUID, limit time.Duration) error,
 ) (failed int, err error) {

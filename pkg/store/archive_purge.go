@@ -15,8 +15,8 @@ import (
 // Purge describes one purge of all finished work that is past its [RetentionRule.PurgeAfter].
 type Purge struct {
 	Rules Retention
-	// ForgetAfter is how long the record of a purged task is kept. Zero means forever. Without its
-	// record, a task that is submitted again runs again.
+	// ForgetAfter is how long the id and outcome of a purged task are kept. Zero means forever. Once they are deleted,
+	// submitting the same task id runs the task again.
 	ForgetAfter time.Duration
 	// Batch is the number of tasks per transaction, from 1 to 100.
 	Batch int
@@ -40,11 +40,11 @@ type Purged struct {
 	Failed int `json:"failed"`
 }
 
-// Purge deletes finished task families, and the finished runs of continue-as-new chains. A purged
-// task keeps its id and outcome, and its intents stay until their once_within window ends.
+// Purge deletes finished task families, and the finished runs of continue-as-new chains. Of a family, only the root
+// task's id and outcome remain. The intents of its operations also stay until their once_within window ends.
 //
-// Each transaction deletes whole families, so the purge is safe to interrupt and to repeat. With an
-// error, it returns what it has deleted so far.
+// Each transaction deletes whole families or whole runs of a chain, so the purge is safe to interrupt and to repeat.
+// With an error, Purge also returns the counts of what it has deleted so far.
 func (s *Store) Purge(ctx context.Context, p Purge) (Purged, error) {
 	pass := purgePass{Purge: p, store: s, rules: p.Rules.columns(), began: time.Now()} //nolint:forbidigo // only the elapsed time is used
 	err := pass.run(ctx)
@@ -193,8 +193,8 @@ const eraseTaskSQL = `SELECT outcome, coalesce(detail, ''), tasks, runs, copied_
 // is required unless dryRun is set. For a task that is already purged, EraseTask deletes the tool responses that have
 // arrived since the purge.
 //
-// The error wraps ErrNotFound, or ErrNotAllowed if the task is not the root of its family or the
-// family has open work.
+// The error wraps ErrNotFound if the task does not exist. It wraps ErrNotAllowed if the task is not the root of its
+// family, or the family has open work.
 func (s *Store) EraseTask(ctx context.Context, id protocol.TaskID, dryRun bool, by Actor) (Erased, error) {
 	type row struct {
 		Outcome, Detail string

@@ -11,8 +11,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Set-based functions take one array for each column. These helpers convert our types to pgx
-// parameters, and map zero values to NULL.
+// SQL functions that handle many rows at once take one array for each column. These helpers convert our types to pgx
+// parameters. The null* helpers map zero values to NULL.
 
 func mapSlice[T, U any](in []T, f func(T) U) []U {
 	out := make([]U, len(in))

@@ -15,8 +15,9 @@ var errGate = protocol.ErrGateClosed
 
 const (
 	callTimeout = dbcall.Timeout
-	// bulkTimeout replaces callTimeout for calls that touch all live rows. Raising the epochs of
-	// 200,000 queued runs takes longer than callTimeout, and an abandoned call is rolled back.
+	// bulkTimeout replaces callTimeout for calls that touch all live rows. For example, raising the epochs of 200,000
+	// queued runs takes longer than callTimeout. With that timeout, the call would be abandoned and rolled back every
+	// time.
 	bulkTimeout = 15 * time.Minute
 )
 
@@ -30,8 +31,8 @@ func retried(verb, sql string, args ...any) call {
 	return call(dbcall.Retried(verb, sql, args...))
 }
 
-// once returns a call that is not repeated after a lost reply. Its caller gets ErrOutcomeUnknown
-// and can read the current state.
+// once returns a call that is not repeated after a lost reply. The caller then gets ErrOutcomeUnknown, and can read the
+// current state to learn whether the write was committed.
 func once(verb, sql string, args ...any) call {
 	return call{Verb: verb, SQL: sql, Args: args, Timeout: callTimeout}
 }
@@ -60,8 +61,8 @@ func (c call) byKey() call {
 	return c
 }
 
-// inOrder is byKey for a query that reads the start of one or more indexes. The planner might
-// otherwise read more of them and sort the rows.
+// inOrder is like byKey, but also turns off sorts. Use it for a query that needs only the first entries of one or more
+// indexes. The planner might otherwise read many more rows and sort them.
 func (c call) inOrder() call {
 	c.Ordered = true
 	return c.byKey()

@@ -33,16 +33,16 @@ const (
 type Contract struct {
 	State  string `json:"gate" enum:"open,no_dispatch,closed"` // open, no_dispatch or closed, as set by an operator
 	Reason string `json:"gate_reason,omitempty"`
-	// Drained reports that the gate was closed and that all earlier transactions have
-	// ended. A standby that has replayed this flag has all earlier writes.
+	// Drained reports that the gate is closed, and that all transactions that could write before it closed have ended.
+	// If a standby shows Drained, it has replayed all their writes.
 	Drained bool `json:"drained,omitempty"`
 	// Difference says how this server differs from the one recorded in the gate. It is empty if
 	// they match. Nothing is written while they differ.
 	Difference  string               `json:"difference,omitempty"`
 	Incarnation protocol.Incarnation `json:"incarnation"`
 	Durability  Durability           `json:"durability"`
-	// StandbyTrouble says why a commit may be lost with this server. It is empty if a standby has
-	// all acknowledged commits. It does not matter if Durability is asynchronous.
+	// StandbyTrouble says why a commit could be lost if this server failed. It is empty if no such problem is found,
+	// and always on a standby. It does not matter if Durability is asynchronous.
 	StandbyTrouble string `json:"standby_trouble,omitempty"`
 	// Stuck reports that commits wait for a standby (synchronous_standby_names) and none is
 	// connected. No write returns then, whatever Durability is.
@@ -53,8 +53,8 @@ type Contract struct {
 
 	Standby  bool `json:"standby"`   // the server replays another server's WAL
 	ReadOnly bool `json:"read_only"` // for this session
-	// LSN is the flushed WAL position. Replayed is the position at which the server left recovery.
-	// Each is empty where it does not apply.
+	// LSN is the flushed WAL position, and is empty on a standby. Replayed is the last WAL position replayed in
+	// recovery, and is empty if the server started without recovery. On a standby, Replayed keeps advancing.
 	LSN      string `json:"lsn,omitempty"`
 	Replayed string `json:"replayed,omitempty"`
 
@@ -125,9 +125,9 @@ func scanContract(row pgx.CollectableRow) (c Contract, err error) {
 const beatContractSQL = `SELECT incarnation, system_identifier, timeline, beat, nonce, lsn, at, top_epoch
   FROM leasehold.beat_contract($1, $2, $3, $4)`
 
-// Beat commits a heartbeat and returns it once it is acknowledged, which under synchronous
-// replication includes the standby. proven is the time of the caller's newest acknowledged
-// heartbeat, or zero. If measure is true, the call reads all live leases to update TopEpoch.
+// Beat commits a heartbeat and returns it. Under synchronous replication, it waits for the standby to confirm the
+// commit. proven is the At of the newest heartbeat whose commit the caller has seen succeed, or zero. Beat raises the
+// database's durability level to d if it is lower. If measure is true, Beat reads all live leases to update TopEpoch.
 //
 // The call is not retried, because a heartbeat whose reply was lost proves nothing. The error wraps
 // ErrGateClosed if the server differs from the one recorded in the gate.
@@ -165,9 +165,9 @@ const (
 
 const reopenSQL = `SELECT leasehold.reopen_after_restart($1, $2, $3, $4)`
 
-// ReopenAfterRestart resumes writes on a server that was merely restarted. water is the newest
-// acknowledged heartbeat on record, or zero. Any outcome other than Reopened and ReopenNeedless
-// leaves the gate unchanged.
+// ReopenAfterRestart resumes writes on a server that was merely restarted. water is the newest acknowledged heartbeat
+// that the caller or the witness has seen, or zero. Only the outcome Reopened changes the gate: it records the server's
+// new start time. A gate that an operator has closed stays closed.
 func (s *Store) ReopenAfterRestart(ctx context.Context, water Beat) (Reopening, error) {
 	args := []any{nil, nil, nil, nil}
 	if water.Number > 0 {

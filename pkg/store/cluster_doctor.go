@@ -49,8 +49,8 @@ type DoctorCheck struct {
 	// ByClock reports that the check compares only timestamps. Setting the database clock back can
 	// cause the same finding.
 	ByClock bool `json:"by_clock"`
-	// OnRequest reports that the check runs only if its group is selected. Its rows are an
-	// inventory that is never empty, and not violations.
+	// OnRequest reports that the check runs only if its group is selected. Such a check always returns rows. They are
+	// an inventory, not violations.
 	OnRequest bool `json:"on_request"`
 }
 
@@ -102,8 +102,8 @@ func (w DoctorWindow) scope() doctor.Scope {
 
 const doctorWindowSQL = `SELECT r.run_id FROM leasehold.agent_runs r WHERE r.run_id < $1 ORDER BY r.run_id DESC OFFSET $2 - 1 LIMIT 2`
 
-// NextDoctorWindow returns the window of up to n runs that precede a run, or of the newest ones if
-// before is zero. Its From is zero if there are no older runs.
+// NextDoctorWindow returns the window of the n newest runs with ids less than before. If before is zero, it returns the
+// window of the n newest runs of all. The last window may have fewer runs, and its From is zero.
 func (s *Store) NextDoctorWindow(ctx context.Context, before protocol.RunID, n int) (DoctorWindow, error) {
 	if n < 1 {
 		return DoctorWindow{}, fmt.Errorf("select runs to examine: %w: the number must be positive", protocol.ErrInvalid)

@@ -12,8 +12,8 @@ import (
 
 const setGateSQL = `SELECT leasehold.set_gate($1, $2, $3)`
 
-// SetGate sets the gate to open, no_dispatch or closed. It does not wait for running transactions,
-// and does not open a server that differs from the one recorded in the gate.
+// SetGate sets the gate to open, no_dispatch or closed. It does not wait for running transactions. A server that
+// differs from the one recorded in the gate still refuses writes, even if the state is open.
 func (s *Store) SetGate(ctx context.Context, state string, by Actor) error {
 	return s.exec(ctx, retried("set the gate", setGateSQL, state, by.Name, by.Reason))
 }
@@ -32,9 +32,9 @@ const writersBeforeSQL = `SELECT leasehold.writers_before($1::xid8)`
 
 const markDrainedSQL = `SELECT leasehold.mark_drained($1::xid8)`
 
-// CloseGate closes the gate for a switchover. The returned function counts the transactions that
-// began earlier and are still running. When none is left, it marks the gate as drained. From then
-// on only heartbeats are written.
+// CloseGate closes the gate for a switchover. The returned function, look, counts the running transactions that may
+// have seen the gate open. When none is left, look marks the gate as drained, unless the gate has been reopened. From
+// then on only heartbeats are written.
 func (s *Store) CloseGate(ctx context.Context, by Actor) (look func(context.Context) (left int64, drained bool, err error), err error) {
 	xid, err := queryRow(ctx, s, retried("close the gate", closeGateSQL, by.Name, by.Reason), pgx.RowTo[string])
 	if err != nil {
@@ -66,8 +66,9 @@ type Acknowledgement struct {
 	// LookUp applies only with Lost. Before an unfinished task sends a call that writes, a reconciler then asks the service
 	// whether the call was already made in the lost history.
 	LookUp bool
-	// DeferSuccess applies only with LookUp and NoDispatch. It keeps the unfinished tasks from succeeding until the gate opens.
-	// An operator then has time to cancel again the tasks whose cancellation was lost.
+	// DeferSuccess applies only with LookUp and NoDispatch. It keeps unfinished root tasks from succeeding until the
+	// gate opens. An operator then has time to repeat the cancellations that were lost. A task is exempt if its
+	// deadline is near, or if another task from before the failover waits for its concurrency key.
 	DeferSuccess bool
 }
 
@@ -82,9 +83,9 @@ type Acknowledged struct {
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
   FROM leasehold.acknowledge_failover_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
-// AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first
-// fence the old server. The error wraps ErrConflict if another caller was faster or there is
-// nothing to acknowledge, and ErrNotAllowed on a standby.
+// AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first fence the old server.
+// The error wraps ErrConflict if another caller has acknowledged the failover first, or if there is nothing to
+// acknowledge. It wraps ErrNotAllowed on a standby.
 func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Acknowledged, error) {
 	type row struct {
 		Outcome              string
@@ -150,9 +151,9 @@ type FailoverView struct {
 	Unknown int64 `json:"unknown"` // unknown operations
 }
 
-// failoverViewSQL's counts each use a partial index. The third counts the operations that have evidence but are missing
-// from the ledger. Evidence stores its operation's status in from_status, which is therefore null if the operation was
-// missing.
+// Each count in failoverViewSQL uses a partial index. The third counts the operations that have evidence but are
+// missing from the ledger. A journal entry with evidence stores its operation's status in from_status. That column is
+// therefore null if the operation was missing when the evidence arrived.
 const failoverViewSQL = `SELECT
   (SELECT count(*) FROM leasehold.held_by_lost_history()),
   (SELECT count(*) FROM leasehold.failover_tasks),

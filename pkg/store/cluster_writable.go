@@ -18,8 +18,8 @@ import (
 const (
 	// recheckInterval is the least time between two write probes, or two reconnections to a read-only server.
 	recheckInterval = 5 * time.Second
-	// storageFailureHold is how long a failed write counts. A full disk still accepts writes that
-	// fit into existing pages, so one success does not prove recovery.
+	// storageFailureHold is how long CheckStorage keeps reporting a failed write, even if later writes succeed. A full
+	// disk still accepts writes that fit into existing pages, so one success does not prove recovery.
 	storageFailureHold = 2 * recheckInterval
 )
 
@@ -66,8 +66,9 @@ func (r *recheck) due() bool {
 	return true
 }
 
-// replaceReadOnlySessions reconnects, because a session stays read-only after the read-only default of its database or
-// login has been removed. A refused write also causes a reconnection, but an idle process makes no writes.
+// replaceReadOnlySessions resets the pools, at most once per recheckInterval. A session stays read-only even after
+// default_transaction_read_only is turned off for its database or login, so only a new session can write. onServerError
+// also resets the pools after a refused write, but an idle process makes no writes.
 func (s *Store) replaceReadOnlySessions() {
 	if s.reconnect.due() {
 		s.resetPools()
@@ -76,8 +77,9 @@ func (s *Store) replaceReadOnlySessions() {
 
 func localNow() time.Time { return time.Now() } //nolint:forbidigo // measures local intervals, and is never compared with a database time
 
-// The probe's rows exceed its work_mem, so the server writes a temporary file of 70 kB in the
-// database's tablespace. That needs new disk space, and no privilege, lock, transaction ID or WAL.
+// These statements are the write probe of CheckStorage. The rows of storageProbeSQL exceed work_mem, so the server
+// writes a temporary file of 70 kB in the database's tablespace. That needs new disk space, but no privilege, lock,
+// transaction ID or WAL.
 const (
 	planStorageProbeSQL = `SELECT set_config('work_mem', '64kB', true), set_config('temp_tablespaces', '', true)`
 	storageProbeSQL     = `SELECT count(*) FROM generate_series(1, 5000)`

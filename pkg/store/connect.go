@@ -40,8 +40,8 @@ func (s *Store) openPool(
 	return pool, nil
 }
 
-// currentSettings returns the configuration of a new connection. It parses the DSN each time,
-// because pgx reads the CA and the password file while parsing.
+// currentSettings returns the configuration of a new connection. pgx reads the CA certificate and password files only
+// while it parses the DSN. So currentSettings parses the DSN each time, to pick up changes to those files.
 func (s *Store) currentSettings(ctx context.Context, cfg Config, name string) (*pgx.ConnConfig, error) {
 	dsn, err := cfg.currentDSN()
 	if err != nil {

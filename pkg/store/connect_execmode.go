@@ -16,9 +16,9 @@ import (
 // describe_exec). It wraps protocol.ErrInvalid.
 var ErrExecMode = fmt.Errorf("%w: default_query_exec_mode", protocol.ErrInvalid)
 
-// checkExecMode refuses a new connection whose exec mode needs session state that a pooler does not
-// keep. It must run first: a statement prepared earlier would stay on a backend that the pooler
-// then gives to other clients.
+// checkExecMode refuses a new connection to a pooler in transaction mode if pgx's exec mode needs session state. It
+// must run before any other statement on the connection. A statement prepared earlier would stay on a backend that the
+// pooler then gives to other clients.
 func checkExecMode(ctx context.Context, conn *pgx.Conn) error {
 	config := conn.Config()
 	mode := config.DefaultQueryExecMode

@@ -14,9 +14,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// incarnationGuard remembers the highest database incarnation that this process has seen. A
-// connection to a lower one leads to an unfenced old primary, which would accept writes and lose
-// them. It is safe for concurrent use.
+// incarnationGuard remembers the highest database incarnation that this process has seen. A server with a lower
+// incarnation is an old primary that was not fenced. It would accept writes, and they would be lost. The guard is safe
+// for concurrent use.
 type incarnationGuard struct {
 	mu      sync.Mutex // guards the fields below
 	highest protocol.Incarnation
@@ -92,10 +92,9 @@ func (g *incarnationGuard) usable(_ context.Context, conn *pgx.Conn) (bool, erro
 // seen.
 func (s *Store) RefuseBelow(i protocol.Incarnation) { s.incarnations.observe(i) }
 
-// onServerError receives every error from a server, and reports whether the connection stays
-// usable. A read-only error (25006) means that any connection may lead to a demoted primary, which
-// would keep responding to pings. So all connections are closed, the busy ones when they are
-// released.
+// onServerError receives every error from a server, and reports whether the connection stays usable. After a read-only
+// error (25006), any connection may lead to a demoted primary. Pings would not detect that, because such a server still
+// answers them. So onServerError then closes all connections. Busy ones are closed when they are released.
 func (s *Store) onServerError(_ *pgconn.PgConn, err *pgconn.PgError) bool {
 	if isStorageFailure(err) {
 		s.storage.record(err)

@@ -28,8 +28,8 @@ func setIsolation(ctx context.Context, conn *pgx.Conn) error {
 
 const checkSessionSQL = `SELECT current_user::text, current_setting('transaction_isolation'), pg_has_role($1::text, 'USAGE')`
 
-// CheckSession reports a login or session setting under which all calls of a role, such as
-// "worker", are refused. That error wraps ErrInvalid and names the fix.
+// CheckSession checks that the session can serve a role, such as "worker". The login must have the role's privileges,
+// and the isolation level must be READ COMMITTED. Otherwise the error wraps ErrInvalid and names the fix.
 func (s *Store) CheckSession(ctx context.Context, role string) error {
 	var (
 		login, isolation string

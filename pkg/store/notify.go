@@ -62,8 +62,8 @@ func hintName(subject string) string {
 	return base64.RawStdEncoding.EncodeToString(sum.Sum(make([]byte, 0, 8)))
 }
 
-// notifier sends notifications after the writes that they announce. A lone notification is sent at once.
-// Under load, many are merged into one. A lost notification costs one poll interval.
+// notifier sends notifications after the writes that they announce. A lone notification is sent at once. Under load,
+// many are merged into one. If a notification is lost, the work waits for the next poll.
 type notifier struct {
 	batcher *batch.Batcher[notification]
 	stop    context.CancelFunc

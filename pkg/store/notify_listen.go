@@ -20,8 +20,8 @@ import (
 // transaction mode. No work is lost, because polling finds it.
 var ErrNoHints = errors.New("this connection receives no notifications (is it a pooler in transaction mode?)")
 
-// echoLimit is how long a listener waits for its test notification after the commit. If it was
-// merely slow, the caller of Listen tries again.
+// echoLimit is how long echo waits for its test notification after sending it. A notification that is merely slow also
+// causes ErrNoHints. The test is then repeated at the next call of Listen.
 const echoLimit = 5 * time.Second
 
 // Listen calls f for each notification on channel. It returns nil when ctx ends. It returns an
@@ -45,8 +45,8 @@ func (s *Store) Listen(ctx context.Context, channel string, f func(Hint)) error 
 	}
 }
 
-// listener holds the calls of Listen. They share a connection, because PostgreSQL wakes every
-// listening backend for each notification, whatever its channel.
+// listener holds a subscription for each running call of Listen. The subscriptions share a connection, because
+// PostgreSQL wakes every listening backend for each notification, whatever its channel.
 type listener struct {
 	mu   sync.Mutex // guards the fields, and is held while a subscription is called
 	subs []*subscription

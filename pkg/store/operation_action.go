@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// actionRow is the result of an operator's action on an operation. Each function returns only some
-// of the columns, so they are matched by name.
+// actionRow is the result of an operator's action on an operation. Each action's SQL function returns only some of
+// these fields, so columns are matched to fields by name.
 type actionRow struct {
 	Outcome  string
 	Status   zeronull.Text

@@ -13,8 +13,9 @@ const amendOperationSQL = `SELECT outcome, status, operation_id FROM leasehold.a
 // new operation's id. A run that waited for the old operation now waits for the new one. An unknown call of a Go or Python
 // function tool can be amended too, if no attempt was executed.
 //
-// The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the digest does
-// not match), ErrNotAllowed (the operation is dispatching, or any other unknown one) or ErrInvalid.
+// The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (a.Digest does not match the current
+// request), ErrInvalid or ErrNotAllowed. ErrNotAllowed means that the operation is dispatching, that it is unknown and
+// not such a function call, or that an audit has found its effect.
 func (s *Store) AmendOperation(ctx context.Context, a Amendment) (protocol.OperationID, error) {
 	verb := fmt.Sprintf("amend operation %s", a.OperationID)
 	body, digest, err := protocol.DigestRequest(a.Request)

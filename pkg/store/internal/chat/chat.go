@@ -92,8 +92,9 @@ const maxLiteral = 300
 // controls matches line breaks and the characters that change the direction of text.
 var controls = regexp.MustCompile(`[\p{Cc}\x{061c}\x{200e}\x{200f}\x{2028}-\x{202e}\x{2066}-\x{2069}]+`)
 
-// literal shows text as it is. Slack needs &, < and > escaped. Other servers read Markdown and @names,
-// which a code span turns off. Nothing in the text can end the span.
+// literal formats text so that a chat server does not interpret it, and cuts it to maxLiteral characters. It escapes &,
+// < and > for Slack. For other servers it wraps the text in a code span, which turns off Markdown and @mentions. It
+// replaces backticks, so that the text cannot end the span.
 func literal(text string) string {
 	if characters := []rune(text); len(characters) > maxLiteral {
 		text = string(characters[:maxLiteral]) + "…"

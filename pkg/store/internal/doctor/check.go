@@ -24,9 +24,9 @@ type Check struct {
 	ByClock, OnRequest            bool
 
 	// sql selects a subject and a detail for each violation. $2 is Options.Grace, $3 is Options.DoubtAge, and $7 is
-	// Scope.first. The query must read the time with now(), which is the time of the snapshot. With a later time, it would
-	// report leases as expired that were valid in the snapshot. If Scans is set, the query takes the rows to judge from
-	// the checked_ tables (see Scope).
+	// Scope.first. The query must read the time with now(), which is the time of the snapshot. With a later time, it
+	// would report leases as expired that were valid in the snapshot. If Scans is set, the query must select the rows
+	// that it checks from the CTEs named checked_* (see Scope).
 	sql string
 }
 

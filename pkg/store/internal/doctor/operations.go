@@ -35,8 +35,8 @@ const intentAfterSuccessSQL = `
     WHERE a.run_id = l.run_id AND a.step_id = o.step_id AND a.effect_version = o.effect_version
       AND a.status <> 'cancelled' OFFSET 0) n`
 
-// A worker registers operations together with a run journal entry of the kind 'plan'. Both are written in one transaction, so
-// this check matches them by their timestamp.
+// This check finds operations that neither a worker nor an amendment has registered. A worker writes its operations and
+// a run journal entry of the kind 'plan' in one transaction, so the check matches them by their timestamp.
 const operationUnplannedSQL = `
   SELECT o.operation_id, 'registered at ' || o.created_at
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)
@@ -49,8 +49,9 @@ const preparedOnEndedRunSQL = `
   FROM checked_operations o JOIN leasehold.agent_runs r USING (run_id)
   WHERE o.status = 'prepared' AND r.status NOT IN ('pending','running')`
 
-// This check leaves prepared operations to the check prepared-on-ended-run. The conditions on next_attempt_at and
-// attention let it use the partial indexes of unknown operations.
+// This check finds dispatching or unknown operations of a succeeded run. The check prepared-on-ended-run covers
+// prepared ones. The conditions on next_attempt_at and attention let the query use the partial indexes of unknown
+// operations.
 const openOnSucceededRunSQL = `
   SELECT o.operation_id, 'is ' || o.status || ', its run succeeded at ' || coalesce(r.finished_at::text, '(none)')
   FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id)

@@ -2,10 +2,10 @@ package doctor
 
 // reach is a CTE of the roles that each role can act as, transitively, with the path.
 //
-// A membership counts if it has INHERIT, SET or ADMIN, because a role with ADMIN can grant the role
-// to itself. Before PostgreSQL 16, memberships have no INHERIT and SET columns (hence to_jsonb),
-// and CREATEROLE allows granting any role but a superuser. Superusers are omitted, because they can
-// act as any role.
+// A membership counts if it has INHERIT, SET or ADMIN. ADMIN is enough because it lets the member grant itself the
+// other two. Before PostgreSQL 16, pg_auth_members has no columns for INHERIT and SET, so the query reads them through
+// to_jsonb. In those versions, CREATEROLE also allows granting any role but a superuser. Superusers are omitted as
+// members, because they can act as any role.
 const reach = `
   WITH RECURSIVE edge(member, role, way) AS (
     SELECT m.member, m.roleid, CASE

@@ -10,8 +10,9 @@ const intentUnguardedSQL = `
 // repeatSentSQL finds operations that were sent although once_within should have stopped them. It compares each with
 // the previous sent operation of its intent. The column turn numbers the successive holders of an intent.
 //
-// It skips an earlier operation that was settled. It also skips an earlier success that has a compensation: only a search
-// of the whole family would show whether the compensation ran. It cannot check a deliberate repeat of a purged operation.
+// The check reports nothing if the earlier operation was settled. It also reports nothing if the earlier operation
+// succeeded and has a compensation: only a search of the whole family would show whether the compensation ran. It
+// cannot check a deliberate repeat of a purged operation.
 const repeatSentSQL = `
   WITH sent AS NOT MATERIALIZED (
     SELECT * FROM leasehold.all_operations o WHERE o.first_send_at IS NOT NULL AND o.status <> 'failed_final' AND o.settled_at IS NULL)

@@ -8,9 +8,10 @@ const rulesDifferSQL = `
     || CASE WHEN d.stopped THEN '; it has stopped, and its report counts until it is dismissed' ELSE '' END
   FROM leasehold.differing_reports(NULL) d WHERE NOT d.stopped OR d.awaits_dismissal`
 
-// This check finds tools whose once_within may miss a repeat, because the tool has changed within that window. Either its
-// intents are now computed differently, or it was renamed or removed. A tool counts as renamed or removed if no running process
-// reports it any more, although other processes run.
+// This check finds tools whose once_within may miss a repeat, because the tool has changed within its once_within
+// window. Either its intents are now computed differently, or it was renamed or removed. A tool counts as renamed or
+// removed if processes are running but none reports it any more. A rename that is declared with the setting formerly
+// does not count.
 const intentsChangedSQL = `
   SELECT t.tool_name, c.what || ' at ' || c.at FROM leasehold.tool_rules t CROSS JOIN LATERAL (
     SELECT 'its intents changed', t.intent_changed_at

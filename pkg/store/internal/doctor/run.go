@@ -25,9 +25,8 @@ const (
 	tail = `) AS f(subject, detail) ORDER BY f.subject, f.detail LIMIT $1`
 )
 
-// Run pipelines all checks and then reads the results. With one round trip per check, the backend
-// would wait for the client inside its transaction, and the reconciler's watchdog would terminate
-// it.
+// Run sends all checks in one pipeline, and then reads the results. With one round trip per check, the backend would
+// wait for the client inside the transaction. The reconciler's watchdog would then terminate the session.
 func Run(p *pgconn.Pipeline, checks []Check, o Options) (found []Finding, err error) {
 	defer func() { err = errors.Join(err, p.Close()) }()
 	if err := sendAll(p, checks, o); err != nil {

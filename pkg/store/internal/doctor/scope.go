@@ -6,10 +6,11 @@ import (
 	"github.com/google/uuid"
 )
 
-// Scope selects the runs that the checks of the history examine. The zero value selects all rows.
+// Scope selects the runs that are examined by the checks that read the history of runs. The zero value selects all
+// rows.
 //
-// Such a check takes the rows that it judges from a checked_ table, which this file defines. It
-// looks related rows up in the real tables, so a run's relatives need not be in the scope.
+// Such a check selects the rows to examine from the CTEs named checked_*, which this file defines. It looks related
+// rows up in the real tables, so a run's relatives need not be in the scope.
 type Scope struct {
 	// From and Before bound the run ids, which are ordered by time. A zero Before is no bound.
 	From, Before uuid.UUID
@@ -65,8 +66,8 @@ const allRowsSQL = `WITH checked_runs AS NOT MATERIALIZED (SELECT * FROM leaseho
 
 const inRange = `x.run_id >= $4 AND x.run_id < $5`
 
-// These fragments are used as TABLE + inRangeOrOpen + TABLE + ofOpenRun. The result selects the table's rows of the
-// runs in the range and of open_runs, through its index on run_id.
+// These fragments are used as "SELECT * FROM " + TABLE + inRangeOrOpen + TABLE + ofOpenRun. That query selects the rows
+// whose run_id is in the scope's range or in open_runs. It uses the table's index on run_id.
 const (
 	inRangeOrOpen = ` x WHERE ` + inRange + ` UNION ALL SELECT y.* FROM open_runs r CROSS JOIN LATERAL (SELECT * FROM `
 	ofOpenRun     = ` x WHERE x.run_id = r.run_id OFFSET 0) y OFFSET 0`
