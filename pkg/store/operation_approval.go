@@ -16,8 +16,8 @@ func (s *Store) ApproveOperation(ctx context.Context, a Approval) error {
 	return s.decideApproval(ctx, "approve", true, a)
 }
 
-// DenyOperation cancels an operation that needs approval, so it is never sent. It ignores
-// a.ValidFor and returns the same errors as ApproveOperation.
+// DenyOperation cancels an operation that needs approval, so it is never sent. It ignores a.ValidFor. Its errors are
+// those of [Store.ApproveOperation], except that a denial never needs another approver.
 func (s *Store) DenyOperation(ctx context.Context, a Approval) error {
 	return s.decideApproval(ctx, "deny", false, a)
 }

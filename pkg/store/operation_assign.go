@@ -61,10 +61,9 @@ func (s *Store) AssignOperation(ctx context.Context, a Assignment) error {
 const snoozeOperationSQL = `SELECT outcome, status, revision, snoozed_until
   FROM leasehold.snooze_operation($1, $2, $3, $4, $5, $6)`
 
-// SnoozeOperation hides an operation from the lists until the returned time. The operation still
-// counts in metrics and is still reconciled. The error wraps ErrNotFound, ErrTerminal (the
-// operation is final), ErrConflict (the revision has changed), ErrNotAllowed (no operator is
-// needed) or ErrInvalid.
+// SnoozeOperation hides an operation from the inbox until the returned time. The operation still counts in metrics and
+// is still reconciled. The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the revision has
+// changed), ErrNotAllowed (no operator is needed) or ErrInvalid.
 func (s *Store) SnoozeOperation(ctx context.Context, z Snooze) (time.Time, error) {
 	verb := fmt.Sprintf("snooze operation %s", z.OperationID)
 	if z.Until.IsZero() == (z.For == 0) {

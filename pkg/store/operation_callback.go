@@ -42,8 +42,8 @@ const (
 	CallbackAgreed CallbackOutcome = "agreed"
 	// CallbackDuplicate means that the message was already stored.
 	CallbackDuplicate CallbackOutcome = "duplicate"
-	// CallbackContradiction means that the operation has another final status or was never sent.
-	// The contradiction is raised for an operator, and the status does not change.
+	// CallbackContradiction means that the callback reports success for a prepared, cancelled or failed operation, or
+	// failure for a succeeded one. The contradiction is recorded for an operator. The status does not change.
 	CallbackContradiction CallbackOutcome = "contradiction"
 	// CallbackWrongTool means that the operation belongs to another tool. The message is untrusted.
 	CallbackWrongTool CallbackOutcome = "wrong_tool"
@@ -69,8 +69,8 @@ const receiveCallbackSQL = `SELECT outcome, coalesce(status, ''), coalesce(revis
 // ReceiveCallback stores a callback as evidence, and changes no status. It also works while the
 // gate is closed, and for ids that the database does not know.
 //
-// The error wraps ErrBusy, ErrInvalid or ErrOutcomeUnknown. The message may then not be stored, and
-// must be delivered again until a call returns an outcome.
+// The error wraps ErrBusy, ErrInvalid or ErrOutcomeUnknown. After an error, the callback might not have been stored. It
+// must be delivered again until ReceiveCallback returns an outcome.
 func (s *Store) ReceiveCallback(ctx context.Context, c Callback) (CallbackAnswer, error) {
 	return queryRow(ctx, s, retried(fmt.Sprintf("receive callback for %s", c.OperationID), receiveCallbackSQL,
 		string(c.OperationID), uuid.UUID(c.RunID), c.Tool, nullText(c.Digest), string(c.Status),

@@ -11,10 +11,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// CompleteAndClaim is [Store.CompleteOperations] followed by [Store.ClaimOperations], in one round
-// trip and transaction. The claim can use the resources and fleet slots that the results free.
+// CompleteAndClaim is [Store.CompleteOperations] followed by [Store.ClaimOperations], in one round trip and
+// transaction. So the claim can use the resource keys and the fleet-wide capacity that the completed operations free.
 //
-// The call is not retried. If it returns no outcomes, pass the results to a later call, with the same call ids. After
+// CompleteAndClaim does not retry. If it returns no outcomes, submit the results again with the same call ids. After
 // ErrOutcomeUnknown, also repeat the claim request with Recover set, as [Store.ClaimOperations] describes.
 func (s *Store) CompleteAndClaim(ctx context.Context, results []OperationResult, r ClaimRequest) ([]OperationOutcome, []ClaimedOperation, error) {
 	var (

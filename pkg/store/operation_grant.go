@@ -17,9 +17,8 @@ const grantResendSQL = `SELECT outcome, revision, why FROM leasehold.grant_resen
 // GrantResend journals the permission to send an unknown operation once more within ttl, under the
 // same id. Results must be written with the returned claim, which has the new revision.
 //
-// After an error, nothing may be sent. The error wraps ErrNotAllowed (the message says why),
-// ErrClaimLost, ErrBusy or ErrOutcomeUnknown. After ErrOutcomeUnknown, repeat the call with the
-// same call id.
+// After an error, nothing may be sent. The error wraps ErrNotAllowed (the message says why), ErrClaimLost, ErrNotFound,
+// ErrBusy or ErrOutcomeUnknown. After ErrOutcomeUnknown, repeat the call with the same call id.
 func (s *Store) GrantResend(
 	ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration,
 ) (protocol.Claim, error) {

@@ -10,9 +10,9 @@ import (
 // laneMarks remembers, for each tool, the lanes (see order/lane.sql) that claims have recently taken operations from. With
 // it, successive claims serve tenants round robin and skip dead index entries.
 //
-// A claim does not read a lane from its start. It starts at the time laneMark.head, minus slack. An operation whose commit
-// took longer than slack can have an earlier time, so an ordinary claim misses it. To find such operations, a claim
-// periodically starts further back or reads the whole lane (see sweeps).
+// A lane is ordered by updated_at. A claim normally reads it only from laneMark.head minus slack. An operation whose
+// commit took longer than slack can have an earlier updated_at, so an ordinary claim misses it. To find such
+// operations, a claim periodically starts further back or reads the whole lane (see sweeps).
 type laneMarks struct {
 	mu     sync.Mutex // guards tools and serial
 	tools  map[string]*toolMarks
@@ -87,8 +87,8 @@ func (t *toolMarks) nextSlack(now time.Time) time.Duration {
 	return slack
 }
 
-// served records that a claim has taken an operation from a lane. head is the time of the lane's oldest prepared operation. It
-// can be earlier than the stored one, if the claim read further back than usual (see sweeps).
+// served records that a claim has taken an operation from a lane. head is the updated_at of the lane's oldest prepared
+// operation. It can be earlier than the stored laneMark.head, if the claim read further back than usual (see sweeps).
 func (l *laneMarks) served(tool, lane string, head time.Time) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -121,8 +121,8 @@ const resolveOperationsSQL = `SELECT item, outcome, revision
 // ResolveOperations gives unknown operations a final status, or reschedules them (status unknown)
 // with new evidence and a delay. It notifies the workers that wait for them.
 //
-// Each resolution has its own outcome. ErrNotAllowed means that the database rejects the
-// conclusion, as when absence is not yet proof. Reschedule that operation.
+// Each resolution has its own outcome. ErrNotAllowed means that the database rejects the conclusion, for example
+// because a query found no effect while the effect could still appear. Reschedule that operation.
 func (s *Store) ResolveOperations(ctx context.Context, rs []Resolution) ([]OperationOutcome, error) {
 	results := mapSlice(rs, func(r Resolution) OperationResult {
 		return OperationResult{
@@ -152,7 +152,7 @@ const decideOperationSQL = `SELECT outcome, status, revision
   FROM leasehold.decide_operation($1, $2, $3, $4, $5, $6, $7)`
 
 // DecideOperation stores an operator's decision about an unknown operation. It can also mark a prepared operation as
-// succeeded, if that may have been sent in a lost history.
+// succeeded, if the operation may have been sent in a lost history.
 //
 // The error wraps ErrNotFound, ErrTerminal (the operation is final), ErrConflict (the revision has changed), ErrNotAllowed
 // (the status allows no such decision, or a request may still be in flight), ErrSecondPerson (a second operator must

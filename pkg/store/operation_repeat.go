@@ -40,9 +40,9 @@ func (s *Store) DecideRepeats(ctx context.Context) (map[string]int, error) {
 
 const allowRepeatSQL = `SELECT outcome, status, revision, why FROM leasehold.allow_repeat($1, $2, $3)`
 
-// AllowRepeat lets one more operation with the intent of a succeeded operation pass once_within. id names either the
-// succeeded operation, or an operation that was stopped as its repeat. The error wraps ErrNotFound, ErrNotAllowed,
-// ErrSecondPerson or ErrInvalid.
+// AllowRepeat exempts one more operation from once_within, so that it may repeat the intent of a succeeded operation.
+// id names either the succeeded operation, or an operation that was stopped as its repeat. The error wraps ErrNotFound,
+// ErrNotAllowed, ErrSecondPerson or ErrInvalid.
 func (s *Store) AllowRepeat(ctx context.Context, id protocol.OperationID, by Actor) error {
 	return s.operatorAction(ctx, fmt.Sprintf("allow a repeat of operation %s", id), allowRepeatSQL, string(id), by.Name, by.Reason)
 }

@@ -25,11 +25,11 @@ type outcomeRow struct {
 	Revision int64
 }
 
-// CompleteOperations stores a dispatcher's results in one call, and notifies the workers that wait
-// for them. Each result has its own outcome. If its claim has ended, it is stored as evidence and
-// the outcome is ErrClaimLost. After ErrBusy, retry that result alone.
+// CompleteOperations stores a dispatcher's results in one database call, and notifies the workers that wait for them.
+// Each result has its own outcome. A result whose claim has ended is stored only as evidence, and its outcome is
+// ErrClaimLost. If a result's outcome is ErrBusy, retry that result alone.
 //
-// If the call as a whole fails, retry it with the same call ids until it returns outcomes.
+// If CompleteOperations itself returns an error, retry it with the same call ids until it returns outcomes.
 func (s *Store) CompleteOperations(ctx context.Context, results []OperationResult) ([]OperationOutcome, error) {
 	rows, err := query(ctx, s, retried("complete operations", completeOperationsSQL, completeArgs(results)...), scanCompletedRow)
 	if err != nil {

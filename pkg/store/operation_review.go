@@ -26,10 +26,12 @@ func (s *Store) AuthorizeResend(
 
 const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation_v2($1, $2, $3, $4, $5, $6, $7)`
 
-// SettleOperation records that an effect has been undone in another way, or that it will not be undone. The operation must
-// be unknown or succeeded, and keeps its status. A succeeded operation must have a compensation, or belong to a failed or
-// cancelled task. A compensation run that has failed to undo this effect then continues with its remaining effects. The
-// errors are those of [Store.AuthorizeResend].
+// SettleOperation records that an effect has been undone in another way, or that it will not be undone. The operation
+// must be unknown or succeeded, and keeps its status. A succeeded operation must have a compensation, unless its task
+// or an ancestor has failed or been cancelled. q.GiveUp requires a succeeded operation that has a compensation.
+//
+// If a compensation run has failed to undo this effect, it is retried to undo the remaining effects. The errors are
+// those of [Store.AuthorizeResend].
 func (s *Store) SettleOperation(ctx context.Context, q Settlement) error {
 	return s.operatorAction(ctx, fmt.Sprintf("settle operation %s", q.OperationID), settleOperationSQL,
 		string(q.OperationID), int64(q.Revision), string(q.CompensatedBy), q.External, q.GiveUp, q.Actor.Name, q.Actor.Reason)
@@ -41,9 +43,9 @@ const MaxQueried = 1000
 const queryDoubtsSQL = `SELECT brought, in_hand, not_in_doubt, cannot_be_asked, "left"
   FROM leasehold.query_doubts($1, $2, $3, $4, $5)`
 
-// QueryDoubts makes unknown operations due now, so that a reconciler queries their tools. It
-// changes nothing else. It selects ids, or if ids is empty, the operations of tool ("" for all
-// tools).
+// QueryDoubts makes unknown operations due now, so that a reconciler queries their tools. It selects ids, or if ids is
+// empty, the operations of tool ("" for all tools). It skips operations that a reconciler has claimed, and those whose
+// tool has no query.
 func (s *Store) QueryDoubts(ctx context.Context, ids []protocol.OperationID, tool string, by Actor) (Queried, error) {
 	return queryRow(ctx, s, retried("query unknown operations", queryDoubtsSQL, textArray(ids), tool, MaxQueried, by.Name, by.Reason),
 		pgx.RowToStructByPos[Queried])

@@ -64,9 +64,9 @@ type ClaimRequest struct {
 	Recover bool
 	// Limits holds the fleet-wide limits of the tools that have any.
 	Limits map[string]FleetLimits
-	// Limited, if not nil, is called before the claim returns for each tool that Limits
-	// held back, with the time to wait before asking again. limit is empty if another
-	// process was claiming the tool at that moment.
+	// Limited, if not nil, is called for each tool that Limits held back, before [Store.ClaimOperations] returns. retry
+	// is the time to wait before claiming again. limit is empty if another process was claiming the tool's operations
+	// at that moment.
 	Limited func(tool string, limit ToolLimit, retry time.Duration)
 }
 

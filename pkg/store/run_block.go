@@ -37,9 +37,9 @@ func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
 
 const continueRunSQL = `SELECT leasehold.continue_run_v2($1, $2, $3, $4, $5)`
 
-// ContinueRun lets a blocked run continue past the mismatch that the operator has seen. It needs
-// a reason. The error wraps ErrNotFound, ErrNotAllowed if the run is not blocked or would repeat an
-// effect, or ErrConflict if it is blocked by another mismatch.
+// ContinueRun lets a blocked run continue past the mismatch that the operator has seen. by.Reason must be set. The
+// error wraps ErrNotFound, ErrConflict (the run is blocked by another mismatch) or ErrNotAllowed (the run is not
+// blocked, would repeat an effect, or needs corrected code).
 func (s *Store) ContinueRun(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, by Actor) error {
 	return s.continueRun(ctx, run, seen, false, by)
 }

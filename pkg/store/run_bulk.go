@@ -20,8 +20,8 @@ const (
 // BulkRequest applies an action to one batch of the runs that match a filter, newest first.
 type BulkRequest struct {
 	Action BulkAction
-	// Filter needs at least one condition. Its Status defaults to "live" for a cancellation,
-	// "failed" for a retry and "running" for BulkContinue. Its After is the Next of the previous batch.
+	// Filter needs at least one condition. Filter.Status defaults to "live" for BulkCancel, "failed" for BulkRetry and
+	// "running" for BulkContinue. To get the next batch, set Filter.After to the previous [BulkBatch.Next].
 	Filter RunQuery
 	// DryRun lists the runs and changes nothing.
 	DryRun bool

@@ -22,8 +22,9 @@ type Chunk struct {
 
 const writeChunksSQL = `SELECT unnest(leasehold.write_chunks($1, $2, $3, $4, $5, $6, $7, $8))`
 
-// WriteChunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. It refuses a chunk if
-// the chunk's lease or revision is not current, or if the task has hidden fields. Sending a chunk twice is harmless.
+// WriteChunks stores at most one chunk for each run, and returns the runs whose chunk it accepted. It refuses a chunk
+// whose lease or revision is not current. It also refuses a chunk with Start 0 if the task has hidden fields. Sending a
+// chunk twice is harmless.
 //
 // For each run in ended, WriteChunks also deletes the stored chunks whose lease or revision is no longer current. If such
 // a run has a new chunk with Start 0, that chunk replaces all of the run's stored text.

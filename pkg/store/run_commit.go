@@ -41,11 +41,11 @@ func (s *Store) newWriteBatcher(flushed func(writes int)) *batch.Batcher[*pendin
 	})
 }
 
-// Commit makes one protected write. Concurrent writes of other runs may share its transaction, but
-// each has its own outcome.
+// Commit makes one protected write (see [Write]). Concurrent writes of other runs may share its transaction, but each
+// has its own outcome.
 //
-// If ctx ends before the write is sent, nothing is written and the error wraps the cause of ctx.
-// If it ends later, the error also wraps ErrOutcomeUnknown.
+// If ctx ends before the write is sent, nothing is written and the error wraps the cause of ctx. If ctx ends while the
+// write is in flight, the error also wraps ErrOutcomeUnknown.
 func (s *Store) Commit(ctx context.Context, w Write) WriteResult {
 	p := &pendingWrite{Write: w}
 	if len(w.Following) > 0 {

@@ -8,8 +8,8 @@ import (
 	"sync"
 )
 
-// maxServedPriorities limits for how many priorities lastServed remembers a tenant. If a priority is forgotten, its round robin
-// starts again at the first tenant.
+// maxServedPriorities is the most priorities that lastServed remembers for one acquireKey. At the limit it forgets them
+// all, and the round robin of each starts again at the first tenant.
 const maxServedPriorities = 100
 
 // lastServed remembers whose run each worker has acquired last, so that tenants are served round robin

@@ -40,8 +40,8 @@ type offeredRun struct {
 	priority int
 }
 
-// AcquireRuns takes up to len(r.Owners) runs (at most 100) from the queue. An empty queue yields an
-// empty list. After a lost reply it looks the runs up by owner, so no acquired run is forgotten.
+// AcquireRuns takes up to len(r.Owners) runs (at most 100) from the queue. An empty queue yields an empty list. If the
+// database's reply is lost, AcquireRuns looks the runs up by owner, so no acquired run is forgotten.
 func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, error) {
 	s.warmRenewalPools()
 	owners := mapSlice(r.Owners, protocol.Owner.String)
@@ -161,16 +161,17 @@ func lockTimeout(ttl time.Duration) int64 {
 
 const renewLeasesSQL = `SELECT item, outcome, lock_wait_us FROM leasehold.renew_leases($1, $2, $3, $4, $5)`
 
-// RenewLeases extends the leases in one call, on a dedicated connection. Each lease has its own
-// outcome. If the call as a whole fails, all renewals are unconfirmed. It does not retry: the
-// heartbeat confirms each lease with [Store.ConfirmLease].
+// RenewLeases extends the leases in one database call, on a dedicated connection. Each lease has its own outcome. If
+// that call fails, none of the renewals is confirmed. RenewLeases does not retry. The caller should then renew each
+// lease with [Store.ConfirmLease].
 func (s *Store) RenewLeases(ctx context.Context, leases []protocol.Lease, ttl time.Duration) ([]RenewOutcome, error) {
 	return s.renew(ctx, s.renewals, leases, ttl, 0)
 }
 
-// ConfirmLease renews one lease on a second dedicated connection. It waits for the row lock at most
-// ttl/10, and at most half of the time that ctx leaves, because a cancelled call closes its
-// connection. The error wraps ErrLeaseLost, ErrTerminal, ErrBusy or a connection error.
+// ConfirmLease renews one lease, on a dedicated connection that [Store.RenewLeases] does not use. It waits at most
+// ttl/10 for the row lock. The wait is also limited to half of the time until ctx's deadline, because a query that
+// reaches the deadline closes its connection. The error wraps ErrLeaseLost, ErrTerminal, ErrNotFound, ErrBusy or a
+// connection error.
 func (s *Store) ConfirmLease(ctx context.Context, lease protocol.Lease, ttl time.Duration) error {
 	out, err := s.renew(ctx, s.confirmations, []protocol.Lease{lease}, ttl, waitWithin(ctx, lockTimeout(ttl)))
 	if err != nil {
@@ -234,9 +235,9 @@ func renewError(outcome string) error {
 
 const requeueExpiredSQL = `SELECT run_id, owner, epoch, since_expiry_ms FROM leasehold.requeue_expired($1, $2)`
 
-// RequeueExpired requeues up to limit runs with expired leases and returns them. It returns fewer only after a timeout, or
-// if all other such runs are locked. After a full batch, the next call on this Store continues after the batch's last run.
-// So even if many leases expire at once, each is scanned only once.
+// RequeueExpired requeues up to limit runs with expired leases and returns them. It skips locked runs, and takes
+// smaller batches after a database timeout. After a full batch, the next call on this Store continues after the batch's
+// last run. So even if many leases expire at once, each is scanned only once.
 //
 // A call that returns fewer than limit runs also does two other jobs. It calls [Store.RelayChildUpdates], for updates that
 // a crashed process did not relay. It also delivers the signals that applications have committed.

@@ -44,9 +44,9 @@ func (s *Store) ReadRun(ctx context.Context, lease protocol.Lease) (RunState, er
 // ReadRuns reads the state that is needed to execute runs, without taking locks. It omits runs
 // whose lease is no longer held.
 //
-// It makes at most one round trip. Most runs are read only once, while [Acquired.Fresh] is true. Such a run has no
-// operations and only its start in the journal, so neither is read. If its input is small, the input came with the lease
-// and the run needs no query.
+// It makes at most one round trip. It reads neither the journal nor the operations of a run with [Acquired.Fresh],
+// because such a run has only just started. If that run's input is small, its state came with the lease. ReadRuns then
+// returns the state without a query, and without checking the lease.
 //
 // Separate queries read the parts of a RunState, so its Revision and its Journal may disagree. Use Journal to decide what
 // has been done. The whole read fails if a run exceeds its Budget.
@@ -112,8 +112,8 @@ func readRunsBatch(
 	return &batch
 }
 
-// forEachRunRow passes each row to the state of the run in its first column. It skips runs without a
-// state, whose lease expired between two queries.
+// forEachRunRow scans each row, and calls give with the value and the state of the run that the first column names. It
+// skips rows whose run is not in states, because the first query did not find the run's lease held.
 func forEachRunRow[T any](
 	rows pgx.Rows, states map[protocol.RunID]*RunState, scan func(pgx.CollectableRow) (T, error), give func(*RunState, T) error,
 ) error {
@@ -204,8 +204,8 @@ func scanOperation(row pgx.CollectableRow) (Operation, error) {
 
 const readTraceParentSQL = `SELECT traceparent FROM leasehold.read_traceparent($1, $2, $3) AS t(traceparent)`
 
-// ReadTraceParent returns the traceparent that the run's task was created with, or "" if there is
-// none. It needs the run's live lease.
+// ReadTraceParent returns the traceparent that the run's task was created with. It returns "" if there is none, or if
+// the lease is no longer held.
 func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (string, error) {
 	rows, err := query(ctx, s, retried("read traceparent", readTraceParentSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
 		pgx.RowTo[string])
@@ -229,8 +229,11 @@ func (s *Store) ReadOperations(
 const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz, NULL::timestamptz, '', NULL::timestamptz, NULL::jsonb
   FROM leasehold.read_compensated($1, $2, $3)`
 
-// ReadCompensated returns the current state of the operations that a compensation run must undo. It
-// returns none without that run's live lease, or for any other kind of run.
+// ReadCompensated returns the operations that a compensation run must undo. It returns none if the lease is no longer
+// held, or for any other kind of run.
+//
+// Status may differ from the stored status. It is cancelled if the effect is already undone or its undo was given up.
+// It is unknown if the run must first wait for another undo.
 func (s *Store) ReadCompensated(ctx context.Context, lease protocol.Lease) ([]Operation, error) {
 	return query(ctx, s, retried("read compensated operations", readCompensatedSQL, uuid.UUID(lease.RunID), lease.Owner.String(), int64(lease.Epoch)),
 		scanOperation)

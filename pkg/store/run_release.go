@@ -24,8 +24,8 @@ func (s *Store) newReleaseBatcher() *batch.Batcher[*pendingRelease] {
 	})
 }
 
-// ReleaseLease gives up a run whose work has stopped. It refunds the attempt and queues the run at
-// once. A failure needs no handling, because the lease expires anyway. The error wraps
+// ReleaseLease gives up a run whose work has stopped, and queues the run at once. The acquisition no longer counts as
+// one of the run's attempts. An error needs no handling, because the lease expires anyway. The error wraps
 // ErrLeaseLost, or ErrBusy if the row was locked.
 func (s *Store) ReleaseLease(ctx context.Context, lease protocol.Lease) error {
 	p := &pendingRelease{lease: lease}

@@ -30,8 +30,8 @@ type Signal struct {
 	// Start, if set, is a task to create in the same transaction, unless that task exists. The signal goes to that task,
 	// so TaskID may be empty. A task that has ended is not started again.
 	Start *NewTask
-	// FromSubmitter says that the sender may not answer questions. Only [Store.SendSignal] reads it:
-	// elsewhere the role of the login or token decides.
+	// FromSubmitter says that the sender is a submitter, which may not answer questions. Only [Store.SendSignal] uses
+	// this field. For a signal that is sent in another way, the role of the sender's login or token decides that.
 	FromSubmitter bool
 }
 
@@ -93,10 +93,10 @@ func startError(err error) error {
 	return err
 }
 
-// SendSignal stores a signal and wakes the run if it waits for it. The error is a
-// *protocol.FieldError, or wraps ErrNotFound, ErrTerminal (the run has finished), ErrConflict (the
-// key was used with other data, or the question is not open) or ErrNotAllowed (the buffer is full).
-// With Start, it may also wrap ErrTaskConflict.
+// SendSignal stores a signal and wakes the run if it waits for it. The error is a *protocol.FieldError, or wraps
+// ErrNotFound, ErrTerminal (the run has finished), ErrConflict (the key was used with other data, or the question is
+// not open) or ErrNotAllowed (the run has too many unreceived signals of this name, or its worker cannot be
+// interrupted). With Start, it may also wrap ErrTaskConflict.
 func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal, error) {
 	data, err := g.check()
 	if err != nil {
@@ -202,7 +202,7 @@ func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, e
 const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at, effects, from_submitter
   FROM leasehold.read_events_v3($1, $2, $3, $4)`
 
-// ReadEvents returns the oldest unreceived event of each name. Without the live lease there are none.
+// ReadEvents returns the oldest unreceived event of each name. It returns none if the lease is no longer held.
 //
 // The event "compensated/<child task id>" is computed, not stored. It exists once the child has ended and the
 // compensations of its family have succeeded. It has ID 0 and is never marked as received, so every later read returns it

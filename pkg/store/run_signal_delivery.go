@@ -31,8 +31,8 @@ func (s *Store) deliverSignals(ctx context.Context) error {
 const deliverSignalsToSQL = `SELECT leasehold.deliver_signals_to($1)`
 
 // deliverSignalsTo turns the signals that applications have committed for run into events. Call it before reading the
-// events with these names. Otherwise a wait could time out although its signal was committed before the deadline. It does
-// nothing if all names are ids of child tasks.
+// events with these names. Otherwise a wait could time out although its signal was committed before the deadline.
+// deliverSignalsTo does nothing if all names are ids of child tasks.
 func (s *Store) deliverSignalsTo(ctx context.Context, run protocol.RunID, names []string) error {
 	if !slices.ContainsFunc(names, func(name string) bool { return !protocol.TaskID(name).IsChild() }) {
 		return nil

@@ -126,8 +126,8 @@ type Acquired struct {
 // RenewOutcome is the outcome of one lease's renewal.
 type RenewOutcome struct {
 	Lease protocol.Lease
-	// Err is nil, or wraps ErrLeaseLost, ErrTerminal (the run has ended) or ErrBusy. ErrBusy means
-	// that the row was locked and the lease is unconfirmed; renew it alone next.
+	// Err is nil, or wraps ErrLeaseLost, ErrTerminal (the run has ended), ErrNotFound or ErrBusy. ErrBusy means that
+	// the row was locked, so the lease was not renewed. Call [Store.ConfirmLease] for it next.
 	Err error
 	// LockWait is how long the renewal waited for the row.
 	LockWait time.Duration
@@ -207,9 +207,8 @@ type Wait struct {
 
 // WriteResult is the outcome of one Write.
 //
-// Err is nil or wraps ErrLeaseLost, ErrConflict, ErrNotRunning, ErrTerminal,
-// ErrIntentMismatch, ErrOpenOperations, ErrBusy, ErrInvalid, ErrOutcomeUnknown
-// or ErrGateClosed.
+// Err is nil or wraps ErrLeaseLost, ErrConflict, ErrNotRunning, ErrTerminal, ErrNotFound, ErrDeadline,
+// ErrIntentMismatch, ErrOpenOperations, ErrBusy, ErrInvalid, ErrOutcomeUnknown or ErrGateClosed.
 type WriteResult struct {
 	// Revision is the run's revision after the write, or its current revision after a refusal.
 	Revision protocol.Revision

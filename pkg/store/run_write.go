@@ -148,8 +148,8 @@ func scanWriteRow(row pgx.CollectableRow) (r writeRow, err error) {
 	return r, err
 }
 
-// notifyWrites notifies dispatchers of the new operations, workers of the new runs, and consoles of
-// progress. It queues one notification for the whole list, because each NOTIFY costs a transaction.
+// notifyWrites notifies dispatchers of the new operations, workers of the new runs, and consoles of progress. It
+// combines the notifications of all the writes where it can, because each NOTIFY costs a transaction.
 func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 	var (
 		tools      []string
@@ -188,8 +188,9 @@ func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 	}
 }
 
-// commitAndNotify tries the fast path, and falls back to commit_runs, which can explain a refusal. After
-// a lost reply it retries with the same call ids.
+// commitAndNotify commits the writes and calls notifyWrites. If lockTimeoutMS is 0, it first calls tryFastPath.
+// Otherwise, or if that writes nothing, it calls commit_runs, which can explain a refusal. After a lost reply it
+// retries with the same call ids.
 func (s *Store) commitAndNotify(ctx context.Context, list []*Write, lockTimeoutMS int64, unconfirmed *bool) ([]writeRow, error) {
 	c := writeColumnsOf(list)
 	if lockTimeoutMS == 0 {
@@ -242,9 +243,9 @@ func fastPathCall(list []*Write, c *writeColumns) (sql string, args []any) {
 	return commitStepsSQL, c.asSteps()
 }
 
-// tryFastPath commits all writes or none, and reports which. After false, commit_runs determines the
-// reason. A retry after a lost reply also returns false, and commit_runs then recognises the call
-// ids.
+// tryFastPath commits all the writes or none, and reports whether it has committed them. It gives no reason for a
+// refusal, so the caller must then call commit_runs. written is also false if an attempt committed, but its reply was
+// lost and the statement was retried. commit_runs then recognises the writes by their call ids.
 func (s *Store) tryFastPath(ctx context.Context, list []*Write, c *writeColumns, unconfirmed *bool) (written bool, err error) {
 	sql, args := fastPathCall(list, c)
 	if sql == "" {

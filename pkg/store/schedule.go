@@ -95,8 +95,8 @@ func requireField(ok bool, field, problem string) error {
 const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
 
 // CreateSchedule stores a schedule. If the task's input is a plan, the caller must validate and encrypt it first.
-// Repeating a definition changes nothing. The error wraps ErrInvalid, or ErrConflict if the name has another definition
-// and n.Replace is not set.
+// Creating an identical schedule again changes nothing. The error wraps ErrInvalid, or ErrConflict if the name has
+// another definition and n.Replace is not set.
 func (s *Store) CreateSchedule(ctx context.Context, n NewSchedule, by Actor) error {
 	verb := fmt.Sprintf("create schedule %q", n.Name)
 	n = n.withDefaults()

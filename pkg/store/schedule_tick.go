@@ -55,8 +55,8 @@ func (s *Store) DueSchedules(ctx context.Context) ([]DueSchedule, error) {
 
 const advanceScheduleSQL = `SELECT leasehold.advance_schedule($1, $2, $3, $4, $5, $6)`
 
-// AdvanceSchedule applies a in one transaction, if the schedule is unchanged since d was read.
-// It is safe to repeat. After a lost reply it may report its own write as ScheduleStale.
+// AdvanceSchedule applies the decision a in one transaction, if the schedule is unchanged since d was read. It is safe
+// to repeat. If the database's reply is lost, it may return ScheduleStale although it has applied the decision.
 func (s *Store) AdvanceSchedule(ctx context.Context, d DueSchedule, a ScheduleAdvance) (ScheduleOutcome, error) {
 	outcome, err := query(ctx, s, retried(fmt.Sprintf("advance schedule %q", d.Name), advanceScheduleSQL, d.ID, d.HandledUntil, a.To, a.Fire, a.Next, nullText(a.Error)),
 		pgx.RowTo[ScheduleOutcome])

@@ -122,8 +122,9 @@ func Open(ctx context.Context, cfg Config) (*Store, error) {
 const prepareRenewalsSQL = `SELECT FROM leasehold.renew_leases('{}', '{}', '{}', 1000, 0) AS batch,
   leasehold.renew_leases('{}', '{}', '{}', 1000, 1) AS alone`
 
-// prepareRenewals makes a new renewal connection plan both the batched and the single renewal. It ignores
-// refusals, such as a closed gate, which the first heartbeat will report.
+// prepareRenewals runs empty renewals on a new connection, so that PostgreSQL caches the query plans of both the
+// batched and the single renewal. It ignores database errors, such as a closed gate, because the first heartbeat will
+// report them.
 func prepareRenewals(ctx context.Context, conn *pgx.Conn) error {
 	_, _ = conn.Exec(ctx, prepareRenewalsSQL)
 	return ctx.Err()
@@ -160,8 +161,9 @@ func (s *Store) Close() {
 // Pool returns the pool, for its statistics. It must not be used for queries.
 func (s *Store) Pool() *pgxpool.Pool { return s.pool }
 
-// SetSenders makes each claim tell the database how this process calls the tools. Package runner
-// calls it before the first claim. Other programs do not need it: the description's format is internal.
+// SetSenders sets the function that describes how this process calls the given tools. Each claim sends that description
+// to the database. The processes of package runner call SetSenders before their first claim. Other programs do not need
+// it, and the description's format is internal.
 func (s *Store) SetSenders(describe func(ctx context.Context, tools []string) *string) {
 	s.senders = &describe
 }

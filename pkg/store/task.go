@@ -21,10 +21,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// CreateTasks creates tasks and their first runs in one transaction. It is idempotent by task id:
-// repeating a definition returns the existing task, and a different definition is ErrTaskConflict
-// for that item only. by.Name goes to the audit log. Small concurrent calls of one actor may share
-// a transaction.
+// CreateTasks creates tasks and their first runs in one transaction. It is idempotent by task id. If the id exists with
+// the same definition, the item returns the existing task. If it exists with another definition, only that item fails,
+// with ErrTaskConflict. by.Name goes to the audit log. Small concurrent calls of one actor may share a transaction.
 func (s *Store) CreateTasks(ctx context.Context, by Actor, tasks []NewTask) ([]CreatedTask, error) {
 	if err := dbconn.Refusal(ctx); err != nil {
 		return nil, err
@@ -235,8 +234,8 @@ func (t *NewTask) normalise() (input []byte, digest string, err error) {
 	if input, err = t.check(); err != nil {
 		return nil, "", err
 	}
-	// These fields define the task. The start time and the actor are excluded, because a caller
-	// that retries does so at a later time.
+	// These fields define the task. AvailableAt and the actor are excluded, so that a repeated request still matches if
+	// it has a later start time or comes from another actor.
 	definition, err := json.Marshal(struct {
 		Tenant, Workflow, Queue string
 		Priority, MaxAttempts   int

@@ -31,8 +31,8 @@ const dueEventsSQL = `SELECT leasehold.due_events($1, $2, $3, $4, $5, nullif($6:
 
 const announceEventsSQL = `SELECT created, refused FROM leasehold.announce_events($1, $2, $3, $4)`
 
-// SendNotifications creates a task that calls the route's tool for each new event, or one for a burst
-// of events. It returns the number of tasks. Any number of reconcilers may call it.
+// SendNotifications creates tasks that call the route's tool: one task for each new event, or a single task for a burst
+// of events. It returns the number of tasks created. Any number of reconcilers may call it.
 func (s *Store) SendNotifications(ctx context.Context, r NotificationRoute) (int, error) {
 	// Behind a pooler the driver does not know the types of parameters, so JSON is passed as text.
 	stuck, err := json.Marshal(r.Stuck)

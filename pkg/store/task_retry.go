@@ -43,8 +43,8 @@ func (r RetryTask) steps() []string {
 	return append([]string{}, textArray(*r.Steps)...)
 }
 
-// RetryPlan says what a retry would do with the steps that are recorded. The new run then takes the steps
-// that the old one has not reached.
+// RetryPlan says what a retry would do with each step that the old run has recorded. It does not cover the steps that
+// the old run never reached.
 type RetryPlan struct {
 	// Steps has up to 1,000 of the Total calls, children and failed steps. Reused ones are left out first.
 	Steps []RetryStep `json:"steps"`
@@ -52,8 +52,8 @@ type RetryPlan struct {
 	// Refusal is empty if the retry would start. Otherwise it is a code, such as "compensated", that Message explains.
 	Refusal string `json:"refusal,omitempty"`
 	Message string `json:"message,omitempty"`
-	// Command is a command line to run instead if this retry is refused, or empty. That command repeats only effects that
-	// are listed in Repeats.
+	// Command suggests another command line to run if this retry is refused. It may be empty. The suggested command
+	// repeats only effects that are listed in Repeats.
 	Command string `json:"command,omitempty"`
 	// Repeats has up to 1,000 of the TotalRepeats effects that a retry with [RetryTask.Fresh] may repeat: those of the task and
 	// its descendants that were not undone. An item without an operation stands for a descendant whose effects cannot be listed,

@@ -8,8 +8,8 @@ import (
 
 const recordReadOnlyToolsSQL = `SELECT leasehold.record_read_only_tools($1, $2)`
 
-// RecordReadOnlyTools replaces the list of the tools that a server annotates as read-only. pattern is
-// the server's entry, such as "fs.*", and must match each tool.
+// RecordReadOnlyTools replaces the list of the tools that an MCP server annotates as read-only. pattern is the name
+// under which the server's tools are configured, such as "fs.*". It must match each of tools.
 func (s *Store) RecordReadOnlyTools(ctx context.Context, pattern string, tools []string) error {
 	return s.exec(ctx, retried("record read-only tools", recordReadOnlyToolsSQL, pattern, tools))
 }

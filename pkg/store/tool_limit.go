@@ -37,8 +37,9 @@ const (
 	LimitTenantRate ToolLimit = "fleet.tenant_rate"
 )
 
-// ErrFleetLimit means that a fleet-wide limit refused a resend. Nothing may be sent. For one second, the database reserves
-// capacity for the resend, which dispatchers cannot use. Request the grant again within that second.
+// ErrFleetLimit means that a fleet-wide limit refused a resend. Nothing may be sent. The database reserves the next
+// free capacity for the resend, so that dispatchers cannot take it. Request the grant again before the reservation
+// ends. It lasts one second, or for fleet.tenant_rate, 10 seconds plus the time between two permitted calls.
 var ErrFleetLimit = errors.New("fleet-wide limit reached")
 
 const grantLimitedResendSQL = `SELECT outcome, revision, why
