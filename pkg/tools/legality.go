@@ -8,8 +8,9 @@ const Always = time.Duration(1<<63 - 1)
 // Legality summarizes the automatic recovery allowed for a request that may have
 // executed, while its run is live. [Converge] stays within these limits.
 type Legality struct {
-	// Resend is how long after the first send a resend is allowed. Zero means never. With an idempotency key, it is the key's
-	// retention minus a margin. The margin is a tenth of the retention or the maximum request time, whichever is longer.
+	// Resend is how long after the first send a resend is allowed. Zero means never. With an idempotency key, it is the
+	// key's retention minus a margin. The margin is the maximum request time or a tenth of the retention, whichever is
+	// longer.
 	Resend time.Duration
 	// AutoFail reports whether the operation can fail without a rejection.
 	AutoFail bool

@@ -95,9 +95,10 @@ func withoutSealed(value json.RawMessage) json.RawMessage {
 	return value
 }
 
-// decodeRequest decodes a request, and normally refuses unknown fields. The exception is an undo whose request is the original
-// call's result. Another release may have added fields to that result, and refusing them would stall the undo after a rollback. If
-// the result also lacks a field of In, that field may have been renamed, so the request is refused.
+// decodeRequest decodes a request, and normally refuses unknown fields. The exception is an undo whose request is the
+// original call's result. Another release may have added fields to that result, and refusing them would stall the undo
+// after a rollback. If the result has unknown fields and also lacks a field of In, that field may have been renamed, so
+// the request is refused.
 func decodeRequest[In any](req tools.Request) (In, error) {
 	in, err := decode[In](req.Body)
 	if err == nil || req.Signature != engine.ResultSignature {

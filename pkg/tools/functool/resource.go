@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/secret"
 )
 
-// Resource is a pool or a client that the tools of a process share. The first call or query that needs it
-// opens it, so a worker never does. It is closed after the drain.
+// Resource is a pool or a client that the tools of a process share. It is opened by the first call or query that needs
+// it, and therefore never by a worker. It is closed at shutdown, after the calls that use it have returned.
 type Resource[T any] struct {
 	open  func(context.Context) (T, error)
 	close func(T)
@@ -36,8 +36,9 @@ type openValue[T any] struct {
 
 // NewResource declares a resource for [With]. closeValue may be nil.
 //
-// open must cause no effect. If it fails or panics, the call waits as after [NotExecuted], and a later one tries again. Its context
-// ends if that call times out meanwhile, and otherwise when its value is closed.
+// open must cause no effect. If it fails or panics, the tool call returns [NotExecuted], and the next call runs open
+// again. The context passed to open ends if the tool call times out while open is running. Otherwise it lasts until
+// open fails or the opened value is closed.
 //
 // A [tools.Secret] that open reads with that context is removed from the outcome of every call. If the secret's file
 // changes, the next call opens a new value. The old one is closed when its last call has returned.
@@ -71,8 +72,8 @@ func (r *Resource[T]) acquire(ctx context.Context, user *resourceUser) (*openVal
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	// The old value is no fallback if the new one cannot be opened. Its key may be revoked, and a
-	// call that fails with it could need a review, whereas one that has not started only waits.
+	// If a secret's file has changed, retire the old value even if a new one cannot be opened. The old secret may be
+	// revoked. A call that fails with it could need manual review, whereas a call that has not started only waits.
 	if r.current != nil && r.current.files.Rotated() {
 		r.retire(user.log)
 	}
@@ -133,8 +134,8 @@ func (r *Resource[T]) release(user *resourceUser) {
 	r.closing.Wait()
 }
 
-// retire gives the current value no further calls, and closes it after those that are running. That
-// happens in the background, so that a slow close delays no call's outcome. The caller holds lock.
+// retire stops new calls from using the current value, and closes the value once its running calls have returned. It
+// waits and closes in the background, so that a slow close delays no call's outcome. The caller holds lock.
 func (r *Resource[T]) retire(log *slog.Logger) {
 	v := r.current
 	r.current = nil

@@ -165,8 +165,9 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	if replayed {
 		attempt = 1 // it is the response to the first attempt that was executed
 	}
-	// Judge the response like that of a first attempt if no earlier attempt had an effect. Otherwise byHTTP would read a 422
-	// as a key conflict, although a Python app also returns 422 for an invalid request.
+	// Judge the response like that of a first attempt if the tool is read-only, or if the status is 422 and no earlier
+	// attempt was executed. On a resend with an idempotency key, byHTTP reads 422 as a key conflict, but a Python app
+	// also returns 422 for an invalid request.
 	if a.caps.ReadOnly || req.NoneExecuted && x.Status == http.StatusUnprocessableEntity {
 		attempt = 1 // no earlier attempt had an effect
 	}

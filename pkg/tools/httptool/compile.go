@@ -151,8 +151,8 @@ func (e endpoint) inherit(call endpoint) *endpoint {
 	return &e
 }
 
-// places validates the locations in the request of the IDs, the incarnation, the epoch, the key and each [Mark]. It rejects a
-// body field if the body is absent or is not an object. It also rejects a mark whose header is already in use.
+// places validates where the request carries the IDs, the incarnation, the epoch, the key and each [Mark]. It rejects a
+// location in the body if the call has no body or sends a form. It also rejects a mark whose header is already in use.
 func (c *checker) places(s *spec) {
 	type named struct {
 		key string
@@ -189,8 +189,8 @@ func (c *checker) places(s *spec) {
 	}
 }
 
-// bodyless reports whether the request has no body. A query never sends the operation's request,
-// because at the wrong URL that would cause the effect.
+// bodyless reports whether the HTTP request has no body. Unlike a call, a query does not default to the operation's
+// request as its body. If the query's URL were wrong, sending that body could cause the effect.
 func (e endpoint) bodyless() bool {
 	if e.body != nil || e.formFields != nil {
 		return false

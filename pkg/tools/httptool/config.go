@@ -20,7 +20,7 @@ type Config struct {
 	// credential. It is read for each call and redacted like other secrets.
 	SecretPathEnv  string `yaml:"secret_path_env"`
 	SecretPathFile string `yaml:"secret_path_file"`
-	// Headers and Params are sent with every request, including queries.
+	// Headers and Params are sent with calls, queries and cancellations. Polls and list requests may omit them.
 	Headers []Param `yaml:"headers"`
 	Params  []Param `yaml:"params"`
 	// Body is a template. Without one the body is the operation's request,
@@ -72,9 +72,9 @@ type Config struct {
 	// ConnectTimeout bounds name lookup, TCP and TLS: until then nothing of the
 	// request has been sent.
 	ConnectTimeout time.Duration `yaml:"connect_timeout"`
-	// KeepAlive is how long an idle connection is kept. Zero disables reuse. Class
-	// none reuses only connections to a Python app on loopback, because racing with an
-	// idle close would require manual review.
+	// KeepAlive is how long an idle connection is kept. Zero disables reuse. A tool of class none reuses only
+	// connections to a Python app on loopback. Other servers may close an idle connection just as a request is sent,
+	// and that operation would then need manual review.
 	KeepAlive time.Duration `yaml:"keep_alive"`
 	// MaxAnswer limits the response body, in bytes.
 	MaxAnswer int64 `yaml:"max_answer"`
@@ -93,8 +93,8 @@ type Param struct {
 	Name string `yaml:"name"`
 	// Prefix goes before the value, such as "Bearer ".
 	Prefix string `yaml:"prefix"`
-	// Set one of a template, an environment variable, or a file read for each request.
-	// With ${tenant} in its path, each tenant has its own file.
+	// Set one of Value (a template), ValueEnv (an environment variable) or ValueFile (a file that is read for each
+	// request). If the file's path contains ${tenant}, each tenant has its own file.
 	Value     string `yaml:"value"`
 	ValueEnv  string `yaml:"value_env"`
 	ValueFile string `yaml:"value_file"`
@@ -168,8 +168,8 @@ type Query struct {
 	// MissingIsAbsent treats a response that lacks the path to Found as empty. Set
 	// it for an API that omits empty lists.
 	MissingIsAbsent bool `yaml:"missing_is_absent"`
-	// Owner lists conditions that must all hold for an effect to belong to this
-	// operation. Omit it if the lookup cannot find another client's effect.
+	// Promise is the capabilities section of the configuration. It is like [tools.CapabilityConfig], except that
+	// RejectsMismatch can be unset, in which case the preset's value applies.
 	Owner    []Owned `yaml:"owner"`
 	Answers  []Rule  `yaml:"answers"`
 	RemoteID string  `yaml:"remote_id"` // default: the tool's

@@ -155,8 +155,8 @@ func monitorStatus(x response) verdict.Rule {
 	})
 }
 
-// jobState classifies a common state name. A failed job is unknown, because it can
-// leave a part of its effect. A response without a state is the finished resource.
+// jobState classifies a common state name. A failed job is unknown, because it can leave a part of its effect. An empty
+// name means success, because a response without a state is taken to be the finished resource.
 func jobState(name string) (kind tools.Kind, recognised bool) {
 	switch name {
 	case "", "succeeded", "success", "successful", "completed", "complete", "done", "finished", "ok":

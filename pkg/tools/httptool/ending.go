@@ -50,8 +50,8 @@ func setDetail(o *tools.Outcome, words string) {
 	o.OwnDetail = words
 }
 
-// isServiceError reports whether a status is an error of the service itself. The statuses from 502 on
-// also come from gateways that cannot reach it.
+// isServiceError reports whether a status is taken as an error from the service itself: 400 to 501, except 408. A
+// status of 502 or above can also come from a gateway that cannot reach the service.
 func isServiceError(status int) bool {
 	return status >= http.StatusBadRequest && status < http.StatusBadGateway && status != http.StatusRequestTimeout
 }

@@ -133,9 +133,9 @@ func (p *poll) remember(o *tools.Outcome, base *url.URL, h http.Header) {
 	}
 }
 
-// rememberResource makes the call's URL the address to poll, if a PUT or PATCH
-// returned an unfinished Azure resource and no status monitor. The address lacks the
-// tool's parameters, which may be secret; request adds them again.
+// rememberResource stores the call's URL in o.RemoteID as the address to poll. It does so if a PUT or PATCH returned an
+// unfinished Azure resource and no header with a URL to poll. The stored address omits the tool's parameters, which may
+// be secret. [poll.request] adds them again.
 func (p *poll) rememberResource(o *tools.Outcome, x response, v values) {
 	monitored := slices.ContainsFunc(p.headers, func(name string) bool { return x.Header.Get(name) != "" })
 	if p.byID || monitored || azureState(&fieldReader{body: x.payload}) != tools.InProgress {
@@ -219,8 +219,9 @@ func (p *poll) request(req tools.Request, v values, known *secret.Redactor, mark
 	return made, home, err
 }
 
-// pollJob polls an accepted request. It returns false if the poll was inconclusive, so that the
-// caller can fall back to the query.
+// pollJob polls an accepted request. It returns false so that the caller can fall back to the query, in three cases:
+// the poll could not be prepared, its status is 404 or 410, or it shows a rejection that does not cover earlier
+// attempts. Any other inconclusive poll returns an unknown outcome and true.
 func (a *adapter) pollJob(ctx context.Context, req tools.Request) (tools.Outcome, bool) {
 	a = a.forRequest()
 	notAsked := func(err error) (tools.Outcome, bool) {

@@ -14,8 +14,9 @@ import (
 // hidden stands for a secret or a masked value.
 const hidden, hiddenToken = "***", `"***"`
 
-// preview builds the call for req without sending it. It reads no secrets, and shows secrets and masked fields as "***".
-// unsent has the JSON Pointers of the request fields that the call leaves out. It is set even if building the call fails.
+// preview builds the call for req without sending it. It reads no secrets, and shows secrets and masked fields as
+// "***". unsent has the JSON Pointers of the request fields that the call leaves out. It is set even if buildCall
+// fails, but not after an earlier error.
 func (cfg *Config) preview(req tools.Request) (call sendonce.Request, unsent []string, err error) {
 	s, err := compile(cfg)
 	if err != nil {

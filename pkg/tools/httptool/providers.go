@@ -34,8 +34,8 @@ func provisioningState(x response) verdict.Rule {
 	})
 }
 
-// azureState returns "" for a body without a provisioning state. Azure defines the
-// terminal states; each service names its other states itself.
+// azureState classifies the provisioning state of an Azure resource, or returns "" if the body has none. Azure defines
+// only the terminal states, so any other state name means in progress.
 func azureState(f *fieldReader) tools.Kind {
 	switch cmp.Or(f.state("/properties/provisioningState"), f.state("/provisioningState")) {
 	case "":

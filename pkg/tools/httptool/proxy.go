@@ -32,9 +32,9 @@ func (p *Proxy) UnmarshalText(text []byte) error {
 	}
 }
 
-// distrustProxy wraps a status classifier for a response that may be the proxy's own, and so proves
-// nothing. It accepts a success only if the body is empty or JSON, because filters also return 200
-// with a block page. Configured rules still take precedence.
+// distrustProxy wraps the status classifier read. If a proxy may have written x, the wrapper turns conclusive outcomes
+// into unknown. The exception is a success whose body is empty or JSON. Other bodies are not trusted, because a
+// filtering proxy can return 200 with a block page. Configured rules still take precedence.
 func distrustProxy(x response, read func(int) (tools.Kind, string)) func(int) (tools.Kind, string) {
 	if !x.Proxied {
 		return read

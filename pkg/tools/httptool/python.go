@@ -30,8 +30,8 @@ const (
 	// remoteIDHeader has the service's id for a job, percent-encoded. The app sends this header, possibly empty, when the
 	// function reports that the job is in progress. Later requests for the operation send the id back in the same header.
 	remoteIDHeader = "Leasehold-Remote-Id"
-	// busyHeader has the seconds for which a busy resource delays its call. Retry-After is not used, because a sender
-	// of an earlier release would then pause the whole tool.
+	// busyHeader has the number of seconds that a call must wait because its resource is busy. Retry-After is not used,
+	// because a sender of an earlier release would then pause the whole tool.
 	busyHeader = "Leasehold-Busy-For"
 )
 
@@ -89,9 +89,10 @@ func declaredOutcome(kinds []string, statusDecides func(status int) bool) conven
 	}
 }
 
-// foreignRefusal turns a rejection without outcomeHeader into "not executed". Such a response comes from another server, for
-// example on a wrong port, and says nothing about the request. The exceptions are 413 and 422, which the app itself sends without
-// the header. Resends are judged like first attempts, because "not executed" covers only one attempt.
+// foreignRefusal turns a rejection without outcomeHeader into "not executed". Such a response comes from another
+// server, for example on a wrong port, and says nothing about the request. The rule skips 413 and 422, which the app
+// itself sends without the header. It also skips a response that a proxy may have written. Resends are judged like
+// first attempts, because "not executed" covers only one attempt.
 func foreignRefusal(x response) verdict.Rule {
 	kind, _ := byHTTP(x.Status, tools.ClassNone, 1)
 	apps := x.Status == http.StatusRequestEntityTooLarge || x.Status == http.StatusUnprocessableEntity
@@ -145,9 +146,9 @@ func cutTraceback(body []byte) (rest []byte, traceback string) {
 	return slices.Concat([]byte(`{"error":`), e.Error, []byte("}")), printable([]byte(e.Traceback))
 }
 
-// safeIdle returns how long the server is known to keep an idle connection open. That is known only for a Python app on
-// loopback, which leaves closing to its callers, even during shutdown. An app on another host may be behind a proxy, or its
-// host may fail without closing the connection.
+// safeIdle returns how long an idle connection can be reused without the risk that the server has closed it. That is
+// zero except for a Python app on loopback, which leaves closing to its callers, even during shutdown. An app on
+// another host may be behind a proxy, or its host may fail without closing the connection.
 func (s *spec) safeIdle() time.Duration {
 	address, err := netip.ParseAddrPort(strings.TrimPrefix(s.call.origin(), "http://"))
 	if s.python && err == nil && address.Addr().IsLoopback() {

@@ -174,8 +174,9 @@ func (a *adapter) exchangeChecked(ctx context.Context, tool string, args any, re
 	// The SDK gives a session up after most HTTP errors that have no JSON-RPC body.
 	failed := x.status >= http.StatusMultipleChoices && !errors.As(x.err, &refusal)
 	if partial || expired || failed || errors.Is(x.err, mcp.ErrConnectionClosed) || errors.Is(x.err, mcp.ErrSessionMissing) ||
-		// Over stdio, drop the session after any transport error, because a broken pipe stays broken. Over HTTP, keep
-		// it: the next POST may succeed, and other calls may be using the session.
+		// Over stdio, drop the session after a transport error, because a broken pipe stays broken. A timeout or
+		// cancellation of this call does not count. Over HTTP, keep the session: the next POST may succeed, and other
+		// calls may be using the session.
 		a.cfg.Server.URL == "" && x.err != nil && !errors.As(x.err, &refusal) && bounded.Err() == nil {
 		// Only the next call gets a new session. This call is never resent.
 		a.server.drop(it)

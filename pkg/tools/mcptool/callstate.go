@@ -8,9 +8,9 @@ import (
 	"time"
 )
 
-// callState records whether one Call was sent. The SDK cannot report that, so the state travels in
-// the context to the transport. The transport checks it immediately before writing, and records
-// what it wrote.
+// callState records whether one Call was sent. The SDK cannot report that, so the state travels in the context to the
+// transport. Immediately before writing, the transport checks that the call has not ended, and records that the message
+// may have been sent.
 type callState struct {
 	// ctx is the adapter's original context. Unlike derived contexts, it accounts for system
 	// suspend.

@@ -77,11 +77,11 @@ type Server struct {
 	// MaxAnswer is how many bytes one message of the server may have.
 	MaxAnswer int `yaml:"max_answer"`
 
-	// ProcessPerTenant starts Command once for each tenant. If it is nil, tenants share a process
-	// and `leasehold doctor` warns of that. False accepts the sharing.
+	// ProcessPerTenant, if true, starts Command once for each tenant. Otherwise tenants share a process. `leasehold
+	// doctor` warns of the sharing if the field is nil, but not if it is false.
 	ProcessPerTenant *bool `json:",omitempty" yaml:"process_per_tenant"`
-	// MaxSessions is how many tenants, besides the default one, keep a session. Above it, idle
-	// sessions are closed. Zero means 100 for URL, and 16 for Command.
+	// MaxSessions is how many tenants, besides the default one, keep a session. Above that number, idle sessions are
+	// closed. Zero means 100 if URL is set, and 16 if Command is set.
 	MaxSessions int `json:",omitempty" yaml:"max_sessions"`
 }
 

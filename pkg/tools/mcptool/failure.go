@@ -85,9 +85,9 @@ func (a *adapter) judgeProtocolError(x exchange, e *jsonrpc.Error, attempt int) 
 	return a.applyErrorRules(func(r ErrorRule) bool { return slices.Contains(r.Codes, e.Code) }, e.Message, doc, d)
 }
 
-// precedesHandler recognises the messages with which the specification and the Go and
-// TypeScript SDKs refuse a call to this tool before its handler runs. MCP has no code
-// for that. If a message changes, the outcome becomes unknown.
+// precedesHandler reports whether message is one with which the MCP specification or the Go or TypeScript SDK refuses a
+// call to tool before its handler runs. It compares text, because MCP has no error code for that case. If an SDK
+// changes its wording, such a refusal is classified as unknown.
 func precedesHandler(message, tool string) bool {
 	message = strings.TrimPrefix(message, "MCP error -32602: ")
 	switch message {

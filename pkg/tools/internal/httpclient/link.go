@@ -106,8 +106,8 @@ func (l *link) make(files [][]byte) error {
 			errs = append(errs, err)
 		} else {
 			end = pair.Leaf.NotAfter
-			// Send the certificate whichever CAs the server asks for. There is no other, and
-			// sending none would give a less specific error.
+			// Send the client certificate regardless of which CAs the server accepts. It is the only one configured,
+			// and sending none would give a less specific error.
 			config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &pair, nil }
 		}
 	}

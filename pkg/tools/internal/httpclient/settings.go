@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// Settings are a tool's auth, tls and proxy sections. Package httptool has the public
-// types and documents their fields. They convert to the types here.
+// Settings are a tool's auth, tls and proxy sections. Package httptool declares and documents the public types of those
+// sections, and converts their values to the types here.
 type Settings struct {
 	// URLs are those that the client will be used for. Only scheme and host are read.
 	URLs []string

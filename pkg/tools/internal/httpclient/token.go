@@ -24,13 +24,13 @@ const (
 	// renewBefore is how long before expiry a token is renewed in the background, at most a quarter
 	// of its lifetime.
 	renewBefore = 30 * time.Second
-	// expiryMargin is how long before expiry a token is no longer used, at most a tenth of its
-	// lifetime. It allows for network delay and clock skew.
+	// expiryMargin is how long before its expiry a token stops being used, to allow for network delay and clock skew.
+	// The margin is reduced to a tenth of the token's lifetime if that is shorter.
 	expiryMargin = 5 * time.Second
 	// renewRetryDelay is the delay after a failed renewal while the old token is still valid.
 	renewRetryDelay = time.Second
-	// forbiddenInterval is the least time between two tokens that are dropped for a 403. That status may concern
-	// only its request, and providers limit how many tokens they issue.
+	// forbiddenInterval limits how often a 403 response discards the cached token: at most once per interval. A 403 may
+	// concern the request and not the token, and providers limit how many tokens they issue.
 	forbiddenInterval = 10 * time.Second
 )
 
@@ -55,8 +55,8 @@ type tokens struct {
 	forbiddenAt time.Time
 }
 
-// token is an access token. It is renewed from renew on and not used from end on. Both are zero if
-// the server gave no lifetime.
+// token is an access token. renew is the time at which to start fetching a replacement, and end is the time at which to
+// stop using the token. Both are zero if the server gave no lifetime.
 type token struct {
 	value      string
 	renew, end time.Time

@@ -31,9 +31,9 @@ type Page struct {
 	Judge func(entry json.RawMessage, e *tools.Effect)
 }
 
-// Walk reads all pages and calls found for each entry with a Leasehold operation ID. fetch receives
-// the page token, a JSON string or number, or nil for the first page. Walk returns found's error
-// unchanged, and redacts remote IDs, results and other errors.
+// Walk reads all pages and calls found for each entry with a Leasehold operation ID. fetch receives the page token, a
+// JSON string or number. The first token is 1 if the list counts pages, 0 if it counts items, and otherwise nil. Walk
+// returns found's error unchanged, and redacts remote IDs, results and other errors.
 func (r *Reader) Walk(since time.Time, known *secret.Redactor, fetch func(token json.RawMessage) (Page, error), found func(tools.Effect) error) error {
 	var stop error
 	err := r.read(since, fetch, func(e tools.Effect) error {

@@ -1,13 +1,11 @@
-// Package procgroup runs a command in its own process group and kills the group when the command
-// exits.
+// Package procgroup runs a command in its own process group and kills the group when the command exits.
 //
-// It never signals a group whose ID may have been reused: on Linux, the command is reaped only
-// after the last signal. Remaining group members are killed before Wait returns. On Linux, the
-// kernel also kills the command when the thread that started it exits, and therefore when this
-// process does.
+// Remaining group members are killed before Wait returns. Processes that leave the group are not signalled. On a system
+// without process groups, only the command itself is killed.
 //
-// Processes that leave the group are not signalled. Other systems have a short gap between reaping
-// and the last signal. Without process groups, only the command itself is killed.
+// On Linux, the command is reaped only after the last signal, so no signal can reach a reused group ID. Other systems
+// have a short gap between reaping and the last signal. On Linux, the kernel also kills the command when the thread
+// that started it exits, and therefore when this process does.
 package procgroup
 
 import (

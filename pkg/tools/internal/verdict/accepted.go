@@ -6,8 +6,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
-// Accepted returns the outcome of a Go or Python function which says that its service is still working on the request.
-// Without a query, nothing could learn how that work ends, so the outcome is unknown.
+// Accepted returns the outcome for a Go or Python function that reports that its service is still working on the
+// request. The outcome is in progress if the tool has a query. Otherwise it is unknown, because nothing could learn how
+// the work ends.
 func Accepted(remoteID string, retryAfter time.Duration, hasQuery bool) tools.Outcome {
 	o := tools.Outcome{Kind: tools.InProgress, Accepted: true, RemoteID: remoteID, RetryAfter: retryAfter, Detail: "accepted and in progress"}
 	if !hasQuery {
