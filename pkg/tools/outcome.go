@@ -56,9 +56,9 @@ type Outcome struct {
 	// A workflow can read it after an operator's decision. It must not contain secrets, and is
 	// dropped if the tool has a [Guard].
 	ErrorText string
-	// OwnDetail is Detail in only the adapter's own words, such as "HTTP 503" or "timeout". It must
-	// not quote a request, a response or an error that may contain either. If it is empty, a data
-	// policy withholds the whole detail. Without a policy it is not used.
+	// OwnDetail is a version of Detail in only the adapter's own words, such as "HTTP 503" or "timeout". It must not
+	// quote a request, a response or an error that may contain either. It is used only under a data policy. If
+	// OwnDetail is empty, the policy withholds the whole detail.
 	OwnDetail string
 	// Ended says how a call with the kind [Unknown] ended, if the adapter knows.
 	Ended Ending
@@ -71,15 +71,16 @@ type Outcome struct {
 	// the effect of [Tool.PauseByTenant] for this call.
 	PauseByTenant bool
 	// Accepted, with the kind [InProgress], reports that the service has started a job, which can outlast
-	// [Capabilities.MaxRequestMS]. After that, an empty query result no longer proves that there is no effect, even with
-	// [Capabilities.AbsenceIsProof].
+	// [Capabilities.MaxRequestMS]. Once a job is accepted, a query that finds nothing no longer proves that there is no
+	// effect, even with [Capabilities.AbsenceIsProof].
 	Accepted bool
 }
 
 // Ending says how a call ended without a verdict.
 type Ending string
 
-// The endings. The first three are responses of the tool itself, and count towards [Capabilities.Attempts] of a read.
+// The endings. All but EndedByTimeout are responses of the tool itself, and count towards the [Capabilities.Attempts]
+// of a read-only tool.
 const (
 	// EndedWithError means that the tool reported an error. A gateway's error or a cancellation does not count.
 	EndedWithError Ending = "error"

@@ -41,9 +41,10 @@ type Factory struct {
 	Tool string
 	// Describer declares that the adapters implement [Describer].
 	Describer bool
-	// Pattern, if set, allows configuration entries with a name such as "fs.*". It requires Describer. It is called before
-	// Describe or New, to complete and validate cfg. For an override of one tool, such as "fs.read", tool is the name without
-	// the prefix: "read". For the pattern's own entry, tool is empty, and the adapter must serve any matching [Request.Tool].
+	// Pattern, if set, allows configuration entries with a name such as "fs.*". It requires Describer. It is called
+	// before Describe or New, to complete and validate cfg. For an entry that overrides one tool, such as "fs.read",
+	// the argument tool is the name without the prefix: "read". For the pattern's own entry, tool is empty, and the
+	// adapter must serve any matching [Request.Tool].
 	Pattern func(cfg any, tool string) error
 }
 

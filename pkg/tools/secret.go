@@ -21,9 +21,9 @@ func (s Secret) Validate() error {
 
 // Read returns the current value, without a file's final newline. An empty value is an error.
 //
-// Read it in each call or query, with that context. A rotated file then takes effect at once, and copies of
-// the value are removed from the result, the evidence and the log of a panic. Values of fewer than six
-// bytes are not removed, nor are encodings other than those of JSON and URLs.
+// Call Read in each tool call or query, and pass the context of that call or query. A rotated file then takes effect at
+// once. Copies of the value are also removed from the result, the evidence and the log of a panic. Values of fewer than
+// six bytes are not removed, nor are encodings other than those of JSON and URLs.
 //
 // With the context of a workflow or its step, the value is removed only from errors.
 func (s Secret) Read(ctx context.Context) (string, error) {

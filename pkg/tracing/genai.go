@@ -35,8 +35,8 @@ type ChatRequest struct {
 	Provider, Model string
 }
 
-// Chat begins the span of a model call, and marks the execution's span in ctx as the agent's.
-// It returns a nil span if the execution is not traced.
+// Chat begins the span of a model call. It also renames the execution's span in ctx to "invoke_agent" and the agent's
+// name. It returns a nil span if the execution is not traced.
 func Chat(ctx context.Context, r ChatRequest) (context.Context, *Span) {
 	execution := trace.SpanFromContext(ctx)
 	if !execution.IsRecording() {

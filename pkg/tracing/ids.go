@@ -13,8 +13,8 @@ import (
 // rootKey is the context key of the run whose root span is being created.
 type rootKey struct{}
 
-// IDs is an IDGenerator for the OpenTelemetry SDK. A run's root span gets IDs derived from the run
-// ID, so that every process can use it as a parent. All other IDs are random.
+// IDs is an IDGenerator for the OpenTelemetry SDK. A run's root span gets IDs derived from the run ID, so that every
+// process can use that span as a parent. All other IDs are random.
 type IDs struct{}
 
 // NewIDs returns the ids of a root span.

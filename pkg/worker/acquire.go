@@ -46,9 +46,9 @@ func (w *Worker) acquireLoop(ctx context.Context) {
 		if got > 0 && got == o.runs && (got < free || w.isLending()) {
 			continue
 		}
-		// If the query returned as many runs as requested, more are probably queued, so query again when a slot is freed.
-		// Otherwise wait for a notification or the next poll: the queue is probably empty, so a query for each freed slot
-		// would be wasted.
+		// More runs may be queued if the query returned as many as requested, or excluded some runs (o.narrow). In that
+		// case, query again when a slot is freed. Otherwise wait for a notification or the next poll: the queue is
+		// probably empty, so a query for each freed slot would be wasted.
 		more := got == o.runs || o.narrow
 		w.election.SetReady(!more)
 		w.awaitRuns(ctx, more, &pacer)
@@ -81,8 +81,8 @@ func (w *Worker) acquire(ctx context.Context, o offer) int {
 	for i := range owners {
 		owners[i] = protocol.NewOwner()
 	}
-	// The call ignores the end of ctx, because an interrupted call could leave leases without a
-	// session. It times out after LeaseTTL, when its leases would have expired.
+	// AcquireRuns is not cancelled with ctx, because an interruption could leave acquired leases without a session. It
+	// times out after LeaseTTL, when those leases would have expired.
 	call, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.cfg.LeaseTTL)
 	defer cancel()
 	began := protocol.Now()

@@ -80,8 +80,8 @@ type parkTimer struct {
 	used  int
 }
 
-// parkIfDue parks the run or resets the timer. ready means that the database declined the park
-// because the wait is over. A successful park returns an error, as described for park.
+// parkIfDue parks the run if that is due, and otherwise resets the timer. ready means that the database declined the
+// park because the wait is over. A successful park returns errResumed or a *workflow.Stopped; see park.
 func (s *session) parkIfDue(ctx context.Context, wait *wait, questions []protocol.Question, t *parkTimer) (ready bool, err error) {
 	waiter := s.worker.waiter
 	open := waiter.pending(wait)
@@ -108,9 +108,8 @@ func (s *session) parkIfDue(ctx context.Context, wait *wait, questions []protoco
 	return true, nil
 }
 
-// shouldPark is the parking rule. A run stays in memory, which saves a replay, while its wait is
-// likely to end soon and its slot is not needed. In that case, shouldPark also returns the delay
-// until the next check.
+// shouldPark reports whether to park a waiting run now. If not, it also returns the delay until the next check. A run
+// stays in memory, which saves a replay, while its wait is likely to end soon and its slot is not needed.
 func (s *session) shouldPark(ctx context.Context, w workflow.Awaited, waited time.Duration) (bool, time.Duration) {
 	deadline, bounded := ctx.Deadline()
 	left := s.worker.cfg.ParkAfter - waited

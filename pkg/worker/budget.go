@@ -11,9 +11,10 @@ import (
 // MaxResponseBytes. The plan workflow is one, because its result contains them all.
 type responseLimiter interface{ MaxResponseBytes() int }
 
-// A run that receives busyResponseBytes of responses within ParkAfter is not parked. Responses count against the run's budget
-// (see responseLimiter) only when they are read, and a parked run reads none. If it were parked, the run could exceed the
-// budget unnoticed until its last call had ended. The budget also bounds how long parking can be postponed.
+// busyResponseBytes is the amount of responses that postpones the parking of a run with a budget (see responseLimiter)
+// by ParkAfter. Responses count against the budget only when they are read, and a parked run reads none. A parked run
+// could therefore exceed the budget unnoticed until its last call had ended. The budget also bounds how long parking
+// can be postponed.
 const busyResponseBytes = 1 << 20
 
 func (w *Worker) assignBudgets(runs []store.Acquired) {
@@ -24,8 +25,8 @@ func (w *Worker) assignBudgets(runs []store.Acquired) {
 	}
 }
 
-// readWithinBudgets reads operations, and ends the waits whose responses exceed their budget. If
-// the read fails, the other waits are served by their next poll.
+// readWithinBudgets reads operations. If the read fails, it wakes the waits whose runs have exceeded their response
+// budgets, so that those waits end. The other waits get their results at their next poll.
 func (w *waiter) readWithinBudgets(
 	ctx context.Context, due []waitItem, leases []protocol.Lease, ids []protocol.OperationID,
 ) ([]store.Operation, error) {

@@ -108,8 +108,9 @@ func (e *execution) flushLocked() {
 	}
 }
 
-// commitBuffered writes entries in order. A write of several entries needs its own transaction, whereas single entries are
-// batched with the writes of other sessions. So if there are few entries and many sessions, it writes them one at a time.
+// commitBuffered writes entries in order, normally in one transaction. It writes them one at a time if there are fewer
+// entries than both sharedEntries and the slots in use. The reason is that a single entry can be batched with the
+// writes of other sessions, whereas a write of several needs its own transaction.
 func (s *session) commitBuffered(writes []store.Write) error {
 	size := len(writes)
 	if size < min(s.worker.inUse(), sharedEntries) {

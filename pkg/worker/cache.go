@@ -17,8 +17,8 @@ const cacheIdle = 5 * time.Minute
 // minAppRoom is how many executions of an app may be cached even if the app reports no room for them.
 const minAppRoom = 100
 
-// cache keeps the executions of parked runs, so that a run that returns to this worker needs no
-// read and no replay. It evicts the oldest. Losing an entry only costs a replay.
+// cache keeps the executions of parked runs, so that a run that returns to this worker needs no journal read and no
+// replay. When full, it evicts the oldest entry. Losing an entry only costs a replay.
 type cache struct {
 	limit int64
 	// appRoom is the app's latest report of how many executions it can keep. The worker cannot estimate their memory there.
@@ -152,8 +152,9 @@ func (c *cache) remove(entry *cached) {
 	}
 }
 
-// take returns the execution of an acquired run if it is current: the park is the run's last
-// write, and no other owner or failover has raised the epoch since. Otherwise it is evicted.
+// take removes the cached execution of an acquired run from the cache, and returns it if it is current. It is current
+// if the park is the run's last write, and no other owner or failover has raised the epoch since. If it is not current,
+// or a.Exhausted is set, take evicts it and returns nil.
 func (c *cache) take(a store.Acquired) *cached {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -35,8 +35,9 @@ func (a *adapter) remoteName(req tools.Request) string {
 	return cmp.Or(a.cfg.Tool, name)
 }
 
-// withImages adds the member "$images" to a result, with the images that its structured content lacks, so that an agent's model
-// sees them. Only the tools of a pattern get it. The result format of other tools must stay as it was released.
+// withImages adds the member "$images" to doc, a tool's result, so that an agent's model sees the images in content. It
+// skips images that doc already contains. Only tools served by a pattern get this member, because the result format of
+// other tools must stay compatible with earlier releases.
 func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
 	images := slices.DeleteFunc(slices.Clone(content), func(c mcp.Content) bool {
 		image, ok := c.(*mcp.ImageContent)
@@ -54,11 +55,11 @@ func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
 // notOffered is the reason why a call to a tool of a pattern is rejected without being sent.
 type notOffered struct{ error }
 
-// admit refuses a call to a tool of a pattern if the tool is excluded or the server does not list it. It also reports whether
-// the tool is trusted to be read-only.
+// admit refuses a call to a tool of a pattern if the tool is excluded, is not listed by the server, or is no longer
+// trusted to be read-only as req assumes. Otherwise it reports whether the tool is trusted to be read-only.
 //
-// A pattern lets any tool name reach the adapter. If an unlisted name were sent, the server's error could look like a failed
-// effect. The server could also accept that name as another spelling of an excluded or overridden tool.
+// A pattern lets any tool name reach the adapter. If an unlisted name were sent, the server's error could look like a
+// failed effect. The server could also accept that name as another spelling of an excluded or overridden tool.
 func (a *adapter) admit(ctx context.Context, it *session, tool string, req tools.Request) (readOnly bool, err error) {
 	if slices.Contains(a.cfg.Exclude, tool) {
 		return false, notOffered{fmt.Errorf("the tool %q is excluded in the configuration", tool)}

@@ -12,8 +12,9 @@ import (
 // pingTimeout limits the delay that a busy server adds to a call.
 const pingTimeout = 3 * time.Second
 
-// getLive is get, but it first replaces an HTTP session that the server has forgotten, as after a restart. Some servers report that
-// with status 400, which would leave a call's outcome unknown. So getLive tests the session with a ping first.
+// getLive is like get, but replaces an HTTP session that the server has forgotten, as after a restart. It detects such
+// a session with a ping. A tool call cannot serve as the test, because some servers respond with status 400, which
+// would leave the call's outcome unknown.
 func (s *shared) getLive(ctx context.Context, sl *slot, limit time.Duration) (*session, error) {
 	for began := time.Now(); ; {
 		it, err := s.get(ctx, sl)

@@ -111,8 +111,8 @@ func (s *shared) get(ctx context.Context, sl *slot) (*session, error) {
 		<-sl.lock
 		return it, nil
 	}
-	// The goroutine takes over the lock, so that no second session is opened meanwhile. It can
-	// outlive ctx if the server neither responds nor exits.
+	// The goroutine takes over the lock, so that no second session is opened meanwhile. The goroutine can outlive ctx
+	// if the server neither responds nor exits.
 	made := make(chan result, 1)
 	s.ending.Go(func() {
 		defer func() { <-sl.lock }()

@@ -102,8 +102,8 @@ func (s *shared) leave(sl *slot) {
 	s.evict()
 }
 
-// keepUntil protects a slot whose server may still be executing a call that has timed out.
-// Ending the session could leave that effect half done.
+// keepUntil prevents the eviction of sl until t, because its server may still be executing a call that has timed out.
+// Ending the session could leave that call's effect half done.
 func (s *shared) keepUntil(sl *slot, t time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -112,8 +112,8 @@ type unread struct {
 	wrote <-chan bool
 }
 
-// send sends req and waits for the response headers. It returns nil if it sets x.Err.
-// host, unless empty, replaces the URL's in the Host header.
+// send sends req and waits for the response headers. On failure, it sets x.Err and returns nil. A non-empty host
+// replaces the URL's host in the Host header.
 func (c *Client) send(ctx context.Context, req Request, host string, may func() error, x *Exchange) *unread {
 	if err := may(); err != nil {
 		x.Err = err
@@ -207,8 +207,8 @@ func (c *Client) release(r *unread, readToEnd bool) (written int64) {
 // writeReportWait limits the wait for a write to be reported after its response has arrived.
 const writeReportWait = 500 * time.Millisecond
 
-// isWhole reports whether the whole request was sent. A fast response can arrive before the writing
-// goroutine reports that, and on a busy machine long before.
+// isWhole reports whether the whole request was sent. It waits up to writeReportWait for the writing goroutine's
+// report, because a fast response can arrive first. On a busy machine, the report can be much later.
 func isWhole(wrote <-chan bool) bool {
 	timer := time.NewTimer(writeReportWait)
 	defer timer.Stop()

@@ -15,8 +15,8 @@ type gate struct {
 	net.Conn
 
 	mu sync.Mutex // guards all below
-	// may is called before every write. It is nil while no request uses the connection, as in
-	// handshakes and for HTTP/2 control frames.
+	// may is called before every write, and refuses the write by returning an error. It is nil while no request uses
+	// the connection, as during a handshake or for HTTP/2 control frames between requests.
 	may func() error
 	// begun reports whether a write was allowed since admit. The request may then have been sent.
 	//

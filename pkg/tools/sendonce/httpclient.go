@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// ErrNotSent is wrapped by an error of [Client.HTTPClient] if the server cannot have processed that
-// request, as after a refused connection. It says nothing about earlier requests.
+// ErrNotSent is wrapped in the error that a client from [Client.HTTPClient] returns if the server cannot have processed
+// the request, as after a refused connection. It says nothing about earlier requests.
 var ErrNotSent = errors.New("the request was not sent")
 
 // HTTPClient returns a client to hand to an SDK. It sends each request at most once, and follows only the

@@ -98,8 +98,8 @@ func (a *adapter) Query(ctx context.Context, req tools.Request) tools.Outcome {
 }
 
 // recordMayBeDeleted reports whether the operation is old enough for its record to have been deleted. It compares two
-// machines' clocks, and allows a tenth of the retention for skew. A wrong true is safe: it only makes the query's outcome
-// unknown.
+// machines' clocks, and allows a tenth of the retention for skew. A false positive is safe: it only turns an absence or
+// a resend's rejection into an unknown outcome.
 func (a *adapter) recordMayBeDeleted(req tools.Request) bool {
 	return !req.FirstSentAt.IsZero() && time.Since(req.FirstSentAt) > a.Capabilities.Retention-a.Capabilities.Retention/10
 }

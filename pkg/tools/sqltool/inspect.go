@@ -17,13 +17,13 @@ import (
 // errUnfit reports that the statement or the record table cannot support this package's guarantees.
 var errUnfit = errors.New("does not fit")
 
-// inspect has the server parse the statement without executing it. Only the server's grammar can
-// tell where a statement ends and what kind it is.
+// inspect has the server parse the statement without executing it. Only the server's grammar can tell where a statement
+// ends and what kind it is.
 //
-// Prepare accepts only one statement. EXPLAIN accepts only statements that read or write rows,
-// which excludes COMMIT, ROLLBACK, SET, CALL and anything else that could end or reconfigure the
-// transaction. Both checks happen before tables are resolved. Other errors can be fixed on the
-// server, so they are left for the call to report.
+// Prepare accepts only one statement. EXPLAIN accepts only statements that read or write rows, which excludes COMMIT,
+// ROLLBACK, SET, CALL and anything else that could end or reconfigure the transaction. Both checks fail with a syntax
+// error, even if a table is missing. Other SQL errors, such as that missing table, can be fixed on the server, so they
+// are left for the tool call to report.
 func (a *adapter) inspect(ctx context.Context, conn *pgx.Conn) error {
 	if a.inspected.Load() {
 		return nil

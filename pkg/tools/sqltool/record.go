@@ -21,9 +21,9 @@ VALUES ($1, $2, $3, $4, $5) ON CONFLICT (operation_id) DO NOTHING`
 // A deferred constraint would fail at COMMIT, where an error makes the outcome unknown.
 const checkConstraintsSQL = `SET CONSTRAINTS ALL IMMEDIATE`
 
-// commitSettings makes the next COMMIT durable and limits the idle time before it. It runs last,
-// because the role, the database or the statement may have changed these settings. It never lowers
-// synchronous_commit.
+// commitSettings is a list of SQL expressions that make the next COMMIT durable and limit the idle time before it. It
+// is part of the last query before COMMIT, because the role, the database or the tool's statement may have changed
+// these settings. It never lowers synchronous_commit.
 const commitSettings = `set_config('idle_in_transaction_session_timeout', $2, true),
   CASE WHEN array_position('{off,local,remote_write,on,remote_apply}'::text[], current_setting('synchronous_commit'))
             < array_position('{off,local,remote_write,on,remote_apply}'::text[], $3::text)

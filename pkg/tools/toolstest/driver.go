@@ -150,8 +150,8 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 	case tools.Succeeded:
 		return Succeeded, 0, true
 	case tools.Rejected:
-		// A rejection covers the whole operation only if no earlier attempt can have had an effect,
-		// or the remote has checked the key.
+		// A rejection covers the whole operation only if no earlier attempt can have had an effect, or the remote
+		// looked up the idempotency key before it rejected the request.
 		f := tr.facts()
 		f.CoversAll = none || o.Replayed || tr.tool.Capabilities.KeyCheckedFirst
 		if tools.Converge(tr.tool.Capabilities, f).Do == tools.ActionConcludeFailed {
