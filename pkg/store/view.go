@@ -91,9 +91,8 @@ type RunView struct {
 	// UnreceivedSignals counts, by name, the signals that an ended run accepted and never received.
 	// Lists leave it out.
 	UnreceivedSignals map[string]int `json:"unreceived_signals,omitempty"`
-	// StandingEffects are effects whose declared compensation will never run. They belong to the
-	// descendants of a failed or cancelled run, or to its runs before a continue-as-new. Lists
-	// leave them out.
+	// StandingEffects are effects whose declared compensation will never run. They are listed for a failed or cancelled
+	// run, and come from its descendants or from its task's runs before a continue-as-new. Lists leave them out.
 	StandingEffects []protocol.Effect `json:"standing_effects,omitempty"`
 	// FamilyAmended is set for a live run that resumes another. It says whether an operator has amended a request in
 	// any run of its family. Lists leave it out, and the store does not set it.
@@ -151,7 +150,7 @@ type OperationView struct {
 	RepeatAllowed bool `json:"repeat_allowed,omitempty"`
 	// Holds are all reasons for which an open operation is not sent. Hold shows one of them.
 	Holds []string `json:"holds,omitempty"`
-	// LastResponse has the status and the masked start of the body that an unknown operation last got.
+	// LastResponse summarises the last response to an unknown operation: the status and the masked start of the body.
 	// It is one line for people, and its wording may change. The CLI, the API and the console set it.
 	LastResponse string `json:"last_response,omitempty"`
 	// UnreadMessages is set for a prepared or unknown call of a conversation or its sub-agents.

@@ -18,9 +18,9 @@ type OperationQuery struct {
 	Limit  int // 0 means 50, at most 200
 }
 
-// OperationPage is a page of operations without their bodies. A query for an open status lists the
-// newest operations first. Any other query groups them by run, newest run first, and ends the page
-// at a run boundary or after 1,000 operations.
+// OperationPage is a page of operations without their bodies. A query for the status prepared, dispatching or unknown
+// lists the newest operations first. Any other query groups them by run, newest run first, and ends the page at a run
+// boundary or after 1,000 operations.
 type OperationPage struct {
 	Operations []OperationView
 	Next       Cursor // zero on the last page
@@ -114,8 +114,8 @@ func (s *Store) lastScannedRun(ctx context.Context, from Cursor, n int) (Cursor,
 	return s.scanEdge(ctx, retried("browse runs", dbquery.RunsEdgeSQL, n-1, from.at(), from.runID(), n))
 }
 
-// BrowseInbox lists the operations that need an operator, oldest first and at most 1,000 of each
-// kind. If asleep is true, it includes snoozed ones.
+// BrowseInbox lists the operations that need an operator, oldest first and at most 1,000 for each [Waiting] reason. If
+// asleep is true, it includes snoozed operations.
 func (s *Store) BrowseInbox(ctx context.Context, asleep bool) ([]InboxItem, error) {
 	return query(ctx, s, retried("browse the inbox", dbquery.InboxSQL, dbquery.Summary, asleep, dbconn.Tenants(ctx)), func(row pgx.CollectableRow) (InboxItem, error) {
 		l, err := scanListedOperation(row)

@@ -76,7 +76,7 @@ type CallView struct {
 	Tenant string `json:"tenant"`
 	Tool   string `json:"tool"`
 	// Status is pending, awaiting_approval, unknown, succeeded, failed, denied, cancelled, expired, undone or conflict.
-	// With conflict, ID is that of the call that has the intent.
+	// With conflict, ID names the existing call that has the same intent.
 	Status string `json:"status"`
 	// RunID is zero for the operation of another task. OperationID is empty until a worker registers it.
 	RunID       protocol.RunID       `json:"run_id"`
@@ -105,7 +105,8 @@ type CallQuery struct {
 }
 
 // FoundCall has either the existing call that a [CallQuery] matches, or the id of the task to create for it. It is zero
-// if [CallQuery.Receipt] does not name a call with the request's intent.
+// if [CallQuery.Receipt] is set but refused: the receipt names no call with the request's intent, or the tool forbids
+// repeats.
 type FoundCall struct {
 	Existing *CallView
 	NextTask protocol.TaskID
@@ -165,8 +166,8 @@ func (s *Store) CountRuns(ctx context.Context, q RunQuery, tenants []string) ([]
 	return convertRows(list, func(v dbquery.StatusCount) StatusCount { return StatusCount(v) }), err
 }
 
-// CountOperations is [Store.CountRuns] for operations. The tool and the run are optional filters.
-// The counts of a run are exact, and include archived operations.
+// CountOperations is like [Store.CountRuns], but counts operations. The tool and the run are optional filters. If a run
+// is given, the counts are exact and include archived operations.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) CountOperations(ctx context.Context, tool string, run protocol.RunID, tenants []string) ([]StatusCount, error) {
@@ -185,9 +186,9 @@ func (s *Store) BrowseWorkflows(ctx context.Context, window time.Duration, tenan
 	return WorkflowSummary{list, sum.LivePartial, sum.CutAt}, err
 }
 
-// Search finds runs, tasks and operations by identifier. It matches a run id, a trace id (the run
-// id without dashes), a task id or its prefix, an operation id, the owner of a held lease, and a
-// remote id within the newest 2,000 runs.
+// Search finds runs, tasks and operations by identifier. It matches a run id, a trace id (the run id without dashes), a
+// task id or its prefix, an operation id, or the owner of a held lease. It also matches an operation's remote id, but
+// only within the newest 2,000 runs.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
@@ -195,8 +196,8 @@ func (s *Store) Search(ctx context.Context, text string) ([]Hit, error) {
 	return convertRows(list, func(v dbquery.Hit) Hit { return Hit(v) }), err
 }
 
-// BrowseThroughput returns the last 60 minutes, oldest first. It counts at most 10,000 runs of each
-// status, and the takeovers of the newest 2,000 runs.
+// BrowseThroughput returns counts of runs and lease takeovers for each of the last 60 minutes, oldest first. It counts
+// at most 10,000 runs of each status, and the takeovers of the newest 2,000 runs.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) BrowseThroughput(ctx context.Context) ([]Minute, error) {
@@ -222,7 +223,8 @@ func (s *Store) ReadScopes(ctx context.Context, tasks []protocol.TaskID, runs []
 	}), err
 }
 
-// ReadHiddenValues returns entries for each task family of the runs that has hidden values.
+// ReadHiddenValues returns the unmasked values of the hidden fields in the task families of the given runs. A family
+// without hidden values has no entry.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) ReadHiddenValues(ctx context.Context, runs []protocol.RunID) ([]HiddenValues, error) {
@@ -267,10 +269,12 @@ func (s *Store) StepOutputs(ctx context.Context, sources []StepSource, maxBytes 
 	return convertRows(list, func(v dbquery.StepOutput) StepOutput { return StepOutput(v) }), err
 }
 
-// StreamRecords returns the records of a run from which its task's event stream is built, starting after the revision
-// after. They come from one snapshot and are not masked. If the task has no such run, it reads the task's oldest run from
-// its start. For the execution of a step that epoch and step identify, streamed text starts at byte offset. The kinds and
-// payloads are not a stable format.
+// StreamRecords returns the records from which a task's event stream is built. It reads the given run from the revision
+// that follows after. If the task has no such run, it reads the task's oldest run from its start. The records come from
+// one snapshot and are not masked. Their kinds and payloads are not a stable format.
+//
+// offset is how many bytes of streamed text the caller already has from the step execution that epoch and step
+// identify. Those bytes are skipped, unless the text has been replaced.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) StreamRecords(
@@ -309,8 +313,8 @@ func (s *Store) CountQuestions(ctx context.Context) (int, error) {
 	return dbquery.CountQuestions(ctx, s.pool, nil)
 }
 
-// Bottlenecks returns the limits that currently hold back tools' calls, as dispatchers have reported them. It omits a tool
-// that has no prepared operations, unless the tool's name is a pattern.
+// Bottlenecks returns the limits that currently hold back tools' calls, as dispatchers have reported them. A tool is
+// listed only if its name is a pattern, or if it has a prepared operation without a hold.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) Bottlenecks(ctx context.Context) ([]Bottleneck, error) {

@@ -12,8 +12,8 @@ import (
 
 // TaskEffects says what a task and its descendants have done in the outside world, and what still stands.
 type TaskEffects struct {
-	// Effects has up to 1,000 of the Total, oldest first. If there are more, the oldest effects in the states standing and
-	// undone are left out first.
+	// Effects lists up to 1,000 effects, oldest first, and Total counts all effects. If there are more than 1,000, the
+	// oldest effects in the states standing and undone are left out first.
 	Effects []EffectView `json:"effects"`
 	Total   int          `json:"total"`
 }
@@ -36,7 +36,7 @@ type EffectView struct {
 const taskEffectsSQL = `SELECT e FROM leasehold.task_effects($1) e`
 
 // TaskEffects reads the effects of a task's family. For a compensation task, it reads those of the task being undone.
-// The error wraps ErrNotFound.
+// If the task does not exist, the error wraps ErrNotFound.
 func (s *Store) TaskEffects(ctx context.Context, id protocol.TaskID) (TaskEffects, error) {
 	list, err := query(ctx, s, retried("read effects", taskEffectsSQL, string(id)), pgx.RowTo[TaskEffects])
 	return one(fmt.Sprintf("task %q", id), list, err)

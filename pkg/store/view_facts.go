@@ -76,16 +76,16 @@ type OperationFacts struct {
 	} `json:"pause"`
 }
 
-// RunFacts returns the facts of runs, and of the live descendants that they wait for, in no order.
-// tools are the names for [RunFacts.NamesTool].
+// RunFacts returns the facts of the given runs, and of the live descendants that they wait for, in no order. tools
+// lists the tool names to look for in a run's input; see [RunFacts.NamesTool].
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) RunFacts(ctx context.Context, runs []protocol.RunID, tools []string) ([]RunFacts, error) {
 	return query(ctx, s, retried("read the facts of runs", dbquery.NamedRunFactsSQL, tools, mapSlice(runs, protocol.RunID.String)).byKey(), scanFacts)
 }
 
-// LiveRunFacts is [Store.RunFacts] for the live runs that match the tenants, workflow and queue of q.
-// With 1,000 or more of them, it reads a selection and sets Partial.
+// LiveRunFacts is [Store.RunFacts] for the live runs that match the tenants, workflow and queue of q. If there are
+// 1,000 or more such runs, it reads only a sample and sets [RunFacts.Partial] in every row.
 //
 // Deprecated: It serves only Leasehold's console. Use the HTTP API.
 func (s *Store) LiveRunFacts(ctx context.Context, q StuckQuery, tools []string) ([]RunFacts, error) {

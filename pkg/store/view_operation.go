@@ -163,8 +163,9 @@ func (s *Store) RunEvents(ctx context.Context, id protocol.RunID, limit int) ([]
 
 const tasksWithHiddenFieldsSQL = `SELECT leasehold.tasks_with_hidden_fields($1)`
 
-// TasksWithHiddenFields returns the tasks among ids that have an operation with hidden fields,
-// in their own runs or in those of a related task: a parent, child, sibling or compensated task.
+// TasksWithHiddenFields returns the tasks among ids whose data may contain hidden values. That is so if the input of
+// the task or of an ancestor is hidden. It is also so if an operation of the task or of a related task has hidden
+// fields, or had them before a purge. Related tasks include parents, children, siblings and compensated tasks.
 func (s *Store) TasksWithHiddenFields(ctx context.Context, ids []protocol.TaskID) ([]protocol.TaskID, error) {
 	return query(ctx, s, retried("find hidden fields", tasksWithHiddenFieldsSQL, textArray(ids)),
 		pgx.RowTo[protocol.TaskID])

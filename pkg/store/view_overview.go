@@ -13,8 +13,8 @@ import (
 // Overview summarises the platform's state. Counts stop at MaxCounted.
 type Overview struct {
 	At time.Time `json:"at"` // by the database's clock
-	// Queued counts the runs that can be acquired now. Later counts those that are not yet due, and
-	// Parked those that wait for operations.
+	// Queued counts the runs that can be acquired now. Later counts the runs that are not yet due. Parked counts the
+	// runs that wait without a lease.
 	Queued       int64         `json:"queued"`
 	OldestQueued time.Duration `json:"-"`
 	Later        int64         `json:"later"`
@@ -51,8 +51,8 @@ type Ledger struct {
 	NeedsPerson    int64         `json:"needs_person"`
 }
 
-// BrowseOverview reads the overview. It costs about as much as [Store.LedgerStats], so call it
-// every few seconds and share the result among viewers.
+// BrowseOverview reads the overview. It costs about as much as [Store.LedgerStats], so call it at most every few
+// seconds and share the result among viewers.
 func (s *Store) BrowseOverview(ctx context.Context) (Overview, error) {
 	rows, err := query(ctx, s, retried("read the overview", dbquery.OverviewSQL), func(row pgx.CollectableRow) (o Overview, err error) {
 		var stats []byte

@@ -40,8 +40,8 @@ func (p Page) bounds() (Cursor, int) {
 // MaxCounted is the limit of the counts in Browse results. It means "this many or more".
 const MaxCounted = dbquery.MaxCounted // 10,000
 
-// scanLimit is how many rows one query of a filtered list reads. At the limit, the query returns its
-// matches and the position where it stopped.
+// scanLimit is the most rows that one query of a filtered list reads. At the limit, the query returns its matches and
+// the position where it stopped.
 const scanLimit = dbquery.ScanLimit
 
 // fillPage repeats a scan until the page is full or the list ends.

@@ -109,8 +109,9 @@ func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) 
 	return one("run "+id.String(), runs, err)
 }
 
-// newestRuns reads up to limit runs that match q, newest first. It starts after the position given by the time of q.After
-// and the run id last. If it reaches the scan limit before it has limit runs, the returned cursor is where it stopped.
+// newestRuns reads up to limit runs that match q, newest first. It starts after the run whose creation time is
+// q.After.At and whose id is last. If it reaches the scan limit before the page is full, the returned cursor is where
+// it stopped.
 func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
 	labels, err := dbquery.LabelFilter(q.Labels)
 	if err != nil {

@@ -33,9 +33,9 @@ type StepView struct {
 	// Number is the position among all steps of the run, from 1.
 	Number int             `json:"number"`
 	StepID protocol.StepID `json:"step_id,omitempty"`
-	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. An attempt stands for consecutive
-	// executions of the workflow that returned an error. The kinds continue_as_new and attempt have no StepID. A signal
-	// step that an older release recorded may have no StepID until the signal is received.
+	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. One step of the kind attempt stands
+	// for consecutive executions of the workflow that each returned an error. The kinds continue_as_new and attempt
+	// have no StepID. A signal step that an older release recorded may have no StepID until the signal is received.
 	Kind string `json:"kind" enum:"do,call,sleep,signal,child,select,continue_as_new,attempt"`
 	// Target is the tool of a call, the name of a signal or the workflow of a child.
 	Target string     `json:"target,omitempty"`
@@ -92,8 +92,8 @@ type MessageView struct {
 
 // TurnView is one model call in an agent's transcript. Its texts come from the model and are not escaped.
 type TurnView struct {
-	// Number is the turn, from 1. Failed calls and compactions have the number of the next reply.
-	// It is 0 in the [TaskEvent] of any workflow but the built-in agent.
+	// Number is the turn's number, starting at 1. Failed model calls and compactions have the number of the next reply.
+	// In a [TaskEvent], Number is 0 unless the workflow is the built-in agent.
 	Number int    `json:"number"`
 	Text   string `json:"text,omitempty"`
 	// Final reports that Text is the agent's answer to the prompt or to the last message.

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// UnreadMessages are the messages of a conversation that its agent has not received yet.
-// The CLI, the API and the console set them. The store does not.
+// UnreadMessages are the messages of a conversation that its agent has not received yet. The CLI, the API and the
+// console add them to run and operation views. The store does not.
 type UnreadMessages struct {
 	// TaskID is the conversation. For a sub-agent, that is an ancestor's task.
 	TaskID protocol.TaskID `json:"task_id"`

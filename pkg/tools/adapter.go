@@ -36,13 +36,14 @@ type Request struct {
 	// and whatever repeats the result. It is set for the first call of an operation,
 	// unless the tool has a [Guard].
 	BriefEvidence bool
-	// AnnotatedReadOnly reports that the operation was registered as read-only because the MCP server annotated its tool
-	// so. If the server no longer does, the adapter must reject the call without sending it.
+	// AnnotatedReadOnly reports that the operation was registered as read-only because the MCP server annotated its
+	// tool as read-only. If the server has since removed that annotation, the adapter must reject the call without
+	// sending it.
 	AnnotatedReadOnly bool
 	// Signature is the digest of a function tool's signature as the operation's caller knew it, or empty.
 	Signature string
-	// NoneExecuted is set for a resend if every earlier attempt is proven not to have been executed.
-	// A request that can never be sent may then be rejected, as in the first attempt.
+	// NoneExecuted is set for a resend if every earlier attempt is proven not to have been executed. If the adapter
+	// finds that the request can never be sent, it may then return [Rejected], as it may in the first attempt.
 	NoneExecuted bool
 }
 
@@ -83,21 +84,20 @@ type Canceller interface {
 	Cancel(ctx context.Context, req Request) Outcome
 }
 
-// Lister is implemented by adapters that can list past effects. After a lossy
-// failover or a restore, "leasehold failover audit" compares the list with the
-// ledger. Only an operator applies what it finds.
+// Lister is implemented by adapters that can list past effects. After a lossy failover or a restore, "leasehold
+// failover audit" compares the list with the ledger. The audit's findings are applied only at an operator's request.
 type Lister interface {
-	// List calls found, in any order, for each effect created at or after since by the
-	// remote clock, and stops at the first error. It may include older effects and
-	// those of other tools. It must return an error if the list may be incomplete.
+	// List calls the function found for each effect that was created at or after since, by the remote service's clock.
+	// It stops at the first error. The effects may come in any order, and may include older effects and those of other
+	// tools. List must return an error if the list may be incomplete.
 	List(ctx context.Context, tool string, since time.Time, found func(Effect) error) error
 }
 
 // Describer is implemented by adapters whose remote service describes its own tools. Agents show the
 // description to their model. The adapter's factory must set [Factory.Describer].
 type Describer interface {
-	// Describe causes no effect. An error that wraps [protocol.ErrNotFound] means that the service
-	// has no such tool. Other errors are retried, and must not contain secrets. The adapter of a
+	// Describe returns the tool's description, and must cause no effect. An error that wraps [protocol.ErrNotFound]
+	// means that the service has no such tool. Other errors are retried. No error may contain secrets. The adapter of a
 	// pattern returns its tools in [protocol.ToolDescription.Tools].
 	Describe(ctx context.Context) (protocol.ToolDescription, error)
 }
@@ -119,8 +119,8 @@ type Effect struct {
 }
 
 // Bounded is implemented by adapters whose calls and queries have a timeout. Implementing it is recommended. Leasehold
-// then makes claims and the wait at shutdown long enough for a call, and starts no call without enough time left. Without
-// Bounded, a call that runs out of time is interrupted, and its operation becomes unknown.
+// then ensures that a claim, and the wait at shutdown, last long enough for a call. It also starts no call without
+// enough time left. Without Bounded, a call that runs out of time is interrupted, and its operation becomes unknown.
 type Bounded interface {
 	// RequestTimeout returns the timeout, which must be positive and constant.
 	RequestTimeout() time.Duration
@@ -167,9 +167,9 @@ type Capabilities struct {
 	AbsenceIsProof bool `json:"absence_is_proof,omitempty"`
 	// RejectsMismatch declares that a key reused with a different request is rejected.
 	RejectsMismatch bool `json:"rejects_mismatch,omitempty"`
-	// KeyCheckedFirst declares that the key is looked up before anything can reject
-	// the request, including authentication and validation. A rejected resend then
-	// proves that no earlier attempt took effect.
+	// KeyCheckedFirst declares that the remote service looks up the idempotency key before anything can reject the
+	// request, including authentication and validation. A rejected resend then proves that no earlier attempt took
+	// effect.
 	KeyCheckedFirst bool `json:"key_checked_first,omitempty"`
 	// ResourceKey is an optional JSON Pointer into the request, such as "/account". At
 	// most one of the tool's operations per value is in flight or unknown at a time.

@@ -159,8 +159,8 @@ func ParseCapabilities(snapshot json.RawMessage) (Capabilities, error) {
 	return c, nil
 }
 
-// CapabilityConfig is the YAML form of [Capabilities], for use in an adapter's
-// settings. Each field corresponds to the Capabilities field of the same name.
+// CapabilityConfig is the YAML form of [Capabilities], for use in an adapter's settings. Each field corresponds to the
+// Capabilities field of the same name, which for a duration has the suffix MS.
 type CapabilityConfig struct {
 	Class           string        `yaml:"class"`
 	ReadOnly        bool          `yaml:"read_only"`

@@ -76,8 +76,8 @@ func (f Facts) windowLeft() time.Duration { return max(f.ResendAfter, f.SettleLe
 // Step is the result of [Converge].
 type Step struct {
 	Do Action
-	// Wait is the minimum delay for ActionWait. The caller's backoff may be longer.
-	// Another query may come sooner, as long as it obeys [Facts.RetryAfter].
+	// Wait is the minimum delay for ActionWait. The caller's backoff may be longer. The caller may query the tool again
+	// before Wait has passed, but not before [Facts.RetryAfter] has.
 	Wait time.Duration
 	// Reason is a constant one-line explanation for operators.
 	Reason string
@@ -351,8 +351,8 @@ func wait(d time.Duration, reason string) Step {
 	return Step{Do: ActionWait, Wait: max(d, 0), Reason: reason}
 }
 
-// waitInInbox requests manual review, and lets the queries continue. No attempt can take effect any more, so further
-// queries are unlikely to find anything.
+// waitInInbox requests manual review, and lets the queries continue. It is used when a query found nothing although no
+// attempt can still be in flight, so further queries are unlikely to find anything.
 func waitInInbox(reason string) Step { return Step{Do: ActionWait, Reason: reason, Attention: reason} }
 
 func manualReview(reason string) Step { return Step{Do: ActionPerson, Reason: reason} }

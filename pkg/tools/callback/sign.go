@@ -62,9 +62,11 @@ func Fingerprint(tool string, id protocol.OperationID, body []byte) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// NewRequest returns a signed request for the reconciler at base, such as "https://leasehold.example". Retry after a 5xx
-// or no response. Sign a new request once at is older than the receiver's tolerance ([DefaultWindow] by default). Errors
-// wrap [protocol.ErrInvalid].
+// NewRequest returns a signed request for the reconciler at base, such as "https://leasehold.example". If m cannot be
+// encoded as a valid message, the error wraps [protocol.ErrInvalid].
+//
+// The caller should send the request again after a 5xx or no response. Once the signing time, at, is older than the
+// receiver's tolerance ([DefaultWindow] by default), the caller must sign a new request.
 func NewRequest(
 	ctx context.Context, base, tool string, secret []byte, at time.Time, m Message,
 ) (*http.Request, error) {

@@ -142,9 +142,8 @@ func masked(value json.RawMessage) bool {
 	return json.Unmarshal(value, &m) == nil && m.Masked != ""
 }
 
-// CheckURL validates a URL template that may use the named placeholders. The host
-// must be fixed. The scheme must be https unless plain is set or the host is
-// loopback.
+// CheckURL validates a URL template. The template must contain a placeholder, and may use only those listed in names.
+// The host must be fixed. The scheme must be https, but http is allowed if plain is set or the host is loopback.
 func CheckURL(src string, plain bool, names ...string) error {
 	parts, err := parse(src, names...)
 	if err != nil {

@@ -11,10 +11,10 @@ import (
 
 var textBlock = regexp.MustCompile(`^/content/\d+/text$`)
 
-// liftText makes data rules apply to JSON inside an MCP text block. An MCP result is normally that JSON itself, but it
-// is {"content": [...]} if an image or another text follows, and the rules' pointers would then match nothing. So
-// liftText moves the JSON's members to the top level of the result. If one of their names is already in use there, it
-// masks the protected fields inside the text instead.
+// liftText makes data rules apply to JSON inside an MCP text block. An MCP result is normally that JSON itself. If an
+// image or another text follows, the result is {"content": [...]}, where the rules' pointers would match nothing. So if
+// the JSON has a protected field, liftText moves its members to the top level of the result. If the JSON is not an
+// object, or a member's name is already in use there, liftText masks the protected fields inside the text instead.
 func liftText(result json.RawMessage, rules map[string]Action, known *secrets) json.RawMessage {
 	var top map[string]json.RawMessage
 	if len(rules) == 0 || json.Unmarshal(result, &top) != nil || len(top) != 1 || top["content"] == nil {

@@ -93,8 +93,8 @@ func (g *guard) keep(id protocol.OperationID, tenant string, known *secrets, o t
 	}
 	o.Answer = g.apply(g.policy.evidence(), id, tenant, "evidence", o.Answer, newSecrets())
 	o.Answer = known.all.document(o.Answer)
-	// Detail is logged and may quote the response as free text, where rules cannot locate their fields. So replace it
-	// with OwnDetail, which quotes nothing.
+	// Detail is logged and may quote the response as free text, in which the rules cannot locate fields. So replace it
+	// with OwnDetail, which is the adapter's description without quotations from the response.
 	o.OwnDetail = known.all.text(o.OwnDetail)
 	if o.OwnDetail == "" && o.Detail != "" {
 		o.OwnDetail = withheldDetail

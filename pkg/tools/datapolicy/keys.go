@@ -126,8 +126,8 @@ func (k *Keys) Opens() bool { return k.Seals() && k.open != nil }
 // purposeOf returns the purpose label of an encrypted value: its document and location.
 func purposeOf(document, pointer string) string { return escape(document) + "#" + escape(pointer) }
 
-// sealValue encrypts a value. A digestKey of 0 selects the primary key. The ciphertext is bound to
-// tenant and purpose, so that another tenant cannot use it.
+// sealValue encrypts a value. digestKey selects the key of the value's MAC, and 0 means the digest keyset's primary
+// key. The ciphertext is bound to tenant and purpose, so that another tenant cannot use it.
 func (k *Keys) sealValue(tenant, purpose string, value json.RawMessage, digestKey uint32) (json.RawMessage, error) {
 	if !k.Seals() {
 		return nil, errors.New("no encryption keys are configured")

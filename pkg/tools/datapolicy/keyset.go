@@ -35,8 +35,8 @@ func NewKeysets() (Keysets, error) {
 	return k, err
 }
 
-// Rotate adds a new primary key to a private keyset and returns it with its public
-// keyset. Old keys remain for decryption. The digest keyset is not rotated.
+// Rotate adds a new primary key to a private keyset, and returns the updated keyset with its public keyset. Old keys
+// remain for decryption. The digest keyset is not rotated.
 func Rotate(openKeyset []byte) (Keysets, error) {
 	h, err := insecurecleartextkeyset.Read(keysetReader(string(openKeyset)))
 	if err != nil {

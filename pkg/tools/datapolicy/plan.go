@@ -12,9 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// SealPlan encrypts the fields of a plan that its tools' policies require,
-// including referenced input. Call it before creating the task, because input is
-// stored as given.
+// SealPlan encrypts the values in a plan that its tools' policies mark encrypt. If a request field refers to another
+// part of the input, that part is encrypted. Call SealPlan before creating the task, because input is stored as given.
 func (r *Requests) SealPlan(task protocol.TaskID, tenant string, input json.RawMessage) (json.RawMessage, error) {
 	type call struct {
 		Tool    string          `json:"tool"`

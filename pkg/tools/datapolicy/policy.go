@@ -68,8 +68,8 @@ func (p *Policy) Validate() error {
 	return errors.Join(errs...)
 }
 
-// ValidateFor checks that p does not hide the tool's resource key or intent key. With once_within, the
-// intent key and its parts may be encrypted.
+// ValidateFor checks that p does not hide the tool's resource key or intent key. If the tool has once_within, p may
+// encrypt the intent key or a field inside it.
 func (p *Policy) ValidateFor(c tools.Capabilities) error {
 	var errs []error
 	type keyField struct{ name, pointer string }

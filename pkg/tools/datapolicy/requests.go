@@ -31,8 +31,9 @@ func NewRequests(keys *Keys, policies map[string]*Policy) *Requests {
 	return &Requests{keys: keys, policies: policies, capabilities: map[string]tools.Capabilities{}}
 }
 
-// SetCapabilities must be called before use for each tool that has once_within and encrypts a part
-// of its intent. Without it, the ledger refuses such requests.
+// SetCapabilities records a tool's capabilities, which tell r which fields belong to the intent. If a tool has
+// once_within and encrypts a part of its intent, call SetCapabilities before encrypting its requests. Otherwise the
+// ledger refuses them.
 func (r *Requests) SetCapabilities(tool string, c tools.Capabilities) {
 	if _, known := r.capabilities[tool]; c.OnceWithinMS > 0 || !known {
 		r.capabilities[tool] = c

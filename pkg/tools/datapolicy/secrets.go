@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// secrets holds the values to redact from one call's outcome. A response can echo the request, and
-// the raw response repeats the result.
+// secrets holds the values to redact from one call's outcome. Masking their fields is not enough: a response can echo
+// the request, and the raw response in the evidence repeats the result.
 type secrets struct {
 	hidden scrubber // encrypted and masked values
 	all    scrubber // those, and values that are stored but never displayed
@@ -27,8 +27,8 @@ func (s *secrets) learn(value json.RawMessage, a Action) {
 	}
 }
 
-// scrubber replaces complete copies of the values that it has learned. A short value is replaced
-// only where it is a whole string or number.
+// scrubber redacts complete copies of the values that were passed to learn. A value shorter than shortestInside is
+// redacted only where it is a whole string or number. A value shorter than shortest is never redacted.
 type scrubber struct {
 	exact map[string]bool
 	// forms holds the spellings to search for inside a text. lengths maps a prefix of shortestInside bytes to the lengths
@@ -116,8 +116,8 @@ func plain(token []byte) string {
 	return string(text)
 }
 
-// each replaces every string and number in doc with the result of f, unless that is nil. It skips
-// encrypted values: they reveal nothing, and their purpose label could match a secret by chance.
+// each replaces every string and number in doc with the result of f, unless f returns nil. It skips encrypted values:
+// they reveal nothing, and their purpose label could match a secret by chance.
 func each(doc json.RawMessage, f func(token []byte) []byte) json.RawMessage {
 	out, err := protocol.ReplaceEach(doc, func(_ string, value json.RawMessage) (json.RawMessage, error) {
 		if _, sealed := protocol.ParseSealed(value); sealed {

@@ -2,8 +2,8 @@ package exectool
 
 import "github.com/leasehold/leasehold/pkg/tools"
 
-// Exit codes that report an outcome. They avoid errno values (up to 133), signals
-// (up to 192), service managers (from 200) and the codes of curl, rsync and ssh.
+// Exit codes that report an outcome. The nonzero ones avoid the codes that stand for errno values (up to 133) or
+// signals (up to 192), and those used by service managers (from 200), curl, rsync and ssh.
 const (
 	// ExitSucceeded means that the effect exists. The output is the result.
 	ExitSucceeded = 0

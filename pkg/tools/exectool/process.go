@@ -33,8 +33,8 @@ type execution struct {
 
 // execute runs a command and returns when its process group has exited.
 //
-// It locks its goroutine to the thread until then. Pdeathsig is sent when the thread that started
-// the child exits, and the Go runtime may otherwise end that thread at any time.
+// It locks its goroutine to the OS thread until then. Linux sends the child its parent-death signal (Pdeathsig) when
+// the thread that started the child exits. Without the lock, the Go runtime could end that thread at any time.
 func (a *adapter) execute(ctx context.Context, argv, environ []string, input []byte) (x execution) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()

@@ -6,8 +6,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Definition is a tool together with its typed call, so the compiler compares a workflow's requests with the function.
-// Call and Start record a request for a dispatcher. They never run the function themselves.
+// Definition is a tool together with its typed call, so the compiler checks a workflow's requests against the
+// function's input type. Call and Start record a request for a dispatcher. They never run the function themselves.
 type Definition[In, Out any] struct {
 	workflow.Tool[In, Out]
 
@@ -41,8 +41,9 @@ func (d Definition[In, Out]) WithUndo(undo Undo[Out]) Definition[In, Out] {
 	return d
 }
 
-// WithInheritedUndo is like WithUndo, but the undo outlasts the success of its run. Use it in a child whose effect must
-// be undone if a sibling or the parent fails later. See [workflow.Compensation.Inherited].
+// WithInheritedUndo is like WithUndo, but the undo can still run after the run that made the call has succeeded. Use it
+// in a child whose effect must be undone if an ancestor later fails or is cancelled. See
+// [workflow.Compensation.Inherited].
 func (d Definition[In, Out]) WithInheritedUndo(undo Undo[Out]) Definition[In, Out] {
 	d = d.WithUndo(undo)
 	d.Compensate.Inherited = true

@@ -7,8 +7,8 @@
 // the service is still working. Any other error or a panic makes the operation unknown, and the declared capabilities
 // decide what follows.
 //
-// Capabilities are trusted, and a goroutine cannot be killed. A function must be safe for
-// concurrent use, return when its context ends, and not retry a request that may have executed.
+// Leasehold trusts the declared capabilities, and cannot stop a running function. So a function must return when its
+// context ends, and must not retry a request that may have executed. It must also be safe for concurrent use.
 package functool
 
 import (
@@ -27,8 +27,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
 )
 
-// Kind identifies a function tool in the configuration file. An entry is needed only to set slots,
-// rate, fleet, data, card, callback, description, input_schema, expose or repeat.
+// Kind identifies a function tool in the configuration file. The tool needs an entry there only to set slots, rate,
+// fleet, data, card, callback, description, input_schema, expose or repeat.
 const Kind = "func"
 
 // Func is a tool's call or query. In and Out are converted with encoding/json. The text of its
@@ -67,8 +67,8 @@ type Options struct {
 	Attempts int
 }
 
-// New returns a tool that plans and agents call by name. For a Go workflow, [Define] also gives a typed call.
-// Invalid options fail at start-up. An empty name panics.
+// New returns the factory of a tool that plans and agents call by name. For a Go workflow, use [Define], which also
+// gives a typed call. Invalid options cause an error at start-up. New panics if name is empty.
 func New[In, Out any](name string, options Options, call Func[In, Out]) tools.Factory {
 	return NewWithQuery(name, options, call, nil)
 }
@@ -123,9 +123,9 @@ func (o Options) capabilities(query bool) (tools.Capabilities, error) {
 // ErrAbsent is a query's result if it found no effect. See Options.AbsenceIsProof.
 var ErrAbsent = errors.New("the query found no effect")
 
-// Reject returns an error which states that the request was permanently refused and had no effect.
-// The workflow gets a CallError whose result is {"error": reason}. It may be wrapped, but combined
-// with another error it no longer counts as a rejection.
+// Reject returns an error which states that the request was permanently refused and had no effect. The workflow gets a
+// CallError whose result is {"error": reason}. The returned error may be wrapped, and the result then has the outer
+// error's text. If it is joined with another error, as by [errors.Join], it no longer counts as a rejection.
 func Reject(reason string) error { return rejection.Error(reason) }
 
 // NotExecuted returns an error which states that this attempt had no effect and cannot have one, as after a refused
@@ -149,8 +149,8 @@ func Busy(reason string, retryAfter time.Duration) error {
 // remoteID is the service's id for the job or resource, and may be empty. Later queries get it as the RemoteID of
 // [Request]. A query must also work without it, because the call's response can be lost.
 //
-// From then on [ErrAbsent] proves nothing. Return [Reject] only if the job has failed and left nothing behind,
-// because a rejected call is not undone.
+// Once InProgress has been returned, [ErrAbsent] proves nothing. Return [Reject] only if the job has failed and left
+// nothing behind, because a rejected call is not undone.
 func InProgress(remoteID string, retryAfter time.Duration) error {
 	return rejection.InProgress{RemoteID: remoteID, After: retryAfter}
 }
