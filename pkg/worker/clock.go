@@ -16,8 +16,8 @@ type runClock struct {
 // dbNow estimates the database's time.
 func (c *runClock) dbNow() time.Time { return c.dbStart.Add(time.Since(c.localStart)) }
 
-// start records the database's time, and calls overdue at the deadline, unless that is zero.
-// A second call keeps the first timer.
+// start records the database's time, and calls overdue at the deadline. A zero deadline sets no timer. A second call
+// keeps the first timer.
 func (c *runClock) start(dbNow, createdAt, deadline time.Time, overdue func()) {
 	c.dbStart, c.localStart, c.createdAt = dbNow, time.Now(), createdAt
 	if !deadline.IsZero() && c.deadline == nil {

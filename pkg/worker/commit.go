@@ -15,8 +15,8 @@ import (
 
 // commit makes one write, which the database accepts only if the session's lease and expected revision are current.
 //
-// A *workflow.Stopped error means that the session has ended. Any other error concerns only this
-// write: for example, it is invalid, its intent differs, or operations are still open.
+// A *workflow.Stopped error means that the session has ended. Any other error concerns only this write: for example,
+// the write is invalid, reuses an operation id for a different request, or ends a run that has open operations.
 func (s *session) commit(ctx context.Context, w store.Write) (store.WriteResult, error) {
 	w.Lease = s.lease.Lease
 	w.Expected = s.journal.revision()
@@ -33,15 +33,16 @@ func (s *session) commit(ctx context.Context, w store.Write) (store.WriteResult,
 	return res, err
 }
 
-// writeWithRetries sends w until the database accepts or refuses it, or the session ends. Every try
-// has the same call id, so the database applies the write at most once.
+// writeWithRetries sends w until the database accepts or refuses it, or the session ends. An error that isUndecided
+// does not recognize also ends the retries, from try number unclassifiedTries on. Every try has the same call id, so
+// the database applies the write at most once.
 func (s *session) writeWithRetries(ctx context.Context, w store.Write) (store.WriteResult, error) {
 	// Measure the renewed lease's lifetime from the first try, because that try may have committed and renewed the lease even
 	// though its response was lost.
 	began := protocol.Now()
 	for try := 1; ; try++ {
-		// The call ignores the end of ctx. Finished work is always sent, even if this worker no
-		// longer trusts its lease: the database decides.
+		// Commit ignores the end of ctx. Finished work is always sent, even if this worker no longer trusts its lease:
+		// the database decides.
 		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.worker.cfg.LeaseTTL)
 		res := s.worker.store.Commit(call, w)
 		cancel()
@@ -97,8 +98,8 @@ func endsLease(kind store.WriteKind) bool {
 	return false
 }
 
-// resolveConflict reads the journal after a conflict. If the entry at the next revision has w's
-// call id, then w has committed and only its response was lost.
+// resolveConflict reads the journal after a conflict. If the entry at the next revision has w's call id, then w has
+// committed and only its response was lost, so resolveConflict returns success.
 func (s *session) resolveConflict(w store.Write, res store.WriteResult) store.WriteResult {
 	state, err := s.readRun()
 	if err != nil {

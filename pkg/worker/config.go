@@ -20,8 +20,8 @@ type Config struct {
 	Slots int
 	// Queues lists the queues from which runs are acquired.
 	Queues []string
-	// Models names the models of the agent workflow, so that operators are warned about a task
-	// with another model. It is optional, and does not affect which runs are acquired.
+	// Models names the models of the agent workflow, so that operators can be warned about a task whose model no worker
+	// lists. It is optional, and does not affect which runs are acquired.
 	Models []string
 	// PollInterval is the mean time between polls for runs when no notification arrives.
 	PollInterval time.Duration
@@ -36,8 +36,9 @@ type Config struct {
 	// ParkAfter is how long a waiting run keeps its slot. A run that waits for a call keeps its slot five times as long if no
 	// other run needs the slot. The run may park earlier if the tool is slow or congested.
 	ParkAfter time.Duration
-	// CacheBytes bounds the estimated memory of parked executions that are kept to save a replay. Zero disables the cache. The
-	// fixed overhead of a Python app's executions is counted separately, and may use up to another CacheBytes.
+	// CacheBytes bounds the estimated memory of parked executions that are kept to avoid a replay. Zero disables the
+	// cache. The fixed overhead of a Python app's executions is counted separately, and may use up to another
+	// CacheBytes.
 	CacheBytes int
 	// DrainTimeout is how long running steps may continue after the context of Run has ended.
 	DrainTimeout time.Duration
@@ -56,8 +57,9 @@ type Config struct {
 	Seal workflow.Seal
 	// Edition is that of the runs which this worker is the first to execute: 1 or 2. Zero means 1.
 	Edition int
-	// ActiveBytes bounds the total size of the inputs, journals and responses of the large runs that execute at once. The
-	// memory that those runs use is about four times that size. Zero means no limit.
+	// ActiveBytes limits the total size of the inputs, journals and responses of the large runs that execute at once. A
+	// run is large from 256 KiB. The limit is checked before a run starts, so the total can exceed it. Those runs use
+	// about four times their size in memory. Zero means no limit.
 	ActiveBytes int
 }
 

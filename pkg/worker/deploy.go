@@ -20,8 +20,8 @@ func (e *execution) RecordedRequest(id protocol.OperationID) (json.RawMessage, e
 	return dbquery.ReadRecordedRequest(s.ctx, s.worker.store.load, s.lease.Lease, id)
 }
 
-// LiveWriterShape returns the field paths of the type from which a continue-as-new encoded this run's input. It returns nil
-// unless another worker wrote that input and is still alive.
+// LiveWriterShape returns the field paths of the type with which the previous run encoded this run's input when it
+// continued as new. It returns nil unless another worker wrote that input and is still alive.
 func (e *execution) LiveWriterShape() ([]string, error) {
 	s := e.session.Load()
 	if s.worker.store.load == nil {
@@ -44,8 +44,8 @@ func (e *execution) WarnOfLostFields(value reflect.Value) {
 	s.worker.lostFields.Check(s.log, value)
 }
 
-// IsLastAttempt reports whether the run has no attempt left after this one. If the query fails, it returns true to be safe:
-// the caller then blocks the run rather than risk failing it, and a blocked run is tried again later.
+// IsLastAttempt reports whether the run has no attempt left after this one. If the query fails, it returns true to be
+// safe: the caller may then block the run rather than risk failing it, and a blocked run is tried again later.
 func (e *execution) IsLastAttempt() bool {
 	s := e.session.Load()
 	if s.worker.store.load == nil {
@@ -61,9 +61,9 @@ func (e *execution) BlocksOnBug() bool {
 	return e.flush() == nil && e.session.Load().blocksOnBug()
 }
 
-// blocksOnBug reports whether a programming error must block the run instead of failing it. That is so under edition 2 if the
-// run's failure could start an undo. If the query for that fails, blocksOnBug returns true, and the run's next execution asks
-// again.
+// blocksOnBug reports whether a programming error must block the run instead of failing it. That is so under edition 2
+// if the run's failure could start an undo, except in the built-in workflows. If the query for that fails, blocksOnBug
+// returns true, and the run's next execution asks again.
 func (s *session) blocksOnBug() bool {
 	if !engine.BugsMayBlock(s.acquired.Workflow, s.acquired.Edition) || s.worker.store.load == nil {
 		return false

@@ -27,8 +27,8 @@ type executionSlot struct {
 }
 
 // attach makes e the current execution, which is cancelled when the session ends. A nil e only detaches the previous
-// execution. attach reports whether the session is still live. If so, this session has not cancelled the previous execution,
-// and never will.
+// execution. attach reports whether the session is still live. A true result guarantees that this session has not
+// cancelled the detached execution, and never will.
 func (s *session) attach(e *execution) bool {
 	s.code.mu.Lock()
 	defer s.code.mu.Unlock()

@@ -180,9 +180,9 @@ func (s *session) loggable(text string) string {
 	return text
 }
 
-// releaseOrAbandon handles a session that wrote no outcome. It releases a drained or overdue run,
-// and lets a lost or unconfirmed lease expire. The workflow code has returned and renewals have
-// stopped before it is called.
+// releaseOrAbandon handles a session that wrote no outcome. It releases a run that is drained, overdue, refused for
+// lack of memory, or superseded (see errSuperseded). It lets a lost or unconfirmed lease expire. The workflow code has
+// returned and renewals have stopped before it is called.
 func (s *session) releaseOrAbandon(cause error) {
 	switch {
 	case errors.Is(cause, errParked):

@@ -16,8 +16,8 @@ import (
 // of a fast tool have ended by then.
 const heldCheck = 200 * time.Millisecond
 
-// parkHeld parks the runs whose calls wait for an operator, a pause, another call or a congested tool, while
-// other runs need their slots. It returns when ctx ends.
+// parkHeld parks waiting runs early while other runs need their slots. It parks a run whose call waits for an operator,
+// a paused or congested tool, or another call. It returns when ctx ends.
 func (w *Worker) parkHeld(ctx context.Context) {
 	var found time.Time
 	queues := newCongestion(w.parkPolicy)
@@ -65,9 +65,9 @@ func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*w
 	return len(parked) > 0
 }
 
-// takeUnchecked returns open operations to check for holds: up to 16 of each wait that has lasted for age. It returns
-// the same wait again at growing intervals. It skips a wait for the first of several operations, because one held
-// operation does not show that such a wait will be long.
+// takeUnchecked returns open operations to check for holds: up to 16 from each wait that has lasted at least age. A
+// wait is included again at growing intervals. A wait that ends as soon as any one of several operations finishes is
+// skipped, because one held operation does not show that it will be long.
 func (w *waiter) takeUnchecked(age time.Duration) map[protocol.OperationID]*wait {
 	const perWait = 16
 	waits := map[protocol.OperationID]*wait{}

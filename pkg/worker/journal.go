@@ -14,9 +14,8 @@ import (
 
 // journalState is what a session knows about its run's journal.
 type journalState struct {
-	// current is the revision that the next write expects. It is atomic because the heartbeat and
-	// the drain log it.
-	// Invariant: the database has reported it, at the acquisition, in a read or for a write.
+	// current is the revision that the next write expects. It is atomic because the heartbeat and the drain log it.
+	// Invariant: its value always comes from the database, in the result of the acquisition, a read or a write.
 	current atomic.Int64
 	// prefetch is the read that was started at the acquisition. It is nil once used, and for a
 	// cached execution.

@@ -22,8 +22,8 @@ type heldLease struct {
 	// Invariant: only a call that the database has confirmed extends trust, and the extension is measured from that call's
 	// start.
 	trust *protocol.Trust
-	// ending is set from the start of a write that gives up the lease, and cleared if that write has
-	// no effect. While it is set, a refused renewal proves nothing: it may have followed that write.
+	// ending is set from the start of a write that gives up the lease, and cleared if that write has no effect. While
+	// it is set, a refused renewal does not show a takeover, because that write may already have ended the lease.
 	ending atomic.Bool
 }
 

@@ -20,13 +20,14 @@ const (
 	// shortageMemory is how long a worker remembers that Config.ActiveBytes was reached. During that time it acquires only
 	// about as many runs as would fit if all were large.
 	shortageMemory = 10 * time.Second
-	// suspectAttempt is the earliest attempt at which a run is suspected of killing its worker. A worker executes such
-	// runs one at a time; see order/suspect_run.sql.
+	// suspectAttempt is the earliest attempt at which a run that was taken over is suspected of killing its worker. A
+	// worker executes such runs one at a time; see order/suspect_run.sql.
 	suspectAttempt = 3
 )
 
-// memoryUse sums the sizes of the large runs that a worker executes. No further large run starts while the sum is at or above
-// the limit. Below the limit, a run of any size can start. Small runs are not counted, and never wait for memory.
+// memoryUse sums the sizes of the large runs that a worker executes. No further large run starts while the sum is at or
+// above the limit, unless it resumes from the cache or is a suspect (see admit). Below the limit, a run of any size can
+// start. Small runs are not counted, and never wait for memory.
 type memoryUse struct {
 	bytes, limit int64
 	runs         int64

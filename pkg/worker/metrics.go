@@ -4,12 +4,11 @@ import "time"
 
 // Metrics holds the callbacks through which a worker reports events. Any of them may be nil.
 //
-// The only identity that they receive is a trace id, for use as an exemplar and not as a label.
-// Other identities appear in the logs.
+// The callbacks receive no task, run or operation ids; those appear in the logs. Use the trace id that TakenOver
+// receives as an exemplar, not as a label.
 type Metrics struct {
-	// LeaseAcquired is called for each run with the outcome success, exhausted (acquired only to be
-	// failed), busy or missing (see store.AcquireRequest.Missed). It is called with error for each
-	// failed acquisition.
+	// LeaseAcquired is called for each run with the outcome success, exhausted (acquired only to be failed), busy or
+	// missing (see store.AcquireRequest.Missed). It is called with the outcome "error" for each failed acquisition.
 	LeaseAcquired func(outcome string)
 	// LeaseRenewed is called for each renewal with the outcome success, lost or unknown.
 	LeaseRenewed func(outcome string)
@@ -19,8 +18,8 @@ type Metrics struct {
 	WriteRejected func(reason string)
 	// LockWait reports the time spent waiting for a lease's row lock.
 	LockWait func(d time.Duration)
-	// TakenOver reports the time from the old lease's expiry to the new owner's first accepted
-	// write. trace is the id of the run's trace, if it is sampled.
+	// TakenOver reports the time from the old lease's expiry to the new owner's first accepted write, not counting one
+	// that records a failed attempt. trace is the id of the run's trace, if it is sampled.
 	TakenOver func(d time.Duration, trace string)
 	// Slots reports the number of slots in use whenever it changes.
 	Slots func(inUse int)

@@ -75,8 +75,8 @@ func (o *outflow) recordRead(read []protocol.OperationID, waiting []dbquery.Wait
 	for _, call := range waiting {
 		delete(left, call.ID)
 	}
-	// Samples are read only while the worker has a backlog. After a long gap they may have left long ago, and say
-	// nothing about the current rate.
+	// Samples are read only while the worker has a backlog. After a long gap between reads, the sampled calls may have
+	// left the queue long ago, and so say nothing about the current rate.
 	stale := time.Since(o.readAt) > longWait*o.parkAfter
 	o.readAt = time.Now()
 	for name, q := range o.queues {

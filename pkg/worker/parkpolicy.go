@@ -24,7 +24,8 @@ const (
 type parkPolicy struct {
 	parkAfter time.Duration
 	slots     int
-	// backlog is set while more runs are probably queued: the last acquisition got as many runs as it asked for, or excluded some.
+	// backlog is set while more runs are probably queued: the last acquisition got as many runs as it asked for, or it
+	// excluded large runs or some workflows (see offer.narrow).
 	backlog atomic.Bool
 	// finished estimates the calls that have finished since parkHeld last reset it.
 	finished atomic.Int64

@@ -18,10 +18,9 @@ const renewGather = 5 * time.Millisecond
 
 // renewer renews the leases of all sessions in batches.
 //
-// When one heartbeat is due, the batch includes every lease in the last eighth of its heartbeat
-// interval. Their next intervals start together, so the heartbeats converge on a few ticks. A wider
-// window would renew 10,000 leases 50% more often than needed, because with so many leases a
-// heartbeat is always due.
+// When one heartbeat is due, the batch includes every lease in the last eighth of its heartbeat interval. The next
+// intervals of those leases start together, so the heartbeats converge on a few ticks. The fraction is small because,
+// with 10,000 leases, some heartbeat is always due. A larger one would renew them 50% more often than needed.
 //
 // It does not use batch.Batcher, because a batch includes leases that no caller has submitted.
 type renewer struct {

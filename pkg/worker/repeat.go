@@ -30,8 +30,8 @@ func newIntentRules(all map[string]tools.Capabilities) *intentRules {
 		if c.OnceWithinMS > 0 {
 			r.once[tool], c.IntentKey = true, ""
 		}
-		// Store even an empty key if the tool's pattern, such as "fs.*", has one. A lookup would otherwise fall back to the
-		// pattern's key.
+		// If the pattern that matches the tool, such as "fs.*", has an intent_key, store the tool's own key even if it
+		// is empty. Reading r.keys for the tool would otherwise fall back to the pattern's key.
 		if c.IntentKey != "" || all[protocol.ToolPattern(tool)].IntentKey != "" {
 			r.keys[tool] = c.IntentKey
 		}

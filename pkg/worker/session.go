@@ -20,9 +20,9 @@ var errParked = errors.New("run is parked")
 
 // session is a worker's ownership of one run, from the acquisition of a lease to its end.
 //
-// The workflow's goroutine and the session's own alternate: the former writes while the code
-// runs, and the latter before and afterwards. The heartbeat runs beside both. It uses only fields
-// that are constant or synchronized.
+// Two goroutines take turns to change a session: the workflow's goroutine while the workflow code runs, and the
+// session's goroutine before and afterwards. The heartbeat runs concurrently with both, and uses only fields that are
+// constant or synchronized.
 type session struct {
 	// unsealedTool is set to a tool whose request could not be encrypted as the rules in force require. The session
 	// then registers no call.

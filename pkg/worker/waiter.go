@@ -27,9 +27,9 @@ const (
 	readTimeout = 5 * time.Second
 )
 
-// waiter serves all sessions that wait in memory. It reads an operation when a notification names
-// it, and otherwise polls each wait at growing intervals. Reads that are due together share one
-// query. For events, it only wakes the session, which reads its own mailbox.
+// waiter serves all sessions that wait in memory. It reads an operation when a notification names it, and otherwise
+// polls each wait at growing intervals. Reads that are due together share one query. For a wait on events, it only
+// wakes the session, which then reads the run's events (its mailbox) itself.
 type waiter struct {
 	store adaptedStore
 	log   *slog.Logger
@@ -253,8 +253,9 @@ func (w *waiter) run(ctx context.Context) {
 	}
 }
 
-// full reports whether the next read should start now, instead of waiting to batch more notifications. That is so if the batch
-// is full, or if most of the recent waits have been notified. Older waits do not count, because their tools are slow.
+// full reports whether the next read should start now, instead of waiting to batch more notifications. That is so if
+// the batch is full, or if the notified operations number at least 7/8 of the waits that began recently. Older waits do
+// not count, because their tools are slow.
 func (w *waiter) full() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

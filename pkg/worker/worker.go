@@ -4,7 +4,7 @@
 // It guarantees that:
 //   - Every write carries the session's lease and the expected revision, so the database can
 //     refuse a stale worker.
-//   - No step starts while the lease is unconfirmed or its local trust has expired.
+//   - No step starts while the lease is unconfirmed, or may have expired according to the worker's clock.
 //   - A lost lease, an unconfirmed commit or a drain is never written as the outcome of a run.
 //   - A run is parked during a long wait, and then needs no slot and no renewal.
 //   - A drain releases each run whose code has stopped, unless its last commit is unconfirmed.
@@ -196,8 +196,9 @@ func (w *Worker) onRuns(store.Hint) {
 
 func (w *Worker) onResults(h store.Hint) {
 	w.waiter.notify(h)
-	// A follower normally leaves polling to the elected leader (package leader), but it polls itself for a run that it has cached.
-	// The leader cannot acquire a run that is reserved for this worker, and would have to replay any other cached run.
+	// A follower normally leaves polling to the elected leader (package leader), but polls the queue when a result
+	// arrives for a run that it has cached. The leader cannot acquire a run that is reserved for this worker, and would
+	// have to replay any other cached run.
 	if w.election.Following() && w.cache.awaits(h) {
 		signal(w.runsQueued)
 	}

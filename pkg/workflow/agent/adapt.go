@@ -13,9 +13,9 @@ import (
 // overLimit ends probe.search when its next request would exceed max_tokens. This kind is never journaled.
 const overLimit ErrorKind = "over_limit"
 
-// probe sends a request to one model. If the model rejects it, probe tries variants, for example without images, until one is
-// accepted. The accepted variant shows what was wrong; the wording of errors is not used for that. It is unrelated to the probe
-// of a paused tool.
+// probe sends a request to one model. If the model rejects it, probe tries variants, for example without images, until
+// one is accepted. The accepted variant shows what was wrong; the wording of errors is not used for that. This type is
+// unrelated to the probe of a paused tool.
 type probe struct {
 	*agent
 	searchState
@@ -90,9 +90,10 @@ func (p *probe) usageOf(resp Response) Usage {
 	return Usage{InputTokens: p.req.InputTokens, OutputTokens: estimateTokens(resp.Message.size())}
 }
 
-// confirm checks that a request which succeeded without its images or tools really had to lose them. The rejection may have
-// been a transient server fault, so confirm sends the request once more with those parts, and returns that response if it
-// succeeds. It skips the check if sendChecked has already seen the rejection twice (p.Answered).
+// confirm checks that a request which succeeded without its images or tools really had to lose them. The rejection may
+// have been a transient server fault, so confirm sends the request once more with those parts, and returns that
+// response if it succeeds. It skips the check if p.Answered is set: the model has then answered a minimal request,
+// which ruled out an outage (see sendChecked).
 func (p *probe) confirm(ctx context.Context, adapted Response, changes, shortened []adaptation) (Response, *ModelError) {
 	loses := func(c adaptation) bool { return c.Part == partImages || c.Part == partTools }
 	if p.Answered || !slices.ContainsFunc(changes, loses) {
@@ -140,8 +141,9 @@ func (p *probe) send(ctx context.Context, changes []adaptation, onText func(stri
 	return p.ask(ctx, question)
 }
 
-// ask makes one request, unless the responses that were discarded have used up max_tokens. For the first request,
-// nextReply has checked the limits.
+// ask sends one request to the model. Once responses have been discarded, ask first checks max_tokens, counting their
+// tokens and this request's input, and fails with overLimit if the limit is reached. For the first request, nextReply
+// has checked the limits.
 func (p *probe) ask(ctx context.Context, question Request) (Response, *ModelError) {
 	if spent := p.spent.Total(); spent > 0 && p.limits.MaxTokens > 0 && p.reachedLimit(spent+p.req.InputTokens) != "" {
 		return Response{}, &ModelError{Kind: overLimit, Message: "the model did not accept the request, and max_tokens allows no further one"}

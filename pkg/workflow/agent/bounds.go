@@ -72,7 +72,8 @@ func (o *offer) withBindings(args json.RawMessage) (json.RawMessage, error) {
 	return protocol.Canonical(args)
 }
 
-// apply sets the value at path in doc. It also sets keys that differ only in case, which some services take for the same.
+// apply returns doc with b.value at path. It creates a missing property only if b.declared is set. It also overwrites
+// keys that differ only in case, because some services treat them as the same key.
 func (b binding) apply(doc json.RawMessage, path []string) json.RawMessage {
 	if len(path) == 0 {
 		return b.value

@@ -201,8 +201,9 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 }
 
 // reclassify changes the kind of a failure in two cases. A rejection of the account, such as a revoked key, becomes
-// Unavailable if the run waits out such errors (see outlastsRefusals). A request that is too long, and that a summary cannot
-// shorten, becomes Rejected, so that the next fallback model gets the request.
+// Unavailable if the run waits out such errors (see outlastsRefusals). A request that is too long, and that a summary
+// cannot shorten, becomes Rejected, so that the next model gets the request. That second change is skipped if
+// p.lastResort is set.
 func (p *probe) reclassify(ctx context.Context, failure ModelError) ModelError {
 	switch {
 	case failure.Kind == Rejected && failure.Account && p.outlastsRefusals(ctx):

@@ -1,7 +1,7 @@
 // Package anthropic is an [agent.Model] for Anthropic's Messages API. It streams, and uses the prompt cache.
 //
-// It sends one request per call, follows no redirect, and ignores the ANTHROPIC_ environment variables,
-// so a key goes only to the server that it is configured for. It does not sign requests for Bedrock or Vertex AI.
+// It sends one request per call, follows no redirect, and reads only the environment variables that [Config] names, so
+// a key goes only to the server that it is configured for. It does not sign requests for Bedrock or Vertex AI.
 package anthropic
 
 import (
@@ -28,8 +28,8 @@ type Config struct {
 	Timeout time.Duration
 	// Params are further members of each request, such as "thinking". The default of "max_tokens" is 32000.
 	Params agent.Fields
-	// Headers maps the names of further headers to their values. HeaderFiles maps them to files that hold
-	// secret values, and are read for each call.
+	// Headers maps the names of further headers to their values. HeaderFiles maps them to files that hold secret
+	// values. The files are read for each call.
 	Headers, HeaderFiles map[string]string
 	// APIKeyEnv and HeaderEnv are like APIKeyFile and HeaderFiles, but name environment variables.
 	APIKeyEnv string
