@@ -8,12 +8,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// AllOrError is like [All], but stops waiting when one future fails, and returns a [*PartialError].
-// Unsent calls among the others are then cancelled. Children keep running, unless the workflow fails or cancels them.
+// AllOrError is like [All], but stops waiting when one future fails, and returns a [*PartialError]. Unsent calls among
+// the others are then cancelled. Children keep running, unless the workflow fails or cancels them.
 //
-// If the deadline of ctx passes first, it ends as [Select] does.
+// If the deadline of ctx passes first, AllOrError ends as [Select] does.
 //
-// The run wakes whenever a future ends, and reads all that are still open. Pass at most about 1,000.
+// Pass at most about 1,000 futures: whenever one ends, the run wakes and reads the state of all unfinished ones.
 func AllOrError[T any](ctx context.Context, run *Run, id StepID, futures ...Future[T]) ([]T, error) {
 	if err := run.untilFailure(ctx, id, bases(futures)); err != nil {
 		return nil, err
@@ -40,8 +40,9 @@ func (e *PartialError) Unwrap() error { return e.Err }
 // then see a second cause of the failure, which belongs to no step.
 func (e *PartialError) Is(target error) bool { return target == ErrMayTakeEffect && len(e.Sent) > 0 }
 
-// untilFailure resolves futures until one fails. It journals that one as the winner of a select. If none
-// fails, the code cannot tell in which order they ended, so the step needs no entry.
+// untilFailure resolves futures until one fails, and returns a [*PartialError] for it. Step id is journaled as a Select
+// that the failed future has won. If all futures succeed, the workflow cannot tell in which order they ended, so the
+// step needs no journal entry.
 func (r *Run) untilFailure(ctx context.Context, id protocol.StepID, futures []*future) error {
 	if err := r.enter(ctx); err != nil {
 		return err
@@ -88,8 +89,8 @@ func (r *Run) replayReceived(id protocol.StepID, futures []*future) {
 	r.reach(r.journal.positions[id])
 }
 
-// recordedFailure returns the journaled end of step id. It returns nil if there is none, or if a retry has
-// repeated the future that failed, because the wait then starts again.
+// recordedFailure returns the Selection that step id has journaled, or nil if there is none. It also returns nil if a
+// task retry has since repeated the future that failed, because the wait then starts again.
 func (r *Run) recordedFailure(id protocol.StepID, futures []*future) (*Selection, error) {
 	recorded := r.journal.steps[id]
 	if recorded.Select == nil || r.journal.retried[recorded.Select.Winner] >= recorded.position {

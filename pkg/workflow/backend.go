@@ -18,9 +18,9 @@ type Backend interface {
 	// Commit writes a record under the lease. It tries even if ctx has ended, so that
 	// a finished step's result is not lost.
 	Commit(ctx context.Context, rec Record) error
-	// Wait returns the named operations of this run once all are final, in any
-	// order. Wait and Pause end at the deadline of ctx, even if they park the run.
-	// An [EventBackend] gets Await instead.
+	// Wait blocks until all the named operations of this run are final, and returns them in any order. Wait and Pause
+	// end at the deadline of ctx, even if they park the run. If the backend is an [EventBackend], the Run calls Await
+	// instead of Wait.
 	Wait(ctx context.Context, ids []protocol.OperationID) ([]Operation, error)
 	// Pause returns after d; a long pause parks the run instead.
 	Pause(ctx context.Context, d time.Duration) error
@@ -47,8 +47,8 @@ type Record struct {
 	Step    protocol.StepID // for every kind but RecordCheckpoint
 	Payload json.RawMessage
 	Intents []Intent // for RecordPlan: the operations to register
-	// Note marks a step record that does not count as progress, such as a handled
-	// error. Replaying it requires journal format 2.
+	// Note marks a step record that is not a result, such as a handled error. It does not count as progress, so it does
+	// not reset the run's count of attempts. Replaying it requires journal format 2.
 	Note bool
 	// Repeated marks a checkpoint that an earlier execution also wrote. It does not
 	// count as progress.
@@ -164,8 +164,9 @@ type Operation struct {
 	ToolError string
 	// Settled reports that the call has succeeded, and that an operator had undone its effect before that was known.
 	Settled bool
-	// Comparison and ChangedBy are for an operation with Repeats. Comparison says whether the two requests are the same.
-	// ChangedBy is a later call on the same resource, if there is one.
+	// Comparison and ChangedBy are set only with Repeats. Comparison says whether this operation has the same request
+	// as the one that Repeats names. ChangedBy is a later call that has changed the same resource or may do so, if
+	// there is one.
 	Comparison protocol.Comparison
 	ChangedBy  protocol.OperationID
 }

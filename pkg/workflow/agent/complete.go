@@ -25,16 +25,16 @@ func WithConfig(ctx context.Context, cfg Config) context.Context {
 	return context.WithValue(ctx, relay.AgentKey{}, relayAgent{cfg})
 }
 
-// Complete calls a configured model as the step id, and journals the reply. A replay returns that
-// reply. An unavailable model or a lost reply is retried after a durable backoff, as the steps "id/2"
-// and so on, until ctx or the run's deadline ends. Fallbacks and streaming work as in the agent.
+// Complete calls a configured model in the step named id, and journals the reply. A replay returns that reply. If the
+// model is unavailable or its reply is lost, Complete retries after a durable backoff, until ctx ends or the run's
+// deadline passes. The retries are the steps "id/2" and so on. Fallbacks and streaming work as in the agent.
 //
-// Append the response's Message to the next request unchanged. Calls have been checked against the
-// schemas of req.Tools; see [ToolCall.Problem]. If a function has the name of a configured tool, with
-// underscores for its dots, the arguments are encrypted by that tool's data policy.
+// Append the response's Message to the next request unchanged. Its tool calls have been checked against the schemas of
+// req.Tools; see [ToolCall.Problem]. If a function has the name of a configured tool, with underscores for its dots,
+// the arguments are encrypted by that tool's data policy.
 //
-// A [*ModelError] of the kind [Rejected] or [ContextFull] is permanent. An answer that is cut off at the
-// output limit is rejected.
+// A [*ModelError] of the kind [Rejected] or [ContextFull] is a permanent failure of the step. An answer that is cut off
+// at the output limit counts as [Rejected].
 func Complete(ctx context.Context, run *workflow.Run, id workflow.StepID, model string, req Request) (Response, error) {
 	configured, _ := ctx.Value(relay.AgentKey{}).(relayAgent)
 	a := newCompleter(configured.cfg, run, model, req)

@@ -48,9 +48,9 @@ func (a *agent) converse(ctx context.Context) (Output, error) {
 	return a.output(), nil
 }
 
-// isDueToContinue reports whether the conversation should continue in a new run. That copies the history, so it is due only
-// once this run has journaled more bytes than the copy would take. Continuing at a fixed interval would make the stored bytes
-// quadratic.
+// isDueToContinue reports whether the conversation should continue in a new run. Continuing copies the history, so it
+// is due only once this run has journaled at least as many bytes as the copy would take. With a fixed interval, storage
+// would grow quadratically with the length of the conversation.
 func (a *agent) isDueToContinue() bool {
 	turns := a.turn - a.turnsBefore
 	journaled := a.history.written + turns*turnOverheadBytes
@@ -164,8 +164,8 @@ func (a *agent) encodeState() (json.RawMessage, error) {
 }
 
 // decodeState decodes the input's member "continued", and returns nil for a task's first run. A submitter could forge
-// that member, and a token's scope is checked only against the rest of the input. So decodeState refuses a state with a
-// tool or sub-agent that the input does not name.
+// that member, and the scope of the submitter's access token is checked only against the rest of the input. So
+// decodeState refuses a state with a tool or sub-agent that the input does not name.
 func decodeState(continued json.RawMessage, in Input) (state *carriedState, err error) {
 	if continued == nil {
 		return nil, nil

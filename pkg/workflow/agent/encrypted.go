@@ -12,8 +12,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Workers cannot decrypt. The model sees a placeholder for each encrypted value, and can pass it to
-// an encrypted field of a later call.
+// placeholderPrefix starts the placeholder that the model sees for an encrypted value, which workers cannot decrypt.
+// The model can pass the placeholder to an encrypted field of a later tool call.
 const placeholderPrefix = "[encrypted "
 
 // minSecretLength is the length from which copies of an encrypted value are redacted.
@@ -24,8 +24,8 @@ const redacted = "[redacted]"
 // placeholders maps the placeholders of a conversation, as JSON strings, to their encrypted values.
 type placeholders map[string]json.RawMessage
 
-// hide replaces the encrypted values of a JSON document with placeholders. Each placeholder is derived from its value's MAC,
-// so a placeholder copied from another conversation matches no value in this one.
+// hide replaces the encrypted values of a JSON document with placeholders, and records them in p. Each placeholder is
+// derived from its value's MAC, so one that is copied from another conversation cannot select a different value here.
 func (p placeholders) hide(doc json.RawMessage) json.RawMessage {
 	hidden, err := protocol.ReplaceSealed(doc, func(s protocol.Sealed) (json.RawMessage, error) {
 		placeholder := fmt.Sprintf(`"%s%s]"`, placeholderPrefix, s.MAC[len(s.MAC)-12:])
@@ -127,8 +127,9 @@ func looseValues(text string) (values []string) {
 	return slices.DeleteFunc(values, func(value string) bool { return len(value) < minSecretLength })
 }
 
-// redact removes copies of secrets from a reply's text, reasoning and refused calls. suspects come from suspectValues.
-// Each may be only a part of a secret, so a text that contains one is removed whole.
+// redact removes copies of secrets from a reply's text, reasoning and Extra, and from the Problem and Extra of its
+// calls. suspects come from suspectValues. A suspect may be only a part of a secret, so a text that contains one is
+// removed whole. In a Problem, only the suspect itself is replaced.
 func redact(reply *Reply, secrets, suspects []string) {
 	if len(secrets)+len(suspects) == 0 {
 		return

@@ -28,8 +28,9 @@ func withoutMembers(value json.RawMessage, names []string) json.RawMessage {
 	return schemas.Encode(members)
 }
 
-// inAuthorsOrder restores the order of a schema's properties, which jsonb loses. The order matters, because a model writes its
-// values in it. If the configured schema no longer equals the stored one, the required properties are put first instead.
+// inAuthorsOrder restores the order of a schema's properties, which jsonb loses. The order matters, because a model
+// writes the values in that order. If the configured schema differs from the stored one, inAuthorsOrder returns the
+// stored one with its required properties first.
 func inAuthorsOrder(stored, configured json.RawMessage) json.RawMessage {
 	if want, err := protocol.Canonical(configured); err == nil {
 		if got, _ := protocol.Canonical(stored); bytes.Equal(got, want) {

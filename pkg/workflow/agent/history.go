@@ -14,8 +14,8 @@ const (
 	imageBytes = 1500 * bytesPerToken
 )
 
-// history is the conversation that each model gets a view of. A replay rebuilds it from the journal, which
-// stores each message once.
+// history is the whole conversation. Each model is sent a copy that viewFor has adapted for it. A replay rebuilds the
+// history from the journal, which stores each message once.
 type history struct {
 	system string
 	// prompt is the user's message that precedes the exchanges. A compaction keeps it until a newer one exists.

@@ -45,8 +45,8 @@ type Input struct {
 	// sub-agents. Each call is checked alone, so the schema cannot limit a total. A request that fits still needs any
 	// approval that Approve or the tool requires.
 	ApproveUnless map[string]json.RawMessage `json:"approve_unless,omitempty"`
-	// Bind fixes arguments of tools, by a property's name or a JSON Pointer. The model cannot choose them.
-	// It also applies to sub-agents.
+	// Bind maps tool arguments to fixed values, which the model cannot override. Each key is a property's name or a
+	// JSON Pointer. Bind also applies to sub-agents.
 	Bind map[string]json.RawMessage `json:"bind,omitempty"`
 	// ParallelWrites starts all calls of a reply together, as edition 1 does.
 	ParallelWrites bool `json:"parallel_writes,omitempty"`
@@ -59,8 +59,8 @@ type Input struct {
 	// MaxTurns limits model calls, including lost ones and compactions. 0 means [DefaultMaxTurns].
 	// In a conversation it applies to each message.
 	MaxTurns int `json:"max_turns,omitempty"`
-	// MaxTokens limits input plus output tokens, including those of sub-agents. 0 means no limit.
-	// It is checked before each call, so one reply can exceed it.
+	// MaxTokens limits input plus output tokens, including those of sub-agents. 0 means no limit. It is checked before
+	// each model call, so the last reply can take the total above it.
 	MaxTokens int `json:"max_tokens,omitempty"`
 	// MaxResultBytes is how much of a tool's result the model sees. 0 means [DefaultMaxResultBytes].
 	MaxResultBytes int `json:"max_result_bytes,omitempty"`

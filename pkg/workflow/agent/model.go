@@ -86,8 +86,8 @@ type Image struct {
 	Data string `json:"data,omitempty"`
 }
 
-// Fields are a provider's own members, such as reasoning content and signatures. They are stored with
-// the reply and sent back with it.
+// Fields are provider-specific JSON members of a reply, such as reasoning content and signatures. They are stored with
+// the reply, and sent back with it in later requests.
 type Fields map[string]json.RawMessage
 
 // ToolCall is a call that the model requested. In a [Response] any field may be empty or invalid.
@@ -102,9 +102,9 @@ type ToolCall struct {
 // Response is the model's reply.
 type Response struct {
 	Message Message
-	// FinishReason uses OpenAI's values. "stop", "tool_calls" and "" mark a complete reply, "length" a
-	// truncated one, and "content_filter" a refusal, which fails the run. Other providers' words for
-	// these are accepted too. With any other value, the reply counts as [Lost].
+	// FinishReason uses OpenAI's values. "stop", "tool_calls" and "" mark a complete reply, "length" a truncated one,
+	// and "content_filter" a refusal. Other providers' words for these are accepted too. With any other value, the
+	// reply counts as [Lost]. A refusal can fail the run, as [Rejected] does.
 	FinishReason string
 	// Reasoning is the readable part of the model's reasoning, for the transcript. It is not sent back.
 	Reasoning string

@@ -6,7 +6,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 )
 
-// stage is a number of consecutive calls of a reply that start together, once the earlier ones have ended.
+// stage is a group of consecutive calls of a reply. They start together, once the calls of earlier stages have ended.
 // It is a stored format.
 type stage struct {
 	Calls int `json:"calls"`

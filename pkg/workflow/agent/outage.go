@@ -38,9 +38,11 @@ func (p *probe) checkOutage(ctx context.Context) *ModelError {
 	return failure
 }
 
-// sendChecked is send with a check for an outage. A broken server may reject every request, or call every request too long, and
-// the agent would then drop content for nothing. So after such a failure, sendChecked sends a minimal request, and reports an
-// outage if that fails too. If the minimal request succeeds, the rejected one is sent once more.
+// sendChecked is send with a check for an outage. A broken server may reject every request, or report that every
+// request is too long, and the agent would then drop content for nothing. So after such a failure, sendChecked sends a
+// minimal request, and reports an outage if that fails too. Otherwise it sends a rejected request once more, but not
+// one that was too long. It skips the check if the model has already answered a minimal request, or if outlastsRefusals
+// is false.
 func (p *probe) sendChecked(ctx context.Context, changes []adaptation, onText func(string)) (Response, *ModelError) {
 	resp, failure := p.send(ctx, changes, onText)
 	if p.Answered || !p.outlastsRefusals(ctx) {

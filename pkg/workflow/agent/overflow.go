@@ -25,16 +25,17 @@ func (p *probe) compactsInstead() bool {
 	return p.lastResort || !h.hasLongPromptAtFallback()
 }
 
-// hasLongPromptAtFallback reports whether the history is only a long prompt and one shorter exchange with a fallback
-// model. Summarizing that exchange would save little, and would remove the results of the fallback's calls before it
-// has read them.
+// hasLongPromptAtFallback reports whether the history has only one exchange, which came from a fallback model and is
+// shorter than the prompt. Summarizing that exchange would save little, and would remove its tool results before the
+// fallback model has read them.
 func (h *history) hasLongPromptAtFallback() bool {
 	return len(h.exchanges) == 1 && h.exchanges[0].fallback != "" && h.prompt.size() > h.exchanges[0].size
 }
 
-// shorter returns changes that cut the history's texts, for a request that exceeds the context window. It halves the length
-// limit of previous until the request gets shorter, and returns nil once the limit has reached minViewBytes. The user's newest
-// message is never cut, even if calls have followed it.
+// shorter returns changes that cut the history's texts, for a request that exceeds the context window. It halves the
+// length limit of previous until the request gets shorter, and returns nil once the limit has reached minViewBytes. The
+// user's newest message is never cut, even if calls have followed it. For the task's own model, shorter returns nil
+// unless the run is a conversation and no fallback is left.
 func (p *probe) shorter(changes, previous []adaptation) []adaptation {
 	if p.name == p.in.Model && (!p.in.Conversation || !p.lastResort) {
 		return nil

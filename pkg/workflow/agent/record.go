@@ -20,8 +20,8 @@ func (a attempt) step(name string) protocol.StepID {
 	return protocol.StepID(fmt.Sprintf("turn-%d.%d.%s", a.turn, a.number, name))
 }
 
-// CallStep returns the step id of the call at an index of a turn's [Reply.Calls]. It determines the
-// call's operation id, and is the signal name of a question.
+// CallStep returns the step id of the call at an index of a turn's [Reply.Calls]. The step id determines the call's
+// operation id. If the call is a question of [AskUser], the step id also names the signal that answers it.
 func CallStep(turn, index int) protocol.StepID {
 	return protocol.StepID(fmt.Sprintf("turn-%d.call-%d", turn, index+1))
 }
@@ -142,8 +142,9 @@ type Call struct {
 	Target string   `json:"target,omitempty"`
 	// Arguments is a JSON object to which the tool's data policy has been applied.
 	Arguments json.RawMessage `json:"arguments,omitempty"`
-	// Problem says why the call is refused, if it is. If the arguments were invalid, Arguments is nil and Refused has the model's
-	// text, shortened. Refused stays empty if any tool of the task has a data policy.
+	// Problem says why the call is refused, if it is. Arguments is then nil, unless the call repeats an earlier one of
+	// the reply. If Arguments is nil, Refused has the arguments as the model wrote them, shortened. Refused stays empty
+	// if the called tool or any tool of the task has a data policy.
 	Problem string `json:"problem,omitempty"`
 	Refused string `json:"refused,omitempty"`
 	// MaxTokens is a sub-agent's share of the token limit.

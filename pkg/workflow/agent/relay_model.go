@@ -14,8 +14,8 @@ import (
 	"github.com/leasehold/leasehold/internal/python/relay"
 )
 
-// relayedModel sends a framework's raw request when the agent asks it with no messages. A request with messages is the
-// minimal one of checkOutage, and is sent unchanged.
+// relayedModel wraps a configured model for a relayer. Given a Request without messages, it sends the framework's raw
+// request instead. A Request with messages is the minimal one of checkOutage, and is sent unchanged.
 type relayedModel struct {
 	Model
 
@@ -25,15 +25,16 @@ type relayedModel struct {
 	retriesMalformed bool
 }
 
-// maxMalformed is how often a reply with a malformed tool call is requested again. Many frameworks raise an exception
-// on such a reply, and once it is journaled, every attempt of the run would replay it. After maxMalformed tries the
-// reply is passed on, because other frameworks tell the model its mistake.
+// maxMalformed limits how often a reply with a malformed tool call is requested again. Many frameworks raise an
+// exception on such a reply, and once it is journaled, every attempt of the run would replay it. Once maxMalformed
+// replies have been lost for any reason, a malformed one is passed on, because some frameworks tell the model its
+// mistake.
 const maxMalformed = 2
 
 func (m relayedModel) Info() ModelInfo { return infoOf(m.Model) }
 
-// Complete fails the whole reply if one of its tool calls is unsafe. The built-in agent would refuse only that call,
-// but a framework executes every call that it gets.
+// Complete fails the whole reply if one of its tool calls must not run, for example because it is cut off or listed
+// twice. The built-in agent would refuse only that call, but a framework executes every call that it gets.
 func (m relayedModel) Complete(ctx context.Context, req Request) (Response, error) {
 	if len(req.Messages) > 0 {
 		return m.Model.Complete(ctx, req)

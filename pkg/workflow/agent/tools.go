@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// The input schemas of built-in functions, and of tools that have none. They are plain, because some
-// servers compile them to a grammar.
+// The input schemas of built-in functions, and the default for tools without a schema. They use only basic keywords,
+// because some servers compile a schema to a grammar.
 const (
 	anyObject      = `{"type":"object","properties":{},"additionalProperties":true}`
 	questionSchema = `{"type":"object","properties":{"question":{"type":"string","minLength":1}},"required":["question"]}`
@@ -25,8 +25,8 @@ const (
 		`"description":"The complete task. The agent sees nothing else of this conversation."}},"required":["prompt"]}`
 )
 
-// offer is a function that the model may call. The list is journaled, so a run keeps its
-// descriptions and names when the configuration changes.
+// offer is a function that the model may call. A run journals its offers, so their names and descriptions stay the same
+// when the configuration changes.
 type offer struct {
 	Kind     CallKind `json:"kind"`
 	Target   string   `json:"target"`

@@ -11,8 +11,8 @@ const maxSingleResults = 16
 // trial is one way to adapt a rejected request.
 type trial struct {
 	changes []adaptation
-	// notice, if set, replaces the model's response, so that no call follows. It must be set if the changes leave out
-	// something that the user wrote.
+	// notice, if set, tells the user what was left out. It replaces the model's response, so no tool call of that
+	// response runs. It must be set if the changes leave out something that the user wrote.
 	notice notice
 }
 
@@ -32,8 +32,8 @@ func (p *probe) trials() (list []trial) {
 	suspects := p.refusedByOthers()
 	add(suspects, "")
 	combined := suspects
-	// Skip the changes of format if the model refused to answer. It objected to the content, so they would not help,
-	// and each try costs tokens.
+	// Skip the changes to schemas, reasoning, images and tools if the model refused to answer. It objected to the
+	// content, so those changes are unlikely to help, and each try costs tokens.
 	if p.refusal == nil {
 		for _, what := range []part{partSchemas, partReasoning, partForeign, partImages, partTools} {
 			whole := p.change(what, 0, newest)

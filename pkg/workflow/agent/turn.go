@@ -27,8 +27,8 @@ func (rejectedError) IsOwnCause() {}
 
 // nextReply calls the model until the turn has a reply. It waits at a limit, retries, and compacts the history.
 func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
-	// A task retry treats a sub-agent's failure as unclear if a later step may have reacted to it. The steps of a
-	// model call that fails must not count, because the model has decided nothing.
+	// A task retry treats a sub-agent's failure as unclear if a later step may have reacted to it. Mark the steps here
+	// as no reaction: if the model call fails, the model has decided nothing based on the sub-agent's failure.
 	ctx = stepctx.WithoutReaction(ctx)
 	var tried retries
 	// overflows counts ContextFull errors since the last compaction.

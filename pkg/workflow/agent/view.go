@@ -53,8 +53,8 @@ type view struct {
 	functions []Function
 }
 
-// viewFor returns a copy of the history and the functions for the model name. It applies the changes that this model has needed
-// before, and then those in trial.
+// viewFor returns a copy of the history and the functions, adapted for the named model. It applies the recorded changes
+// that concern this model or all models, and then those in trial.
 func (a *agent) viewFor(name string, trial ...adaptation) view {
 	v, issuer := view{*a.history, a.functions}, a.issuer(name)
 	list := slices.DeleteFunc(slices.Concat(v.adaptations, trial), func(c adaptation) bool { return c.Issuer != "" && c.Issuer != issuer })

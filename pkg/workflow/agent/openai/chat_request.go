@@ -54,8 +54,9 @@ type chatCall struct {
 	Type string `json:"type"`
 }
 
-// encodeChat uses only what all compatible servers accept: string content unless there are images, the
-// role "system", and no tool_choice, response_format or token limit.
+// encodeChat encodes a chat completions request, using only what all compatible servers accept. Content is a string
+// unless there are images, and the system prompt has the role "system". It sends tool_choice, response_format or a
+// token limit only if Config.Params sets them.
 func (m *Model) encodeChat(req agent.Request) ([]byte, error) {
 	body := chatRequest{Model: m.cfg.Model}
 	for _, message := range wire.Alternate(moveToolImages(req.Messages)) {
@@ -77,8 +78,8 @@ func (m *Model) encodeChat(req agent.Request) ([]byte, error) {
 	return wire.Extend(body, wire.Params(m.cfg.Params, req), stream).MarshalJSON()
 }
 
-// moveToolImages puts the images of a reply's results into a user message after the last of them,
-// because a tool's message has only text.
+// moveToolImages adds a user message for the images of each tool result, because a tool message can hold only text.
+// These user messages follow the last of the consecutive tool results.
 func moveToolImages(messages []agent.Message) (out []agent.Message) {
 	var pending []agent.Message
 	for i, m := range messages {

@@ -9,8 +9,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
 )
 
-// reasoningMember matches the members of a delta that are kept. The others describe the chunk, such as
-// Groq's "channel", and are not part of the message.
+// reasoningMember matches the members of a delta that carry reasoning. addDelta keeps these, "content" and "refusal".
+// Other members, such as Groq's "channel", describe the chunk and are not part of the message.
 var reasoningMember = regexp.MustCompile(`reasoning|thinking|thought|signature|^extra_content$`)
 
 // chatReader assembles the chunks of a stream into the completion that the server would have sent whole.

@@ -42,8 +42,8 @@ type Config struct {
 	Responses bool
 	// Stream makes chat completions stream.
 	Stream bool
-	// Headers maps the names of further headers to their values. HeaderFiles maps them to files that hold
-	// secret values, and are read for each call.
+	// Headers maps the names of further headers to their values. HeaderFiles maps header names to files that hold
+	// secret values. The files are read for each request.
 	Headers, HeaderFiles map[string]string
 	// APIKeyEnv and HeaderEnv are like APIKeyFile and HeaderFiles, but name environment variables.
 	APIKeyEnv string

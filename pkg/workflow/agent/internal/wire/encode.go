@@ -9,10 +9,10 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-// Extend returns an object with the members of base, a struct, and then those of each of extras in
-// the order of their names. A member that the object already has is replaced in its place.
+// Extend returns a JSON object with the members of the struct base, followed by those of each extra, sorted by name. If
+// a name occurs again, the later value replaces the earlier one and keeps its position.
 //
-// The same input always gives the same bytes, because a gateway may cache by them.
+// The same input always gives the same bytes, because a gateway may use a request's bytes as its cache key.
 func Extend[T any](base T, extras ...agent.Fields) json.Marshaler { return extended[T]{base, extras} }
 
 type extended[T any] struct {

@@ -99,8 +99,8 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 		e.Kind = agent.Unavailable
 	case status == http.StatusTooManyRequests && aboveRate.MatchString(text):
 		e.Kind = agent.ContextFull
-	// An exhausted quota may come with status 429, but is no rate limit. It is a fault of the account, which fails a
-	// task of edition 1.
+	// An exhausted quota may come with status 429, but is not a rate limit. It is a problem of the account; see
+	// ModelError.Account for how the agent treats it.
 	case strings.Contains(p.Code+p.Type, "insufficient_quota"):
 		e.Account = true
 	case status == http.StatusTooManyRequests:

@@ -15,8 +15,9 @@ const KeyPrefix = "leasehold."
 
 // Layout converts between an [agent.Message] and an API's ordered list of reasoning, texts and calls.
 //
-// The message's Extra holds the reasoning. For texts and calls it holds only their positions: a data policy encrypts or redacts
-// them in the message's Content and Calls, and a second copy in Extra would leak them. Journals contain this form.
+// The message's Extra holds the reasoning and the order of the parts, and is stored in the journal. It does not hold
+// the texts or the calls' arguments: a data policy encrypts or redacts those in the message's Content and Calls, and a
+// second copy in Extra would leak them.
 type Layout struct {
 	// Key is the key in Extra, after [KeyPrefix].
 	Key string

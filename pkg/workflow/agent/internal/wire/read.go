@@ -86,9 +86,9 @@ func peek(body *bufio.Reader) ([]byte, error) {
 	}
 }
 
-// keepAliveEvent matches the names of keep-alive events, which readStream skips if their data has no "{". Data with a brace may
-// be a real chunk, into which the server has inserted the event's name. Plain text under any other name is not skipped, because
-// it may report a failure.
+// keepAliveEvent matches the names of keep-alive events, which readStream skips if their data has no "{". Data with a
+// brace may be a real chunk of the reply that arrived under a keep-alive name. Plain text under any other name is not
+// skipped, because it may report a failure.
 var keepAliveEvent = regexp.MustCompile(`(?i)^(ping|pong|heartbeat|keep[-_]?alive)$`)
 
 func readStream(body io.Reader, r Reader) (agent.Response, error) {

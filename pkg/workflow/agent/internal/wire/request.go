@@ -41,8 +41,8 @@ func Schema(f agent.Function) agent.Fields {
 	return schema
 }
 
-// Alternate merges consecutive user messages, and puts one before a conversation that the assistant
-// opens. Some servers and chat templates reject anything else.
+// Alternate merges consecutive user messages. If the assistant speaks first, it inserts a user message before that.
+// Some servers and chat templates reject a conversation without these changes.
 func Alternate(messages []agent.Message) (out []agent.Message) {
 	for _, m := range messages {
 		last := agent.RoleSystem
