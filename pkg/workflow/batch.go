@@ -21,7 +21,8 @@ const (
 	maxIntentBytes = 512 << 10
 )
 
-// batch is a group of tool calls that start together, such as those of one CallAll. It is also the source of a call's future.
+// batch is a group of tool calls that start together, such as those of one CallAll. A batch with one call also
+// implements the source interface for that call's future.
 type batch struct {
 	*Run
 	callOptions
@@ -99,8 +100,8 @@ func (b *batch) start(ctx context.Context) error {
 		if err := b.checkInput(ctx, c); err != nil {
 			return err
 		}
-		// Check this before ctx.Err below. If this call's own timeout were returned instead, the code would be told
-		// that nothing was sent, although the earlier, identical call may take effect.
+		// Check for a repeat of a timed-out call before checking ctx.Err below. Otherwise the workflow would get this
+		// call's own timeout, which says that nothing was sent, although the earlier, identical call may take effect.
 		if err := b.checkTimedOutRepeat(ctx, c); err != nil {
 			return err
 		}
@@ -247,9 +248,9 @@ func (b *batch) open(calls ...pendingCall) (ids []protocol.OperationID) {
 	return ids
 }
 
-// checkSettled returns a permanent error if an operator has already undone the effect of a successful call, so that the
-// workflow does not rely on that effect. The error wraps ErrMayTakeEffect, because the batch's other calls may have taken
-// effect.
+// checkSettled returns a permanent error if an operator has marked a successful call as compensated, so that the
+// workflow does not rely on its effect. It ignores undo calls, and calls that an earlier execution continued past. The
+// error wraps ErrMayTakeEffect, because the batch's other calls may have taken effect.
 func (b *batch) checkSettled() error {
 	for _, c := range b.calls {
 		if op := b.journal.last(c.op); op.Settled && b.undoes == "" && !b.wentOnAfter(op) {
@@ -259,8 +260,9 @@ func (b *batch) checkSettled() error {
 	return nil
 }
 
-// wentOnAfter reports whether an earlier execution continued past the current step after op had ended. A worker of an
-// earlier release gave the code no error for a settled operation, so the replay must not give one either.
+// wentOnAfter reports whether an earlier execution continued past the current step after op had ended. Callers then
+// omit errors that workers of earlier releases did not return, such as the error for a settled operation, so that the
+// replay takes the same path.
 func (r *Run) wentOnAfter(op operation) bool {
 	return !r.live.Load() && r.state.Journal[r.journal.end-1].CreatedAt.After(op.UpdatedAt)
 }
@@ -311,8 +313,9 @@ func (b *batch) rejection(op operation, response json.RawMessage, continued bool
 	case !continued || returned || b.async || b.journal.cancels[op.Step].position > 0:
 		b.pending = append(b.pending, note{step: op.Step, Rejected: true})
 	default:
-		// The code continued past this rejection, but there is no note of that, so a worker of journal format 1 executed it. That
-		// worker's error text had no reason. Omit it here too, because the code may have put the text into a recorded request.
+		// The code continued past this rejection, but the journal has no Rejected note. So the worker used journal
+		// format 1, and its error text had no reason. Omit the reason here too, because the code may have put that text
+		// into a recorded request.
 		err.Reason = ""
 		if op.RunID != b.state.RunID && b.journal.reused[op.Step] == 0 {
 			b.pending = append(b.pending, note{step: op.Step, Reused: true})

@@ -26,8 +26,9 @@ type Call struct {
 	Compensate *Compensation
 	// Repeat sends this version even if an earlier one has succeeded: a second effect.
 	Repeat bool
-	// Follows names an earlier operation that this call repeats on purpose, so that the tool's once_within does not stop the call.
-	// Only one call can follow an operation. A second one is stopped as a repeat of the first.
+	// Follows names an earlier operation that this call repeats on purpose, so that the tool's once_within does not
+	// stop the call. Only one call can follow a given operation. A second call that names it is stopped as a repeat of
+	// the first call that did.
 	Follows OperationID
 }
 
@@ -58,9 +59,8 @@ func (r *Run) Call(ctx context.Context, id protocol.StepID, tool string, request
 	return results[0].Value, results[0].Err
 }
 
-// CallAll registers all calls and then waits for all of them, even if some fail.
-// Results are in the order of calls. Registration is atomic for up to 100 calls;
-// more take several writes.
+// CallAll registers all calls and then waits for all of them, even if some fail. Results are in the order of calls.
+// Registration is atomic for up to 100 calls that total at most 512 KiB. A larger group takes several writes.
 func (r *Run) CallAll(ctx context.Context, calls ...Call) ([]Result, error) {
 	return r.callAll(ctx, callOptions{}, calls...)
 }

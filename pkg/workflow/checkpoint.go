@@ -59,8 +59,8 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 }
 
 // isBehindEarlierRun reports whether the replay after a task retry has yet to reach a call, child or signal of an
-// earlier run. No checkpoint may be stored until it has. An execution that resumed from the checkpoint could skip that
-// step, such as a refund, without being blocked.
+// earlier run. No checkpoint may be stored until the replay has reached them all. Otherwise an execution that resumed
+// from the checkpoint could skip such a step, for example a refund, without being blocked.
 func (r *Run) isBehindEarlierRun() bool {
 	if r.journal.inherited == 0 {
 		return false
@@ -73,8 +73,8 @@ func (r *Run) isBehindEarlierRun() bool {
 	return false
 }
 
-// LastCheckpoint decodes the newest checkpoint into v, and reports false if
-// there is none. The code may then skip the steps that came before that checkpoint.
+// LastCheckpoint decodes the newest checkpoint into v, and reports whether there is one. If there is, the code may skip
+// the steps that came before that checkpoint.
 func (r *Run) LastCheckpoint(v any) (bool, error) {
 	// A new run's checkpoint is an empty object.
 	if raw := bytes.TrimSpace(r.state.Checkpoint); null(raw) || bytes.Equal(raw, []byte("{}")) {

@@ -82,8 +82,8 @@ func (r *Run) withDeadline(ctx context.Context, id protocol.StepID, waits bool) 
 	}
 	r.restoreDeadlines(r.journal.timeouts[id])
 	if depth := r.journal.expired[id]; depth > 0 && depth <= len(d.scopes) {
-		// In the first execution, this deadline passed during the step, and the code could then see ctx.Err and its
-		// cause. End the context now, so that the replay sees the same.
+		// In the first execution, this deadline passed during the step, so the code could see that the context had
+		// ended, and why. End the context now, so that the replay sees the same ctx.Err and cause.
 		s := d.scopes[depth-1]
 		put(&d.fixed, s.key, earlier(cmp.Or(d.fixed[s.key], s.end), time.Now()))
 		contexts.Expire(s.ctx)
@@ -138,7 +138,8 @@ func (d *deadlines) endCall() {
 	d.scopes, d.release = nil, nil
 }
 
-// passed returns the depth of the scope whose deadline passed first, counted from 1, or 0 if none has. It also ends that scope's
+// passed returns the depth of the scope whose deadline passed first, or 0 if none has. The outermost scope has depth 1.
+// In a local step, it returns 0 if that deadline is not journaled. Unless it returns 0, it also ends the scope's
 // context, which may still be live because a replay creates each context again with its full timeout.
 func (d *deadlines) passed() int {
 	if len(d.scopes) == 0 {

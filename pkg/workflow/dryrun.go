@@ -23,9 +23,10 @@ func (r *Run) mayExecute() error {
 	return nil
 }
 
-// unreached lists the recorded steps that a dry run did not reach. It leaves out steps that the code need not reach: those
-// before the checkpoint that it resumed from, those after a failure that is retried, and those that an operator has let it
-// skip. If the dry run was stopped, it also leaves out the steps of earlier runs that come after the last one that it reached.
+// unreached lists the recorded steps that a dry run did not reach. It leaves out steps that the code need not reach:
+// those before the checkpoint that the code resumed from, those after a failure that is retried, and those that an
+// operator has excused. If stopped is true, it also leaves out the steps of earlier runs that follow the last such step
+// that the dry run reached.
 func (r *Run) unreached(stopped bool) (ids []protocol.StepID) {
 	j := r.journal
 	retriedFrom, ahead := j.firstRetried, j.inherited

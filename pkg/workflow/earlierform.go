@@ -63,7 +63,8 @@ func sameJSON(a, b json.RawMessage) bool {
 	return errFirst == nil && errSecond == nil && first == second
 }
 
-// recordedRequest returns the stored request of an operation, or the input of the child that id names. It is nil if that cannot be read.
+// recordedRequest returns the stored request of the operation with this id. If id is a child's task id, it returns the
+// child's input. It returns nil if the read fails.
 func (r *Run) recordedRequest(id protocol.OperationID) json.RawMessage {
 	recorded, err := r.backend.RecordedRequest(id)
 	if err != nil {
@@ -189,8 +190,9 @@ func isZero(value json.RawMessage) bool {
 	return slices.Contains([]string{`null`, `false`, `0`, `""`, `[]`, `"0001-01-01T00:00:00Z"`}, string(value))
 }
 
-// sealAsRecorded encrypts an intent as its recorded operation was encrypted, so that their digests can be compared. If the
-// request or compensation differs from the recorded one only by added or renamed fields, it gets the recorded digest.
+// sealAsRecorded encrypts an intent as its recorded operation was encrypted, so that their digests can be compared. If
+// the request differs from the recorded one only by added or renamed fields, the returned intent has the recorded
+// digest. A compensation that differs only in that way is replaced by the recorded one.
 func (r *Run) sealAsRecorded(in Intent, op operation, history []hosting.FieldHistory) (Intent, error) {
 	sealed, err := r.seal(in, op.ID)
 	if err != nil {

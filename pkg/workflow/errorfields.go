@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// The fields of an error are copied by reflection. encoding/json would drop the unexported ones
-// and could not restore a wrapped error, and workflow code branches on both.
+// The fields of an error are copied by reflection, because workflow code may branch on unexported fields and on wrapped
+// errors. encoding/json would drop the former, and could not restore the latter.
 
 // Limits on what is recorded of one error.
 const (

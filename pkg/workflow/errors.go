@@ -27,8 +27,8 @@ var (
 	// max_answer and was not kept.
 	ErrOversized = errors.New("the response was too large to keep")
 
-	// ErrUnknownTool means that no worker that took the run during a grace period had
-	// the tool. The operation was not registered. [Run.Encrypt] returns it at once.
+	// ErrUnknownTool means that the tool was configured on none of the workers that took the run during a grace period.
+	// The operation was not registered. [Run.Encrypt] returns this error without a grace period.
 	ErrUnknownTool = errors.New("tool is not configured")
 )
 
@@ -90,8 +90,8 @@ func final(err error) bool {
 	return errors.As(err, &f) || errors.As(err, &c) || errors.As(err, &r)
 }
 
-// PanicError reports a panic in workflow code. The run is retried as for any other
-// error. Under edition 2 a [runtime.Error] blocks it instead, if its failure could start a compensation.
+// PanicError reports a panic in workflow code. The run is retried as for any other error. Under edition 2, a
+// [runtime.Error] blocks the run instead, if failing the run could start a compensation.
 type PanicError struct {
 	Value any
 	Stack []byte

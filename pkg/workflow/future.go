@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Future is a call, child, signal or timer that the workflow has started. An error in starting it
-// is returned by Get. If the code never gets that error for a call or child, the run fails with it.
+// Future is a call, child, signal or timer that the workflow has started. If starting it failed, Get returns the error.
+// A workflow that would succeed without having received a call's or child's start error fails with that error instead.
 //
-// Consecutive starts of calls and children share a write. It is sent within 10 ms, and
-// before the workflow waits, takes any other step or returns.
+// Consecutive starts of calls and children share one database write. That write is sent within 10 ms, and before the
+// workflow waits, takes any other step or returns.
 type Future[T any] struct{ *future }
 
 // Waitable is a [Future] of any type.
@@ -181,9 +181,8 @@ func (f Future[T]) Cancel(ctx context.Context) error {
 	return nil
 }
 
-// All waits for all futures, even if some fail. It returns their values in order and their errors
-// joined. It parks the run once, where a loop over Get may park it for each future.
-// [AllOrError] ends at the first failure.
+// All waits for all futures, even if some fail. It returns their values in order and their errors joined. It parks the
+// run once, whereas a loop over Get may park the run for each future. To stop at the first failure, use [AllOrError].
 func All[T any](ctx context.Context, run *Run, futures ...Future[T]) ([]T, error) {
 	if err := run.resolveAll(ctx, bases(futures)...); err != nil {
 		return nil, err

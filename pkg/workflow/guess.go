@@ -32,8 +32,9 @@ var errRehearsalEnded = errors.New("the rehearsal has ended")
 const newRehearsalSteps = 10_000
 
 // prepareRetry runs before the replay of a task retry. It sets r.independent to the recorded steps that seem unrelated
-// to the failure, so that the failed step may be repeated before the code reaches them. If the replay would only fail
-// again, it returns that outcome instead, so that nothing is restarted on the way.
+// to the failure, so that the failed step may be repeated before the code reaches them. If a rehearsal shows that the
+// replay would only fail again, prepareRetry returns that failure and true. The replay is then skipped, so that it
+// restarts no step before failing.
 func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails bool) {
 	j := r.journal
 	if _, hosted := wf.(hostedWorkflow); hosted || j.inherited == 0 || r.state.Edition >= 2 || j.chosen == j.inherited {
@@ -65,9 +66,9 @@ func (r *Run) prepareRetry(ctx context.Context, wf Workflow) (out Outcome, fails
 	return Outcome{}, false
 }
 
-// laterRounds returns the recorded steps after the first retried failure that look like later iterations of a loop: all
-// signals, and the calls and children for which key returns the same as for a retried step. If a retried step never
-// started, its key is computed from the journal of the rehearsal.
+// laterRounds returns the recorded steps after the first retried failure that look like later iterations of a loop.
+// These are all signals, and the calls and children that have the same key as a retried step. If a retried step never
+// started, its key is computed from rehearsed, the journal of the rehearsal.
 func (j *journal) laterRounds(rehearsed *journal, key func(*journal, protocol.StepID) string) map[protocol.StepID]milestone {
 	retried := map[string]bool{}
 	for id := range j.resumed {
@@ -225,9 +226,9 @@ func (r *Run) guessFailures(err error) (found []int) {
 	return slices.Compact(found)
 }
 
-// isRecent reports whether text, a suffix of the returned error's message, can be trusted to identify a step's failure.
-// candidates indexes the failures with that text. The text is trusted if one of them is the newest failure, or if it begins
-// with a step id.
+// isRecent reports whether text, a suffix of the message of the workflow's error, can be trusted to identify a step's
+// failure. candidates has the indexes in r.failures of the failures with that text. The text is trusted if one of them
+// is the newest failure, or if there is a candidate and the text begins with `step "`.
 func (r *Run) isRecent(candidates []int, text string) bool {
 	return len(candidates) > 0 && (candidates[len(candidates)-1] == len(r.failures)-1 || strings.HasPrefix(text, `step "`))
 }

@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// Ahead lets an app start a local step's work before the Do that journals it. It makes the checks that Do makes before
-// it calls a function. If one fails, it only returns false, and leaves any error to the later Do.
+// Ahead lets a Python app start a local step's work before the Do that journals it. It makes the checks that Do makes
+// before running a step's function. If a check fails, Ahead returns false, and the later Do reports any error.
 func (h *hostedRun) Ahead(ctx context.Context, id protocol.StepID) (context.Context, context.CancelFunc, bool) {
 	r := h.run
 	if !h.wouldExecute(id) || r.backend.Ready(r.ctx) != nil || r.mayExecute() != nil {

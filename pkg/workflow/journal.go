@@ -27,7 +27,8 @@ type journal struct {
 	inherited int
 
 	// steps has the newest result of each local step, sleep, select and discharge.
-	// Invariant: a retry changes no result that the code can read. The only entry that it removes is that of a Run.Compensate wait.
+	// Invariant: a retry changes no result that the code can read. A retry removes only the entries of Run.Compensate
+	// waits.
 	steps map[protocol.StepID]step
 	// published has, for each name, the step that published its newest value.
 	// Invariant: that step is in steps.
@@ -35,15 +36,16 @@ type journal struct {
 	// calls has the operations of each step, oldest first. The execution adds and updates them.
 	// Invariant: only operations of earlier runs that have not succeeded are ever removed.
 	calls map[protocol.StepID][]operation
-	// compensations and sealed have the compensation and the encryption of each operation with a callRecord, or nil.
-	// The execution adds to them.
+	// compensations and sealed have a key for each operation with a callRecord. The values are its compensation and its
+	// encryption, or nil if it has none. The execution adds to them.
 	// Invariant: they have the same keys, and the first registration of an operation is never replaced.
 	compensations map[protocol.OperationID]*Undo
 	sealed        map[protocol.OperationID]*protocol.Sealing
 
-	// positions has the position of each step's last entry. end is the position of the last entry of any step, which shows how
-	// far the code got. ends has that position for each run. All three ignore these entries: one in which a retry takes over an
-	// earlier run's child, a Do with record.Early, an ignored signal, and any note other than an error or a wait for a signal.
+	// positions has the position of each step's last entry. end is the position of the last entry of any step, which
+	// shows how far the code got. ends has that position for each run. All three ignore these entries: one in which a
+	// retry takes over an earlier run's child, a Do with record.Early, an ignored signal, and most notes. The notes
+	// that count are an error, a wait for a signal, and a receive that found no signal.
 	//
 	// Invariant: ends[run] <= end <= length.
 	positions map[protocol.StepID]int
@@ -82,8 +84,8 @@ type journal struct {
 	overtaken map[protocol.StepID]protocol.StepID
 	// firstRetried is the oldest error that was retried, or math.MaxInt.
 	firstRetried int
-	// resumed has, for each step that a task retry repeats, where the code first saw its failure.
-	// firstResumed is the oldest of these.
+	// resumed has, for each step that a task retry repeats, where the code first saw it fail and first cancelled it.
+	// firstResumed is the oldest of these positions that still counts (see newJournal), or math.MaxInt.
 	// Invariant: each key is in retried, and each position is at most inherited, or else math.MaxInt.
 	resumed      map[protocol.StepID]resumedStep
 	firstResumed int
@@ -108,8 +110,8 @@ type journal struct {
 	// allowed has the mismatches that an operator let pass, and excused the steps that were skipped then.
 	allowed []protocol.Mismatch
 	excused []protocol.StepID
-	// excusedAt maps each step that an operator has allowed the code to skip to the journal position of the first note that
-	// allowed it. The running workflow adds further steps.
+	// excusedAt maps each step that an operator has allowed the code to skip to the journal position of the first note
+	// that allowed it. The execution adds to it.
 	excusedAt map[protocol.StepID]int
 }
 
@@ -321,8 +323,9 @@ func (j *journal) excuse(steps []protocol.StepID, position int) {
 	}
 }
 
-// applyFinal applies the note that ended an earlier run, once next shows that a task retry has created another run. The note
-// lists the failed steps that the retry repeats.
+// applyFinal applies j.final, the note that ended an earlier run, if next is a different run. next is the run of the
+// following entry, or the current run after the last entry. The note lists the failed steps that the task retry
+// repeats.
 func (j *journal) applyFinal(next protocol.RunID, position int) {
 	if j.final.Final && next != j.finalRun && !j.isOwn(j.finalRun) {
 		j.addRetry(&j.final, position, true)
@@ -394,8 +397,9 @@ func (j *journal) startOf(id protocol.StepID) int {
 	return max(j.children[id].position, j.steps[id].position, j.waits[id].position)
 }
 
-// span is the range of journal positions during which a recorded step was in progress. Other steps in that range overlapped with
-// this step, so a retry may repeat this step before the code reaches the others. The span of a new step is zero.
+// span is the range of journal positions during which a recorded step was in progress. Other steps in that range
+// overlapped with this step, so a retry may repeat this step before the code reaches the others. For a new step, first
+// is 0 and the span contains nothing.
 type span struct{ first, last int }
 
 func (s span) contains(position int) bool {

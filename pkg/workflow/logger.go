@@ -5,8 +5,8 @@ import (
 	"log/slog"
 )
 
-// Logger returns the worker's logger, with the ids of the run and its task. It is silent while the
-// code replays recorded steps. What the code logs after the last of them can appear again.
+// Logger returns the worker's logger, with the ids of the run and its task. It is silent while the code replays
+// recorded steps. A message that is logged after the last recorded step can appear again in a later execution.
 func (r *Run) Logger() *slog.Logger {
 	if r.state.Logger == nil || r.state.DryRun {
 		return slog.New(slog.DiscardHandler)

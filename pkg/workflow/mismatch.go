@@ -19,8 +19,8 @@ func (e *MismatchError) Error() string { return "code does not fit the journal: 
 // Unwrap returns protocol.ErrIntentMismatch.
 func (e *MismatchError) Unwrap() error { return protocol.ErrIntentMismatch }
 
-// block ends the execution with a mismatch. It returns nil if an operator has allowed this
-// mismatch; the excused steps then no longer count as skipped.
+// block ends the execution with a mismatch. If an operator has allowed this mismatch, block returns nil instead, and
+// the execution continues. The steps in excused then no longer count as skipped.
 func (r *Run) block(m protocol.Mismatch, excused ...protocol.StepID) error {
 	if slices.Contains(r.journal.allowed, m) {
 		return nil
@@ -28,8 +28,9 @@ func (r *Run) block(m protocol.Mismatch, excused ...protocol.StepID) error {
 	if m != r.state.Allowed {
 		return r.abort(&MismatchError{m})
 	}
-	// Journal now that the operator has allowed this mismatch. The database keeps only one allowed mismatch per run. Without the
-	// note, this one would be lost if the run were blocked again before its next write, and the operator allowed the new mismatch.
+	// Journal at once that the operator has allowed this mismatch, because the database keeps only one allowed mismatch
+	// per run. The run may be blocked again before its next write. Without the note, allowing that new mismatch would
+	// overwrite this decision.
 	if err := r.writeNote(r.ctx, &note{Allowed: &m, Excused: excused}); err != nil {
 		return err
 	}
@@ -142,8 +143,8 @@ func (j *journal) precedesChoice(m milestone) bool {
 	return j.firstResumed < m.position && m.position < j.chosen
 }
 
-// checkRenamedAhead blocks the run if a new step has the same request as an unreached milestone that was recorded between a failure
-// and an operator's choice to retry the failed step. The code may reach such a milestone later, but only under its recorded step id.
+// checkRenamedAhead blocks the run if a new step has the same request as an unreached milestone for which
+// precedesChoice is true. The code may reach such a milestone later, but only under its recorded step id.
 func (r *Run) checkRenamedAhead(s span, requested func() string, same func(milestone) bool) error {
 	if r.journal.chosen == 0 || s.first > 0 {
 		return nil
@@ -152,8 +153,9 @@ func (r *Run) checkRenamedAhead(s span, requested func() string, same func(miles
 	return r.checkSkipped(ahead, requested, true, func(milestone) string { return reasonRenamed })
 }
 
-// checkSkipped blocks the run if a skipped milestone shows that the code has left the recorded path. conflict returns the reason
-// why a milestone must not be skipped, or "" if the caller knows none. starts is true if the code is requesting a call or child.
+// checkSkipped blocks the run if a skipped milestone shows that the code has left the recorded path. conflict returns
+// the reason why a milestone must not be skipped, or "" if the caller knows none. starts is true if the code is about
+// to start a call, a child or a child's compensation.
 func (r *Run) checkSkipped(skipped []milestone, requested func() string, starts bool, conflict func(milestone) string) error {
 	for _, op := range skipped {
 		reason := conflict(op)
