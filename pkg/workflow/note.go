@@ -20,9 +20,9 @@ type note struct {
 	// Rejected says that the code handled a rejection of the step's operation.
 	Rejected bool `json:"rejected,omitempty"`
 
-	// Reused says that the step's call was not sent, because the step got the outcome of an earlier effect version, or the
-	// rejection from an earlier run. The note raises the journal's format, and so keeps away workers of format 1, which would
-	// send the call.
+	// Reused says that the step's call was not sent, because the step reused the outcome of an earlier effect version
+	// or a rejection from an earlier run. Writing this note raises the journal format. Workers of format 1, which would
+	// send the call, then skip the run.
 	Reused bool `json:"reused,omitempty"`
 
 	// Signal is the name of the signal that the step has started to wait for.
@@ -57,8 +57,8 @@ type note struct {
 	// SameDeadlines keeps the timeouts of the next attempt from starting again. Older releases did not set it.
 	SameDeadlines bool `json:"same_deadlines,omitempty"`
 
-	// Allowed is a mismatch that an operator let the run continue past, and Excused the steps
-	// that were skipped at that time.
+	// Allowed is a mismatch that an operator let the run continue past. Excused lists the recorded steps that the code
+	// had skipped at that time.
 	Allowed *protocol.Mismatch `json:"allowed,omitempty"`
 	Excused []protocol.StepID  `json:"excused,omitempty"`
 
@@ -70,13 +70,13 @@ type note struct {
 	result reflect.Type
 }
 
-// expiry identifies the context whose deadline passed. Step was called with it or with a context derived from it. Depth
-// is its place among that step's nested deadlines, counted from 1 for the outermost.
+// expiry identifies the context whose deadline passed. Step is a step that was called with that context, or with one
+// derived from it. Depth is the deadline's place among the step's nested deadlines, counted from 1 for the outermost.
 type expiry struct {
 	Step  protocol.StepID `json:"step_id"`
 	Depth int             `json:"depth"`
-	// Renewed marks a call that timed out without strict replay. Released programs rely on the next
-	// attempt waiting for it again, with new timeouts.
+	// Renewed marks a call that timed out without strict replay. The run's next attempt waits for that call again, with
+	// new timeouts. Programs written for earlier releases rely on this.
 	Renewed bool `json:"renewed,omitempty"`
 }
 

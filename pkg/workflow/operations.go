@@ -18,8 +18,8 @@ func (op operation) mayHaveEffect() bool {
 	return op.Status == protocol.OperationSucceeded || !op.Status.Final()
 }
 
-// rejected reports whether the tool or an operator refused the operation. An operation that was cancelled together with its run
-// does not count, because the code never saw that outcome. Its Reason is empty.
+// rejected reports whether the operation failed or was cancelled with a Reason, and was not amended. An operation that
+// was cancelled together with its run has no Reason. It does not count, because the code never saw that outcome.
 func (op operation) rejected() bool {
 	return op.Amended == 0 && (op.Status == protocol.OperationFailedFinal || op.Status == protocol.OperationCancelled && op.Reason != "")
 }
@@ -35,8 +35,9 @@ func (j *journal) mayHaveEffect(id protocol.StepID) bool {
 	return called || j.children[id].position > 0
 }
 
-// escapedCancel reports whether a step's call was not cancelled, because it had already been sent. The journal can still have
-// a cancellation for it, from an execution that had not yet read the call's outcome.
+// escapedCancel reports whether a step has an operation, and its newest one is not cancelled. A call that has been sent
+// cannot be cancelled. The journal can still record a cancellation for such a call, written by an execution that had
+// not yet read the call's outcome.
 func (j *journal) escapedCancel(id protocol.StepID) bool {
 	op, ok := j.latest(id)
 	return ok && op.Status != protocol.OperationCancelled
@@ -111,8 +112,9 @@ func (j *journal) returned(op operation) bool {
 	return j.retried[op.Step] > max(op.position, j.rejections[op.Step])
 }
 
-// binding returns the step's operation that a replay must not skip: one that may have an effect, or else the newest, if
-// it belongs to this run or is a rejection that the code has handled.
+// binding returns the step's operation that a replay must not skip. That is the newest operation that may have an
+// effect. If there is none, it is the step's newest operation, provided that it belongs to this run or is a rejection
+// that the code has handled.
 func (j *journal) binding(id protocol.StepID) (operation, bool) {
 	if op, ok := j.find(id, operation.mayHaveEffect); ok {
 		return op, true

@@ -16,8 +16,8 @@ import (
 
 // Policy controls the local steps of [Step] and [Map]. The zero value behaves like [Do].
 type Policy struct {
-	// Attempts is how often a failing step runs. Its last error is then permanent, as is any error
-	// marked with [Fail]. With 0, errors are left to the run's own attempts.
+	// Attempts is the most times that a failing step runs. The last attempt's error is permanent, as is any error
+	// marked with [Fail]. With 0, the step is retried only by the run's own attempts.
 	Attempts int
 	// Backoff is the durable pause after the first attempt (default 1 s). It doubles up to
 	// MaxBackoff (default 100 times Backoff).

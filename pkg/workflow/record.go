@@ -7,8 +7,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// record is a step's payload in the journal. One field is set, which gives the step's kind. For tool
-// calls, replay reads only the compensations and encryption from here, and the rest from the ledger.
+// record is a step's payload in the journal. The step's kind depends on which of Do, Sleep, Calls, Note and the event
+// fields is set. For tool calls, replay reads details such as compensations and encryption from here, and the
+// operations themselves from the ledger.
 type record struct {
 	Do json.RawMessage `json:"do,omitempty"`
 	// Millis is how long Do took.
@@ -16,8 +17,8 @@ type record struct {
 	// NoProgress marks a Do that does not reset the run's attempts. Such a step only records that a model call was lost
 	// with its worker, or publishes a value again after a retry.
 	NoProgress bool `json:"no_progress,omitempty"`
-	// Early marks a Do that newer code has put before recorded calls or waits. Its place in the journal is not its
-	// place in the code, and the older code never reaches it.
+	// Early marks a Do that newer code has inserted before recorded calls or waits. The Do is journaled after them,
+	// although it comes before them in the code. Older code, which lacks the Do, may skip it.
 	Early bool `json:"early,omitempty"`
 	// Extends has the database raise the run's journal format to 5 or 6. Older workers, which would misread this step, then
 	// skip the run.
@@ -97,9 +98,9 @@ type sleepRecord struct {
 	Retry   stepctx.Retry `json:"retry,omitzero"`
 }
 
-// callRecord adds details to an operation that was registered in the same write. Most calls need
-// none. A version above 1 always has a record, to distinguish a version that the code requested
-// from one that an amendment created.
+// callRecord adds details to an operation that was registered in the same write. Most calls need none. An operation for
+// which the code requested an effect version above 1 always has one. That distinguishes it from a version that an
+// operator's amendment created.
 type callRecord struct {
 	OperationID protocol.OperationID `json:"operation_id"`
 	// Sealed records how the request was encrypted, so that its digest survives changes of the data
@@ -113,7 +114,8 @@ type callRecord struct {
 	Undoes protocol.StepID `json:"undoes,omitempty"`
 	// Follows is [Call.Follows].
 	Follows protocol.OperationID `json:"follows,omitempty"`
-	// ByModel marks a call that a model in a Python app has requested. If the tool has a bug, such a call fails instead of waiting
-	// for a fix (see the SQL function read_tool_bug). That starts no undo, because the model reads the error and the run continues.
+	// ByModel marks a call that a model in a Python app has requested. If the tool has a bug, such a call fails instead
+	// of waiting for a fix (see the SQL function read_tool_bug). The failure starts no undo, because the model reads
+	// the error and the run continues.
 	ByModel bool `json:"by_model,omitempty"`
 }

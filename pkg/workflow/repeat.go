@@ -58,8 +58,9 @@ func (e *RepeatError) Error() string {
 	return text
 }
 
-// Reuse takes the outcome of a call, and replaces a [*RepeatError] with the earlier result. The error stays
-// unless the requests are the same, no later call has changed the resource, and the result is there and fits T.
+// Reuse takes the outcome of a call, and replaces a [*RepeatError] with the earlier operation's result. It does so only
+// if both requests are the same, [RepeatError.ChangedBy] is empty, and the result is not purged and fits T. Otherwise
+// the error remains.
 func Reuse[T any](result T, err error) (T, error) {
 	repeat, ok := errors.AsType[*RepeatError](err)
 	if !ok || repeat.Request != protocol.RequestSame || repeat.ChangedBy != "" {
@@ -83,18 +84,18 @@ type CallInfo struct {
 	OperationID OperationID
 	// AmendedRequest is the request that an operator put in the place of the code's, or nil.
 	AmendedRequest json.RawMessage
-	// ToolError is the tool's error text, if it left the outcome unknown and an operator then decided
-	// it. It is empty for a tool with a data policy.
+	// ToolError is the text of a tool error that left the outcome unknown, if an operator then decided the outcome. It
+	// is empty for a tool with a data policy.
 	ToolError string
 }
 
-// CallInfo describes a call whose result, [*CallError] or [*RepeatError] the code has got. For any
-// other step it returns the zero value.
+// CallInfo describes the call with this step id, once the workflow has received its result, [*CallError] or
+// [*RepeatError]. For any other step it returns the zero value.
 func (r *Run) CallInfo(id StepID) CallInfo { return r.answered[id] }
 
-// holdIfDoubled holds a call for approval if a future that was started together with it has the same tool and intent_key
-// value. The database does this for the calls of one CallAll. Futures are registered one by one, so the database would miss
-// the duplicate if the first call had already ended.
+// holdIfDoubled holds a call for approval if it has the same tool and intent_key value as a future that was started
+// just before it (see Run.together). The database does this for the calls of one CallAll. Futures are registered one by
+// one, so the database would miss the duplicate if the first call had already ended.
 func (r *Run) holdIfDoubled(ctx context.Context, in *Intent) {
 	key, _ := protocol.LookupTool(r.state.IntentKeys, in.Tool)
 	if key == "" {

@@ -15,8 +15,9 @@ import (
 // nothing afterwards that may have been a reaction to the failure. Any other failed step that may have ended the run is unclear.
 // Under edition 2, an operator must choose which unclear steps to repeat. Edition 1 guesses instead; see guess.go.
 
-// sequels tells whether the workflow did anything after a step failed, which may have been a reaction to the failure. count is
-// the number of calls, children, [Run.Discharge] steps, received signals and local results in this execution.
+// sequels tracks whether the workflow did anything after a step failed, because that may have been a reaction to the
+// failure. count is the number of calls, children, [Run.Discharge] steps, received signals and local results in this
+// execution.
 type sequels struct {
 	count int
 	// before has the count at the time when a step first failed or was cancelled.
@@ -46,8 +47,9 @@ func (r *Run) countValue(ctx context.Context, t reflect.Type) {
 // judgeReturned decides what an error that the workflow returned means for later executions. It
 // returns the note that makes them repeat the failed steps, or nil if they do so anyway.
 //
-// The error is permanent if it comes from a deadline that has passed. It is also permanent if the code has started or cancelled
-// a call or child since the failure: the failed step could otherwise succeed in another attempt, after a refund was made for it.
+// The error is permanent if it comes from a deadline that has passed, unless expiry.Renewed is set, or from a step for
+// which keptByChoice is true. It is also permanent if the code has started or cancelled a call or child since the
+// failure. That action may have been a refund for the failed step, so the step must not succeed in another attempt.
 func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
 	wrapped, explained := r.wrappedFailures(err)
 	returned := wrapped
@@ -98,10 +100,11 @@ func sortedSet[T ~string](values []T) []T {
 	return slices.Compact(slices.Sorted(slices.Values(values)))
 }
 
-// unclearSteps lists the failed steps that a task retry repeats only if an operator chooses them. wrapped indexes the
-// failures that the returned error wraps, and each is unclear if the code may have reacted to it. If explained is
-// false, a part of the error comes from no step. That part may be a reworded form of any other failure, so those are
-// unclear too. ends reports that the run gets no further attempt.
+// unclearSteps lists the steps that a task retry repeats only if an operator chooses them. wrapped has the indexes in
+// r.failures of the failures that the returned error wraps. Each of those is unclear if the code may have reacted to
+// it. If explained is false, a part of the error comes from no step. That part may be a reworded form of another
+// failure, so the other failures are unclear too, unless the next attempt runs their steps again. Futures cancelled
+// after an unclear failure are also listed. ends says that the run gets no further attempt.
 func (r *Run) unclearSteps(wrapped []int, explained, ends bool) (steps []protocol.StepID) {
 	isWrapped := map[protocol.StepID]bool{}
 	for _, i := range wrapped {

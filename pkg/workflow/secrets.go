@@ -8,8 +8,8 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/secret"
 )
 
-// withoutSecrets removes from err each tools.Secret that the execution has read. An HTTP client's
-// error has the URL, which may hold a key, and errors are journaled and logged.
+// withoutSecrets removes from err each tools.Secret that the execution has read, because errors are journaled and
+// logged. For example, an HTTP client's error includes the URL, which may contain an API key.
 func (r *Run) withoutSecrets(err error) error {
 	secrets := secret.Tracked(r.ctx)
 	if _, continues := errors.AsType[*continuation](err); err == nil || continues || secrets.IsEmpty() {

@@ -12,8 +12,8 @@ import (
 type Selection struct {
 	// Winner is the step id of the future that was ready first. Its Get does not wait.
 	Winner StepID `json:"winner"`
-	// Sent lists the losers that have taken effect or still may: calls that could not be
-	// cancelled, and children. Get waits for their outcome.
+	// Sent lists the losing futures that have taken effect or still may: calls that could not be cancelled, and
+	// children. Call Get on such a future to wait for its outcome.
 	Sent []StepID `json:"sent,omitempty"`
 }
 

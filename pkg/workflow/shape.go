@@ -107,8 +107,8 @@ func (s *shapes) name(name string, named shape) bool {
 	return true
 }
 
-// attach adds the shape of a step's result to its record, and the shapes that the journal lacks.
-// Call written once the record is stored.
+// attach sets own, the shape of a step's result, in the step's record. It also adds the definitions of any shapes that
+// the journal lacks. Call written once the record is stored.
 func (s *shapes) attach(rec *record, own shape) (written func()) {
 	rec.Shape, rec.Shapes = own.hash, maps.Clone(s.unwritten)
 	if own.hash != "" && s.journaled[own.hash] == nil {
@@ -152,8 +152,9 @@ func appendFields(fields []string, prefix string, t reflect.Type, outer []reflec
 	return fields
 }
 
-// renamed returns a field that data has and the new shape lacks, and a new field that data lacks.
-// Both are empty unless both exist: only adding or only removing a field is no rename.
+// renamed compares the old and new fields of a type. from is a removed field that has a value in data, and to is an
+// added field that has none. Both are empty unless both exist, because only adding or only removing a field is not a
+// rename.
 func renamed(before, now []string, data json.RawMessage) (from, to string) {
 	if removed := onlyIn(before, now, data, true); removed >= 0 {
 		if added := onlyIn(now, before, data, false); added >= 0 {
@@ -206,8 +207,8 @@ func (v storedValue) mismatch() protocol.Mismatch {
 	return protocol.Mismatch{Reason: "the recorded " + v.noun + " does not fit its type", Recorded: v.source}
 }
 
-// checkFit blocks the run if v does not fit type t. err is the error of decoding it, and is
-// returned if an operator has allowed the mismatch.
+// checkFit blocks the run if v cannot be decoded into type t, or if t has renamed a field of v. err is the error of
+// decoding v. checkFit returns err if an operator has allowed the mismatch.
 func (r *Run) checkFit(v storedValue, t valueType, err error) error {
 	if err != nil {
 		m := v.mismatch()
@@ -238,8 +239,8 @@ func (r *Run) checkRenamed(v storedValue, before []string, t valueType) error {
 	return r.blockWith(m, v.unreadable)
 }
 
-// unreadable returns the detail for a value that does not fit the code's type. It gives only the JSON kind of the
-// value, because operators see that text without masking.
+// unreadable returns the mismatch detail for a value that does not fit the code's type. For a tool's response, the
+// detail names the JSON kind but not the value, because operators see the detail without masking.
 func (v storedValue) unreadable() protocol.MismatchDetail {
 	d := protocol.MismatchDetail{Unreadable: true}
 	if v.tool != "" {

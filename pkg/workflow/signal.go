@@ -22,9 +22,9 @@ import (
 // fit T is journaled as invalid, and the step keeps waiting.
 type Signal[T any] string
 
-// Request is the data of a signal whose sender waits for a reply, as client.Request does. Receive it with a
-// Signal[Request[T]], and reply with [Publish] under the name ReplyTo. To reply after [ContinueAsNew], put ReplyTo in the
-// new run's input.
+// Request is the data of a signal whose sender, such as client.Request, waits for a reply. Receive it with a
+// Signal[Request[T]], and reply with [Publish] under the name ReplyTo. To reply after [ContinueAsNew], put ReplyTo in
+// the new run's input.
 //
 // A signal without a valid ReplyTo is invalid, so the code never receives it.
 type Request[T any] struct {
@@ -32,8 +32,9 @@ type Request[T any] struct {
 	ReplyTo string `json:"reply_to"`
 }
 
-// requestType is implemented by every Request. An UnmarshalJSON method could validate one too, but would hide the
-// fields of T from the check for renamed fields.
+// requestType is implemented by every Request, so that a signal of such a type can be recognized and validated. An
+// UnmarshalJSON method on Request could validate it too, but would hide the fields of T from the check for renamed
+// fields.
 type requestType interface{ isRequest() }
 
 func (Request[T]) isRequest() {}
@@ -139,8 +140,9 @@ type signalSource struct {
 	data     reflect.Type
 }
 
-// noteStart queues a note that this step has begun to wait for a signal. It queues none during a replay: a wait without an
-// entry was then begun by an older release, which did not journal waits.
+// noteStart queues a note that this step has begun to wait for a signal, unless the step already has a journal entry.
+// It also queues none during a replay. A replayed wait without an entry was begun by an older release, which did not
+// journal waits.
 func (s *signalSource) noteStart() {
 	if s.journal.positions[s.id] == 0 && s.live.Load() {
 		s.pending = append(s.pending, note{step: s.id, Signal: s.name, result: s.data})

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// StepID names a step. It is unique within a run. The id of a call or child has at most 128
-// characters from A-Z, a-z, 0-9 and ._:- so use [SafeID] for one that contains data.
+// StepID names a step. It is unique within a run. The id of a call or child has at most 128 characters from A-Z, a-z,
+// 0-9 and "._:-". Use [SafeID] to build an id from arbitrary data.
 type StepID = protocol.StepID
 
 // SafeID returns text if that is a valid step id, and otherwise its hash. The result is the same in every release.

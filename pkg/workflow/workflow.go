@@ -39,8 +39,9 @@ func (f function) Run(ctx context.Context, run *Run) (any, error) { return f.fn(
 
 // Options control how a workflow is replayed.
 type Options struct {
-	// Strict blocks the run if the code has skipped a recorded operation and then requests a new one or returns. It also gives
-	// the code a step's error in its replayed form from the start, so that the first execution and every replay see the same error.
+	// Strict blocks the run if the code has skipped a recorded operation and then requests a new one or returns. It
+	// also converts a step's error to the form that a replay would restore, so that the first execution and every
+	// replay see the same error.
 	Strict bool
 	// Errors lists sentinel errors and sample values of error types. A replay restores a listed error with its original identity
 	// or type. That is needed only for ==, type switches, errors.As with an interface, and Is methods that match another type.

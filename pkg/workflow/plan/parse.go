@@ -56,8 +56,8 @@ type stepInput struct {
 	} `json:"compensate"`
 }
 
-// Validate reports every problem in a plan, with its location. If tools are given,
-// steps must use only those tools. A pattern such as "fs.*" allows all that it matches.
+// Validate reports the problems in a plan, with their locations. If tools are given and the plan is otherwise valid, it
+// also checks that the steps use only those tools. A pattern such as "fs.*" allows every tool that it matches.
 func Validate(input []byte, tools ...string) error {
 	s, err := parse(input)
 	if err != nil {

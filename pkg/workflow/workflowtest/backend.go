@@ -12,8 +12,9 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// backend is a task's workflow.EventBackend. Every wait parks the run. It runs in the workflow's goroutine, where t.Fatal must
-// not be called. So it adds any work that can fail the test to Env.agenda, which the test's goroutine executes.
+// backend is a task's workflow.EventBackend. Every wait parks the run. The backend's methods run in the workflow's
+// goroutine, where t.Fatal must not be called. So they add any work that can fail the test to Env.agenda, which the
+// test's goroutine executes.
 type backend struct {
 	*task
 

@@ -32,8 +32,8 @@ type Env struct {
 	// FuncTools treats the errors of stubs like those of a function tool: only functool.Reject is a
 	// rejection, and functool.NotExecuted causes a resend. Any other error or a panic leaves the outcome unknown; see [Reconcile].
 	FuncTools bool
-	// Context is the parent of the workflow's context, and the test's by default. Set it to supply values,
-	// such as the models of agent.WithConfig.
+	// Context is the parent of the workflow's context. It defaults to the test's context. Set it to supply values, such
+	// as the models of agent.WithConfig.
 	Context context.Context
 	// Edition is the setting of that name. Zero means 1.
 	Edition int
@@ -132,8 +132,9 @@ func Send[T any](e *Env, after time.Duration, signal workflow.Signal[T], data T)
 	e.at(e.start.Add(after), func() { e.tasks[0].deliver(event) })
 }
 
-// Request sends a request to the task, the given time after its start. It returns the name of the reply, for [Published].
-// Requests with the same signal and key are delivered once, and other data under that key fails the test.
+// Request sends a [workflow.Request] to the task, the given time after the task's start. It returns the name of the
+// reply, for [Published]. Requests with the same signal and key are delivered once. If their data differs, the test
+// fails.
 func Request[T any](e *Env, after time.Duration, signal workflow.Signal[workflow.Request[T]], key string, data T) string {
 	request := reply.NewRequest(string(signal), key, encode(e.t, data))
 	e.at(e.start.Add(after), func() {

@@ -15,8 +15,9 @@ type job struct {
 	polls, failedPolls int
 }
 
-// pollLater schedules poll, and returns true, if err says that op's request is still in progress. It does the same if err
-// comes from a failed poll, until as many polls have failed in a row as would make a reconciler ask an operator.
+// pollLater schedules poll, and returns true, if err says that op's request is still in progress. It does the same if
+// err comes from a failed poll, until tools.RoundsBeforePerson polls have failed in a row. It never polls without
+// Env.FuncTools, or for a real function tool that has no query.
 func (e *Env) pollLater(t *tool, op *operation, err error, poll func()) bool {
 	progress, accepted := rejection.As[rejection.InProgress](err)
 	pollFailed := op.job != nil && err != nil && !rejection.Is(err) && op.job.failedPolls < tools.RoundsBeforePerson

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// OnceWithin gives a tool the capabilities once_within and intent_key, which may be empty. A repeated
-// call gets a [*workflow.RepeatError]. The calls of a compensation run are not checked.
+// OnceWithin gives a tool the capabilities once_within and intent_key. intentKey may be empty. A repeated call gets a
+// [*workflow.RepeatError]. The calls of a compensation run are not checked.
 func (e *Env) OnceWithin(tool, intentKey string, window time.Duration) {
 	e.tool(tool).intentKey, e.tool(tool).onceWithin = intentKey, window
 }
