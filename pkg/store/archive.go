@@ -16,7 +16,7 @@ type Archived struct {
 	Tasks   int   `json:"tasks"`
 	Runs    int   `json:"runs"`
 	Entries int64 `json:"rows"` // rows of all tables
-	// Failed counts the tasks that were skipped after an error. [Store.ArchiveState] lists them.
+	// Failed counts the tasks that were skipped after an error. [Store.ArchiveState] shows the newest failure.
 	Failed int `json:"failed,omitempty"`
 }
 

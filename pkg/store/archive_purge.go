@@ -36,7 +36,7 @@ type Purged struct {
 	AuditEntries int `json:"audit_entries"`
 	// Forgotten counts the records of purged tasks that were past ForgetAfter.
 	Forgotten int `json:"forgotten"`
-	// Failed counts the tasks that were skipped after an error. [Store.ArchiveState] lists them.
+	// Failed counts the tasks that were skipped after an error. [Store.ArchiveState] shows the newest failure.
 	Failed int `json:"failed"`
 }
 
