@@ -11,7 +11,7 @@ export interface components {
         Approval: {
             /** Format: date-time */
             created_at: string;
-            /** @description `holds` says why the call waits. "approval" is the ordinary reason. With "intent" its effect may exist already, and an approval accepts that risk. With "failover" or "lookup" it also waits for a recovery. */
+            /** @description `holds` says why the call waits. "approval" is the ordinary reason. "intent" means that the call's effect may exist already, and an approval accepts that risk. "failover" and "lookup" mean that the call also waits for the recovery from a failover or restore. */
             holds: string[];
             operation_id: string;
             /** @description `request` is masked by the data policy. */
@@ -395,7 +395,7 @@ export interface components {
             note?: string;
             /**
              * Format: int64
-             * @description `number` is the turn, from 1. Failed calls and compactions have the number of the next reply. It is 0 in the TaskEvent of any workflow but the built-in agent.
+             * @description `number` is the turn's number, starting at 1. Failed model calls and compactions have the number of the next reply. In a TaskEvent, `number` is 0 unless the workflow is the built-in agent.
              */
             number: number;
             /** Format: int64 */

@@ -10,7 +10,7 @@ class Approval(TypedDict):
 
     created_at: str
     holds: list[str]
-    """`holds` says why the call waits. "approval" is the ordinary reason. With "intent" its effect may exist already, and an approval accepts that risk. With "failover" or "lookup" it also waits for a recovery."""
+    """`holds` says why the call waits. "approval" is the ordinary reason. "intent" means that the call's effect may exist already, and an approval accepts that risk. "failover" and "lookup" mean that the call also waits for the recovery from a failover or restore."""
     operation_id: str
     request: Any
     """`request` is masked by the data policy."""
@@ -358,7 +358,7 @@ class TurnView(TypedDict):
     note: NotRequired[str]
     """`note` says why the call has no ordinary reply. Its wording may change."""
     number: int
-    """`number` is the turn, from 1. Failed calls and compactions have the number of the next reply. It is 0 in the TaskEvent of any workflow but the built-in agent."""
+    """`number` is the turn's number, starting at 1. Failed model calls and compactions have the number of the next reply. In a TaskEvent, `number` is 0 unless the workflow is the built-in agent."""
     output_tokens: int
     reasoning: NotRequired[str]
     """`reasoning` is the model's reasoning, if the provider returned it as text."""
