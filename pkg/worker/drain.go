@@ -24,7 +24,8 @@ func (w *Worker) drain() {
 	for _, s := range w.snapshot() {
 		s.cancel(errDrained)
 	}
-	// Releasing thousands of runs takes longer than stopGrace, so it is repeated while whole batches end.
+	// Releasing thousands of runs takes longer than stopGrace. So wait for another stopGrace, as long as at least
+	// batch.MaxItems sessions ended during the previous wait.
 	for ended := batch.MaxItems; ended >= batch.MaxItems; {
 		before := w.inUse()
 		if w.awaitSessions(time.After(stopGrace)) {

@@ -48,9 +48,11 @@ func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	return strings.HasPrefix(string(id), r.Name+":"+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
 }
 
-// name returns the step id for a call that has none. If the request matches a recorded call, name returns the recorded
-// id, even if new data rules give the request another digest. It does so even if asChanged has already given that id to
-// another call. The duplicate id then blocks the run, whereas a new id would send the recorded request again.
+// name returns the step id for a call that has none. A request that matches a recorded call gets the recorded id.
+// This also holds if new data rules give the request another digest.
+//
+// asChanged may already have given the recorded id to another call. name returns it anyway, on purpose: using an id
+// twice only blocks the run, whereas a new id would send the recorded request a second time.
 func (n *naming) name(r *callRequest) protocol.StepID {
 	for i, id := range n.unmatched {
 		if r.hasToolOf(id) && (n.engine.Requested(id, r.Name, r.Value, r.History) || n.endedUnregistered(id, r)) {

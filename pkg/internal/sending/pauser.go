@@ -72,7 +72,8 @@ type pauseState struct {
 	since, until time.Time
 	// stored reports that the database enforces the pause, so that an operator can end it.
 	stored bool
-	// stranded counts the calls since the last response that were stranded.
+	// stranded counts the calls since the tool's last response whose unknown outcome counts towards a pause
+	// (see [Verdict.Stranded]).
 	stranded int
 }
 

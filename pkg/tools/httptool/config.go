@@ -168,16 +168,16 @@ type Query struct {
 	// MissingIsAbsent treats a response that lacks the path to Found as empty. Set
 	// it for an API that omits empty lists.
 	MissingIsAbsent bool `yaml:"missing_is_absent"`
-	// Promise is the capabilities section of the configuration. It is like [tools.CapabilityConfig], except that
-	// RejectsMismatch can be unset, in which case the preset's value applies.
+	// Owner lists conditions that must all hold for an effect to belong to this
+	// operation. Omit it if the lookup cannot find another client's effect.
 	Owner    []Owned `yaml:"owner"`
 	Answers  []Rule  `yaml:"answers"`
 	RemoteID string  `yaml:"remote_id"` // default: the tool's
 	Result   string  `yaml:"result"`    // default: the tool's
 }
 
-// Promise is the capabilities section. It is like [tools.CapabilityConfig], but
-// leaves RejectsMismatch to the preset if unset.
+// Promise is the capabilities section of the configuration. It is like [tools.CapabilityConfig], except that
+// RejectsMismatch can be unset, in which case the preset's value applies.
 type Promise struct {
 	Class           string        `yaml:"class"`
 	ReadOnly        bool          `yaml:"read_only"`
