@@ -17,7 +17,7 @@ BEGIN
     SELECT g.state, g.reason, g.drained, gate_difference(), g.incarnation, g.durability,
            CASE WHEN NOT pg_is_in_recovery() THEN standby_problem() END, commits_blocked(),
            g.system_identifier, g.timeline, g.postmaster_start,
-           -- For a dump that was restored on the same server, append '-copy' to the system identifier. If the
+           -- For a dump that was restored on the same server, add a suffix to the system identifier. If the
            -- identifier equals the one in the witness, callers use WAL positions and synchronous commits to rule out a
            -- loss. Neither says anything about what a dump contains.
            live_system() || CASE WHEN is_restored_copy() AND g.system_identifier = live_system() THEN '-copy' ELSE '' END,
