@@ -1,7 +1,6 @@
 // Package apphost runs the workflows of a Python app on a worker.
 //
-// Each execution has one connection to the app, on which the Python code requests its steps. Every request maps to
-// one function of package workflow, so the journal, retries and undos are those of a Go workflow.
+// Each execution has one connection to the app, on which the Python code requests its steps. Package requests serves them.
 //
 // The app is trusted like linked workflow code. The protocol is private to the package in clients/python.
 package apphost
@@ -14,7 +13,8 @@ import (
 	"net"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/requests"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -47,7 +47,7 @@ func (w appWorkflow) RunHosted(ctx context.Context, run *workflow.Run, engine ho
 		conn, welcome, err := w.connect(ctx)
 		if err == nil {
 			worker.SetAppRoom(welcome.Room)
-			return execute(ctx, run, engine, worker, conn, welcome)
+			return requests.ServeApp(ctx, run, engine, worker, conn, welcome)
 		}
 		if !worker.AwaitApp(ctx) {
 			worker.Interrupt(hosting.UnavailableError(fmt.Sprintf("the app at %s %s", w.app.Address, err)))
@@ -60,20 +60,20 @@ const handshakeTimeout = 10 * time.Second
 
 // connect opens a connection to the app for one execution. No workflow code has run if it fails. Its errors leave out the local
 // port, which differs each time: the worker's backoff grows only while the error text stays the same.
-func (w appWorkflow) connect(ctx context.Context) (*connection, welcome, error) {
+func (w appWorkflow) connect(ctx context.Context) (*connection, requests.Welcome, error) {
 	token, err := w.app.Token()
 	if err != nil {
-		return nil, welcome{}, fmt.Errorf("cannot be called: %w", err)
+		return nil, requests.Welcome{}, fmt.Errorf("cannot be called: %w", err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	socket, err := new(net.Dialer).DialContext(ctx, "tcp", w.app.Address)
 	if err != nil {
-		return nil, welcome{}, errors.New("is not running")
+		return nil, requests.Welcome{}, errors.New("is not running")
 	}
 	conn := newConnection(socket)
-	keep := context.AfterFunc(ctx, conn.close)
-	response, err := conn.greet(hello{Protocol: protocolVersion, Token: token, Workflow: w.Name(), ReadsRoom: true})
+	keep := context.AfterFunc(ctx, conn.Close)
+	response, err := conn.greet(requests.Hello{Protocol: protocolVersion, Token: token, Workflow: w.Name(), ReadsRoom: true})
 	switch {
 	case !keep() || err != nil:
 		err = errors.New("does not respond as a server of workflows")
@@ -82,6 +82,6 @@ func (w appWorkflow) connect(ctx context.Context) (*connection, welcome, error) 
 	default:
 		return conn, response, nil
 	}
-	conn.close()
-	return nil, welcome{}, err
+	conn.Close()
+	return nil, requests.Welcome{}, err
 }

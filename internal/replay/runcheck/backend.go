@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/internal/replay"
 	"github.com/leasehold/leasehold/internal/replay/dryrun"
 	"github.com/leasehold/leasehold/pkg/protocol"

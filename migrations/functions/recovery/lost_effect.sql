@@ -5,7 +5,7 @@
 -- with once_within also stops repeats (intent.sql), even if its task is lost.
 
 -- id_names_request reports whether p's step id is derived from its whole request, as TOOL:DIGEST:COUNT. A Python call
--- gets such a step id if the code gives it none (internal/python/apphost/naming.go). An effect found under p's
+-- gets such a step id if the code gives it none (internal/hosted/requests/naming.go). An effect found under p's
 -- operation id then comes from the same request. Finding no effect proves nothing: the lost history may have made the
 -- call with other arguments.
 CREATE OR REPLACE FUNCTION leasehold.id_names_request(p leasehold.tool_operations) RETURNS boolean

@@ -11,7 +11,7 @@ import (
 	"regexp"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/internal/hosted/relay"
 )
 
 // relayedModel wraps a configured model for a relayer. Given a Request without messages, it sends the framework's raw

@@ -12,37 +12,37 @@ func apps() []mutant {
 		},
 		{
 			"app: late result", "the result of a step's earlier attempt answers the next",
-			[]edit{{file: "internal/python/apphost/do.go", old: "r.attempts++", new: ""}},
+			[]edit{{file: "internal/hosted/requests/do.go", old: "r.attempts++", new: ""}},
 			test{"./internal/python/apphost", "TestLateResultDoesNotAnswerTheNextAttempt"},
 		},
 		{
 			"app: undo's rules", "an undo that is chosen for one call exposes a protected value",
-			[]edit{{file: "internal/python/apphost/undo.go", old: "len(r.Undo.Copies) == 0", new: "len(r.Undo.Copies) > 0"}},
+			[]edit{{file: "internal/hosted/requests/undo.go", old: "len(r.Undo.Copies) == 0", new: "len(r.Undo.Copies) > 0"}},
 			test{"./internal/python/apphost", "TestUndoCopiesNoProtectedValueWithoutARule"},
 		},
 		{
 			"app: call order", "a call overtakes a guardrail",
-			[]edit{{file: "internal/python/apphost/overlap.go", old: `case *timeoutRequest,`, new: `case *callRequest, *timeoutRequest,`}},
+			[]edit{{file: "internal/hosted/requests/overlap.go", old: `case *timeoutRequest,`, new: `case *callRequest, *timeoutRequest,`}},
 			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
 		},
 		{
 			"app: pause", "a call goes before the code has read a verdict",
-			[]edit{{file: "internal/python/apphost/execution.go", old: `(err != nil || e.app.Overlaps)`, new: `err != nil`}},
+			[]edit{{file: "internal/hosted/requests/execution.go", old: `(err != nil || e.app.Overlaps)`, new: `err != nil`}},
 			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
 		},
 		{
 			"app: withdrawal", "a cancelled call is sent",
-			[]edit{{file: "internal/python/apphost/sequence.go", old: `r.head().Ref == m.Ref &&`, new: `r.head().Ref < 0 &&`}},
+			[]edit{{file: "internal/hosted/requests/sequence.go", old: `r.head().Ref == m.Ref &&`, new: `r.head().Ref < 0 &&`}},
 			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
 		},
 		{
 			"app: finished work", "a shutdown drops the result of an overlapping step",
-			[]edit{{file: "internal/python/apphost/execution.go", old: `e.saveFinished(ctx)`, new: ``}},
+			[]edit{{file: "internal/hosted/requests/execution.go", old: `e.saveFinished(ctx)`, new: ``}},
 			test{"./internal/python/apphost", "TestOverlappingStepsReplayInOrderOfCompletion"},
 		},
 		{
 			"app: old timeout", "a replay raises a timeout that the run has passed",
-			[]edit{{file: "internal/python/apphost/model.go", old: `if raises {`, new: `if raises || true {`}},
+			[]edit{{file: "internal/hosted/requests/model.go", old: `if raises {`, new: `if raises || true {`}},
 			test{"./internal/python/apphost", "TestTimeoutThatAnOlderReleaseHasPassedDoesNotRaise"},
 		},
 		{

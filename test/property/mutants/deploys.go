@@ -4,7 +4,7 @@ package main
 func deploys() []mutant {
 	const (
 		engine = "pkg/workflow/"
-		host   = "internal/python/apphost/"
+		host   = "internal/hosted/requests/"
 	)
 	worker := func(name string) test { return test{"./pkg/worker", name} }
 	app := func(name string) test { return test{"./internal/python/apphost", name} }

@@ -3,7 +3,7 @@
 The worker sends Hello, and the app Welcome or Refuse. After that the worker sends an Order at a time, and the app a
 Request or a Notice. Members of type `object` are a user's values, as JSON data.
 
-internal/python/apphost has the same types and explains each one. A test there compares the names of their members.
+internal/hosted/requests has the same types and explains each one. A test there compares the names of their members.
 Write `op` as the first member of a message: the worker then parses the rest only once.
 """
 

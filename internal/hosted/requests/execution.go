@@ -1,4 +1,8 @@
-package apphost
+// Package requests serves the steps that are requested by code which does not use a workflow.Run itself, such as a Python app.
+//
+// Every request maps to one function of package workflow, so the journal, retries and undos are those of a Go workflow.
+// Requests may arrive concurrently. This package puts them in order, and names the calls that have no step id.
+package requests
 
 import (
 	"cmp"
@@ -10,8 +14,8 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
-	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -21,8 +25,8 @@ type execution struct {
 	run    *workflow.Run
 	engine hosting.Engine
 	worker hosting.Worker
-	conn   *connection
-	app    welcome
+	conn   Connection
+	app    Welcome
 
 	// The reader's goroutine shares these five fields.
 	requests *inbox
@@ -51,8 +55,9 @@ type execution struct {
 	failedModel int
 }
 
-func execute(
-	ctx context.Context, run *workflow.Run, engine hosting.Engine, worker hosting.Worker, conn *connection, app welcome,
+// ServeApp has an app execute its workflow once, and serves the requests. It closes conn.
+func ServeApp(
+	ctx context.Context, run *workflow.Run, engine hosting.Engine, worker hosting.Worker, conn Connection, app Welcome,
 ) (json.RawMessage, error) {
 	e := &execution{
 		run: run, engine: engine, worker: worker, conn: conn, app: app,
@@ -66,7 +71,7 @@ func execute(
 	reader.Go(e.read)
 	defer reader.Wait()
 	defer e.close()
-	defer context.AfterFunc(ctx, conn.close)() // a write to a frozen app must not outlast the lease
+	defer context.AfterFunc(ctx, conn.Close)() // a write to a frozen app must not outlast the lease
 
 	engine.Begin(app.Input, app.Result)
 	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: worker.TraceParent()})
@@ -116,7 +121,7 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 
 func (e *execution) close() {
 	e.over.Store(true)
-	e.conn.close()
+	e.conn.Close()
 	e.sequence.drop(isPrefetched)
 	e.prefetches.Wait()
 	for _, t := range e.timeouts {
@@ -186,7 +191,7 @@ func (e *execution) errorOf(exception raised) error {
 // read receives the app's messages until the connection ends. It queues requests, and handles urgent messages such as a shutdown at once.
 func (e *execution) read() {
 	for {
-		m, err := e.conn.receive()
+		m, err := readMessage(e.conn)
 		if e.over.Load() {
 			return
 		}
@@ -235,7 +240,7 @@ func (e *execution) readRaise(m *raiseMessage) {
 // send writes an order to the app. It ignores a broken connection, and leaves it to e.read to report. e.read may find a
 // shutdownMessage before the break, and the run is then parked without using an attempt.
 func (e *execution) send(o order) {
-	if err := e.conn.send(o); errors.Is(err, errOversized) {
+	if err := writeOrder(e.conn, o); errors.Is(err, ErrOversized) {
 		e.disconnect(err)
 	} else if _, invalid := errors.AsType[*json.MarshalerError](err); invalid {
 		e.worker.Interrupt(&hosting.DecidedError{Err: err})
@@ -243,7 +248,7 @@ func (e *execution) send(o order) {
 }
 
 func (e *execution) disconnect(err error) {
-	if errors.Is(err, errOversized) {
+	if errors.Is(err, ErrOversized) {
 		e.block(protocol.Mismatch{Reason: err.Error() + ". Pass a reference to the data", Requested: "a larger value"})
 		return
 	}

@@ -1,11 +1,11 @@
-package apphost
+package requests
 
 import (
 	"context"
 	"encoding/json"
 	"slices"
 
-	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/internal/hosted/relay"
 )
 
 const localArgumentsWarning = "a tool has an `encrypt` rule, and a model is offered a local function. Its arguments are not displayed, " +

@@ -1,12 +1,12 @@
-package apphost
+package requests
 
 import (
 	"bytes"
 	"encoding/json"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
-	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -39,7 +39,7 @@ var decoders = map[string]func(line []byte) (message, error){
 	"get":        decodeAs[getRequest],
 	"cancel":     decodeAs[cancelRequest],
 
-	// These end the execution in execute, after the requests before them.
+	// These end the execution in serveAll, after the requests before them.
 	"return":   decodeAs[returnMessage],
 	"continue": decodeAs[continueMessage],
 	"raise":    decodeAs[raiseMessage],
@@ -400,7 +400,7 @@ type progressMessage struct {
 	Text string `json:"text"`
 }
 
-// roomMessage reports a change of welcome.Room.
+// roomMessage reports a change of Welcome.Room.
 type roomMessage struct {
 	unrecorded
 

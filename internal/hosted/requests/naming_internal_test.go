@@ -1,9 +1,9 @@
-package apphost
+package requests
 
 import (
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

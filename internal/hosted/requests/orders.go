@@ -1,8 +1,8 @@
-package apphost
+package requests
 
 import "github.com/leasehold/leasehold/pkg/protocol"
 
-// order is what the worker sends after the app's welcome. connection.send adds its op as the member "op".
+// order is what the worker sends after the app's welcome. writeOrder adds its op as the member "op".
 type order interface{ op() string }
 
 // startOrder runs the workflow with the input Value. It is the first order.

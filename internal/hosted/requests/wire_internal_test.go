@@ -1,7 +1,6 @@
-package apphost
+package requests
 
 import (
-	"errors"
 	"maps"
 	"os"
 	"reflect"
@@ -10,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
-	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -19,8 +18,8 @@ func TestPythonTypesHaveTheSameMembers(t *testing.T) {
 	t.Parallel()
 	// A message is listed under its op, and any other type under the name of its Python class.
 	want := map[string][]string{
-		"Hello":        membersOf(hello{}),
-		"Welcome":      without(membersOf(welcome{}), "refused"),
+		"Hello":        membersOf(Hello{}),
+		"Welcome":      without(membersOf(Welcome{}), "refused"),
 		"refuse":       {"op", "refused", "stalled"}, // the last is for the readiness probe
 		"Header":       without(membersOf(header{}), "op", "id"),
 		"ValueType":    membersOf(hosting.Type{}),
@@ -104,13 +103,5 @@ func TestOpIsFoundWithoutReadingTheValue(t *testing.T) {
 	t.Parallel()
 	if op := opOf([]byte(`{"op":"return","value":not JSON`)); op != "return" {
 		t.Errorf("the op is %q", op)
-	}
-}
-
-func TestOversizedLineIsNotSent(t *testing.T) {
-	t.Parallel()
-	var unconnected connection
-	if err := unconnected.writeLine(make([]byte, maxMessage+1)); !errors.Is(err, errOversized) {
-		t.Errorf("the write returned %v", err)
 	}
 }

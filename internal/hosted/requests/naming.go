@@ -1,4 +1,4 @@
-package apphost
+package requests
 
 import (
 	"crypto/sha256"
@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 

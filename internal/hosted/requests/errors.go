@@ -1,4 +1,4 @@
-package apphost
+package requests
 
 import (
 	"context"
@@ -6,7 +6,7 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/leasehold/leasehold/internal/python/relay"
+	"github.com/leasehold/leasehold/internal/hosted/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )

@@ -1,11 +1,11 @@
-package apphost
+package requests
 
 import (
 	"context"
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/python/hosting"
+	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 

@@ -1,5 +1,5 @@
 // Package relay is how an app's agent framework reaches a configured model. Package agent implements it and package
-// apphost uses it. None of it is public API.
+// requests uses it. None of it is public API.
 //
 // The framework's request is forwarded to the provider with the model name and the API key replaced. The request is
 // never translated to another API, nor journaled.

@@ -1,5 +1,5 @@
 // Package hosting is what the engine and the worker offer to a workflow whose code runs in another process. None of it
-// is public API. Package apphost implements such workflows.
+// is public API. Package requests serves such workflows.
 package hosting
 
 import (
