@@ -19,6 +19,8 @@ type Options struct {
 	Model     string `json:"model"`
 	MaxTurns  int    `json:"max_turns"`
 	MaxTokens int    `json:"max_tokens"`
+	// Go is set if the framework is written in Go. A refusal then names the cure in Go's API instead of Python's.
+	Go bool `json:"-"`
 }
 
 // Request is what a framework has sent.
@@ -35,6 +37,10 @@ type Request struct {
 	// parameters, and the worker reduces each list to those that contain a field with an `encrypt` rule. The list becomes empty
 	// if any encrypted field is in a parameter that the model can set.
 	Withheld map[string][]string `json:"withheld"`
+	// Schemas maps each offered function to the JSON Schema of its arguments. It is non-nil for a framework that fails on a
+	// malformed call. Such a framework never gets a reply whose call names a function that was not offered, or has arguments
+	// that do not fit. A schema that is missing or does not compile allows any JSON object.
+	Schemas map[string]json.RawMessage `json:"-"`
 }
 
 // Conversation handles the requests that a framework sends to one URL from run.model_url.
