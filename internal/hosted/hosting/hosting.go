@@ -1,5 +1,5 @@
-// Package hosting is what the engine and the worker offer to a workflow whose code runs in another process. None of it
-// is public API. Package requests serves such workflows.
+// Package hosting is what the engine and the worker offer to code that requests its steps, and does not use a workflow.Run:
+// a Python app, or a Go agent framework. Package requests serves such code. None of it is public API.
 package hosting
 
 import (
@@ -115,19 +115,24 @@ type Engine interface {
 	Check(id protocol.StepID, value json.RawMessage, misfit error) error
 }
 
-// Worker is the worker's side of one execution.
-type Worker interface {
+// Guard can stop an execution, and knows the data rules that apply to it.
+type Guard interface {
 	// Interrupt ends the execution and its context, even while its run is parked. Any goroutine may
 	// call it. Unless the cause is an error of this package, the lease is left to expire.
 	Interrupt(cause error)
-	// SetAppRoom says how many parked executions the app can keep. It applies from the next park. Any goroutine may call it.
-	SetAppRoom(executions int64)
 	// ProtectedFields returns the JSON Pointers that have a data rule in a tool's requests.
 	ProtectedFields(tool string) []string
 	// EncryptedFields returns those with an `encrypt` rule.
 	EncryptedFields(tool string) []string
 	// ProtectedResult is ProtectedFields for a tool's results. It leaves out the masked fields, which are not stored.
 	ProtectedResult(tool string) []string
+}
+
+// Worker is the worker's side of an app's execution.
+type Worker interface {
+	Guard
+	// SetAppRoom says how many parked executions the app can keep. It applies from the next park. Any goroutine may call it.
+	SetAppRoom(executions int64)
 	// TraceParent returns the W3C traceparent of the execution, or "" if it is not traced.
 	TraceParent() string
 	// AwaitApp is called when the app cannot be reached. For a run that is suspected of having crashed the app, it sleeps under

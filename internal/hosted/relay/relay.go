@@ -48,6 +48,8 @@ type Conversation interface {
 	// Send calls the model, journals the checked reply and returns its body. It retries during an outage of the model. At the
 	// limit on turns or tokens, it waits until the limit is raised.
 	Send(ctx context.Context, id workflow.StepID, req Request) ([]byte, error)
+	// Calls returns the number of function calls in the reply that Send has last returned.
+	Calls() int
 	// Prefetch returns a function that makes the first model call of the next Send, or nil if that call is not allowed.
 	// The function does not use the run, so another goroutine may call it. The function's result final says that Send
 	// needs no further model call, and callsTool that the reply calls a tool.

@@ -1,4 +1,5 @@
-// Package requests serves the steps that are requested by code which does not use a workflow.Run itself, such as a Python app.
+// Package requests serves the steps that are requested by code which does not use a workflow.Run itself: a Python app,
+// or a Go agent framework.
 //
 // Every request maps to one function of package workflow, so the journal, retries and undos are those of a Go workflow.
 // Requests may arrive concurrently. This package puts them in order, and names the calls that have no step id.
@@ -7,8 +8,6 @@ package requests
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -20,13 +19,32 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// execution serves the requests of one call of a Python workflow, one at a time.
+// requester is the code whose requests an execution serves: a Python app, or the goroutines of a Scope.
+type requester interface {
+	// reply passes on the outcome of a request. An error ends the serving.
+	reply(ctx context.Context, r request, value raw, err error) error
+	// close says that no further request will be served.
+	close()
+	cures() cures
+}
+
+// cures has advice for the reasons of a blocked run, in the terms of the requester's language. The reasons are stored.
+type cures struct {
+	// patch is where to put a change of the code, and check where to put a check that decides whether a tool is called.
+	patch, check string
+	// conversation formats the name of a conversation.
+	conversation string
+}
+
+// execution serves the requests of one call of a Python workflow, or of one Scope, one at a time.
 type execution struct {
 	run    *workflow.Run
 	engine hosting.Engine
-	worker hosting.Worker
-	conn   Connection
-	app    Welcome
+	worker hosting.Guard
+	code   requester
+	// conn is nil in a Scope, which makes only model requests and calls.
+	conn Connection
+	app  Welcome
 
 	// The reader's goroutine shares these five fields.
 	requests *inbox
@@ -55,31 +73,16 @@ type execution struct {
 	failedModel int
 }
 
-// ServeApp has an app execute its workflow once, and serves the requests. It closes conn.
-func ServeApp(
-	ctx context.Context, run *workflow.Run, engine hosting.Engine, worker hosting.Worker, conn Connection, app Welcome,
-) (json.RawMessage, error) {
+func newExecution(ctx context.Context, run *workflow.Run, engine hosting.Engine, worker hosting.Guard, app Welcome) *execution {
 	e := &execution{
-		run: run, engine: engine, worker: worker, conn: conn, app: app,
+		run: run, engine: engine, worker: worker, app: app,
 		requests: newInbox(), sequence: newSequence(engine, worker),
 		futures: map[protocol.StepID]future{}, timeouts: map[protocol.StepID]timeout{}, errors: map[int]error{},
 		conversations: map[string]relay.Conversation{}, timedOut: timedOutSteps{}, failedInGroup: map[protocol.StepID][]protocol.StepID{},
 	}
 	e.sequence.startPrefetch = func(r request) bool { return e.startPrefetch(ctx, r) }
 	e.sequence.checkListedCall = e.checkListedCall
-	var reader sync.WaitGroup
-	reader.Go(e.read)
-	defer reader.Wait()
-	defer e.close()
-	defer context.AfterFunc(ctx, conn.Close)() // a write to a frozen app must not outlast the lease
-
-	engine.Begin(app.Input, app.Result)
-	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: worker.TraceParent()})
-	result, err := e.serveAll(ctx)
-	if _, stops := errors.AsType[hosting.UnavailableError](context.Cause(ctx)); stops {
-		e.saveFinished(ctx)
-	}
-	return result, err
+	return e
 }
 
 // serveAll serves requests until the workflow or the execution ends.
@@ -97,7 +100,7 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 		}
 		if tool := e.sequence.wronglyDeclined(m); tool != "" {
 			e.block(protocol.Mismatch{Requested: "the call of " + tool, Reason: "the code lacks a model request that came before the recorded call of " +
-				tool + ". Put that change under `if await run.patched(...)`"})
+				tool + ". Put that change " + e.code.cures().patch})
 			return nil, context.Cause(ctx)
 		}
 		switch m := m.(type) {
@@ -109,6 +112,8 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 		case *restartMessage:
 			e.block(m.Misuse)
 			return nil, context.Cause(ctx)
+		case *closeMessage:
+			return nil, nil
 		case *returnMessage:
 			return e.end(m.Value, nil)
 		case *continueMessage:
@@ -120,8 +125,7 @@ func (e *execution) serveAll(ctx context.Context) (raw, error) {
 }
 
 func (e *execution) close() {
-	e.over.Store(true)
-	e.conn.Close()
+	e.code.close()
 	e.sequence.drop(isPrefetched)
 	e.prefetches.Wait()
 	for _, t := range e.timeouts {
@@ -135,10 +139,13 @@ func (e *execution) reply(ctx context.Context, r request) error {
 	if _, isTimeout := r.(*timeoutRequest); isTimeout && e.engine.Reached(h.ID) || slices.ContainsFunc(r.steps(), e.engine.Reached) {
 		reason := `a step id is used twice. Give each step its own, such as f"pay-{item.id}"`
 		if call, ok := r.(*callRequest); ok && call.derived {
-			reason = "a new call comes before a recorded call to the same tool. Put it under `if await run.patched(...)`"
+			reason = "a new call comes before a recorded call to the same tool. Put it " + e.code.cures().patch
 		}
 		e.block(protocol.Mismatch{Reason: reason, Requested: fmt.Sprintf("step %q", h.ID)})
 		return context.Cause(ctx)
+	}
+	if call, ok := r.(*callRequest); ok && call.caller != nil && call.caller.Err() != nil && e.sequence.isNew(r) {
+		return nil // the framework has given the call up, and is about to end its Scope
 	}
 	value, err := e.serve(ctx, r)
 	replay := e.app.Replay && !slices.ContainsFunc(e.sequence.waiting, isPrefetched) // a replay would repeat a prefetched model call
@@ -148,27 +155,7 @@ func (e *execution) reply(ctx context.Context, r request) error {
 	if err := cmp.Or(e.engine.Ended(), context.Cause(ctx)); err != nil {
 		return err
 	}
-	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value, Warning: h.warning, Pauses: !h.Alone && (err != nil || e.app.Overlaps)}
-	e.failedModel = 0
-	if _, isModel := r.(*modelRequest); isModel && err != nil {
-		e.failedModel = h.Ref
-	}
-	if err != nil {
-		e.errors[h.Ref] = err
-		reply.Error = describe(err)
-	}
-	if call, ok := r.(*callRequest); ok && call.timedOut != nil {
-		e.errors[h.Ref] = call.timedOut
-		reply.TimedOut = describe(call.timedOut)
-	}
-	e.send(reply)
-	if !reply.Pauses {
-		return nil
-	}
-	// Serve nothing else until the code has reacted to this reply. The code may raise the reply's error, or cancel a concurrent
-	// request. In both cases, the concurrent request must not start.
-	_, err = e.ask(ctx, orderKey{}, reactOrder{})
-	return err
+	return e.code.reply(ctx, r, value, err)
 }
 
 // end tells the engine how the workflow has ended, and returns the same.
@@ -188,105 +175,6 @@ func (e *execution) errorOf(exception raised) error {
 	return exception.ofWorkflow(e.errors)
 }
 
-// read receives the app's messages until the connection ends. It queues requests, and handles urgent messages such as a shutdown at once.
-func (e *execution) read() {
-	for {
-		m, err := readMessage(e.conn)
-		if e.over.Load() {
-			return
-		}
-		if err != nil {
-			e.disconnect(err)
-			return
-		}
-		switch m := m.(type) {
-		case *resultMessage:
-			e.orders.deliver(m)
-		case *progressMessage:
-			e.orders.report(m)
-		case *roomMessage:
-			e.worker.SetAppRoom(m.Room)
-		case *shutdownMessage:
-			e.worker.Interrupt(m.cause())
-		case *misuseMessage:
-			e.block(m.Misuse)
-		case *raiseMessage:
-			e.readRaise(m)
-		default:
-			e.requests.put(m)
-		}
-	}
-}
-
-func (e *execution) readRaise(m *raiseMessage) {
-	exception := &m.Raised
-	if e.offersProtected.Load() {
-		// An agent framework's error may quote the tool arguments that the framework refused. The console and the API
-		// mask a task's data only after the task has called a tool with data rules. The task may not have done so yet,
-		// so drop the text here.
-		exception.Message = "its text is not stored, because it may quote a value that has a data rule"
-		exception.Traceback = ""
-	}
-	if exception.Abandoned && len(exception.Causes) == 0 && e.caughtUp.Load() {
-		// The code has cancelled an open request and then raised an exception. End the attempt now. If the exception
-		// were queued behind that request, an operator could still approve the cancelled call, which would then be
-		// sent.
-		e.worker.Interrupt(&hosting.DecidedError{Err: exception.ofWorkflow(nil), Permanent: exception.Permanent})
-		return
-	}
-	e.requests.put(m)
-}
-
-// send writes an order to the app. It ignores a broken connection, and leaves it to e.read to report. e.read may find a
-// shutdownMessage before the break, and the run is then parked without using an attempt.
-func (e *execution) send(o order) {
-	if err := writeOrder(e.conn, o); errors.Is(err, ErrOversized) {
-		e.disconnect(err)
-	} else if _, invalid := errors.AsType[*json.MarshalerError](err); invalid {
-		e.worker.Interrupt(&hosting.DecidedError{Err: err})
-	}
-}
-
-func (e *execution) disconnect(err error) {
-	if errors.Is(err, ErrOversized) {
-		e.block(protocol.Mismatch{Reason: err.Error() + ". Pass a reference to the data", Requested: "a larger value"})
-		return
-	}
-	e.worker.Interrupt(fmt.Errorf("lost the connection to the app: %w", err))
-}
-
 func (e *execution) block(misuse protocol.Mismatch) {
 	e.worker.Interrupt(&hosting.DecidedError{Err: &workflow.MismatchError{Mismatch: misuse}})
-}
-
-// inbox is an unbounded queue, so that the reader always sees a misuse or the end of the connection.
-type inbox struct {
-	filled chan struct{}
-
-	mu       sync.Mutex // guards messages
-	messages []message
-}
-
-func newInbox() *inbox { return &inbox{filled: make(chan struct{}, 1)} }
-
-func (b *inbox) put(m message) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.messages = append(b.messages, m)
-	b.wake()
-}
-
-func (b *inbox) wake() {
-	select {
-	case b.filled <- struct{}{}:
-	default:
-	}
-}
-
-func (b *inbox) take() []message {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	taken := b.messages
-	b.messages = nil
-	return taken
 }

@@ -2,12 +2,14 @@ package requests
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/internal/hosted/relay"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
 // message is what the app sends after its welcome.
@@ -167,7 +169,7 @@ type retryPolicy struct {
 	Timeout  millis `json:"timeout_ms"`
 }
 
-// modelRequest is an agent framework's request to a model. Name is the name that the workflow gave to run.model_url.
+// modelRequest is an agent framework's request to a model. Name is that of its conversation.
 type modelRequest struct {
 	step
 
@@ -175,6 +177,9 @@ type modelRequest struct {
 	Model modelCall `json:"model"`
 	// Unread says that the body repeats the previous one, so the client may have timed out before it read that reply.
 	Unread bool `json:"unread"`
+
+	// calls is the number of function calls in the reply.
+	calls int
 }
 
 type modelCall struct {
@@ -222,6 +227,13 @@ type callRequest struct {
 	// Signature is the digest of the function's signature. A call by name has none.
 	Signature string `json:"signature"`
 
+	// These three are set only in a Scope. scope begins the call's id, tool is the workflow's declaration of the tool, and
+	// caller is the context of the goroutine that waits for the outcome.
+	scope  string
+	tool   *workflow.Tool[raw, raw]
+	caller context.Context
+	// outcome is the error that a call with ForModel has turned into text.
+	outcome error
 	// derived says that the worker has chosen ID.
 	derived bool
 	// changed says that ID is that of a recorded call with another request.

@@ -15,10 +15,10 @@ var errNoAgent = errors.New("the worker's context lacks agent.WithConfig")
 
 // askModel returns the body of a reply, as a JSON string.
 func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) {
-	what := fmt.Sprintf("run.model_url(%q)", r.Name)
+	what := fmt.Sprintf(e.code.cures().conversation, r.Name)
 	if id := e.sequence.skippedCall(r); id != "" {
 		e.block(protocol.Mismatch{Requested: what, Reason: fmt.Sprintf("%s: the framework has skipped the recorded call %s. "+
-			"Offer that tool again, and put a check before it in `await run.do(...)`", what, id)})
+			"Offer that tool again, and put a check %s", what, id, e.code.cures().check)})
 		return nil, context.Cause(ctx)
 	}
 	e.sequence.noteTurn(r)
@@ -30,6 +30,7 @@ func (e *execution) askModel(ctx context.Context, r *modelRequest) (raw, error) 
 	if err != nil {
 		return nil, err
 	}
+	r.calls = conversation.Calls()
 	return json.Marshal(string(body))
 }
 
@@ -42,7 +43,7 @@ func (e *execution) conversation(ctx context.Context, r *modelRequest) (relay.Co
 	}
 	e.noteOffers(agent, r)
 	if e.conversations[r.Name] == nil {
-		what := fmt.Sprintf("run.model_url(%q)", r.Name)
+		what := fmt.Sprintf(e.code.cures().conversation, r.Name)
 		r.Model.Name = r.Name
 		e.conversations[r.Name] = agent.Open(e.run, r.Model.Options, func(reason string) {
 			e.block(protocol.Mismatch{Reason: what + ": " + reason, Requested: what})
@@ -70,13 +71,14 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 		return nil, errNoAgent
 	}
 	result, outcome := e.call(ctx, r)
+	r.outcome = outcome
 	// If the next model request fails the run, a task retry must not send a denied or rejected call again.
 	if _, ok := errors.AsType[*workflow.CallError](outcome); ok && e.engine.Ended() == nil {
 		if err := e.engine.Flush(root); err != nil {
 			return nil, err
 		}
 	}
-	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps {
+	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps && r.scope == "" {
 		// Besides telling the model of the timeout, raise it in the workflow. Older releases only told the model.
 		// Patched returns false for a call that such a release journaled, so its run replays unchanged.
 		raises, err := e.run.Patched(root, string(r.ID)+"/timeout")

@@ -15,12 +15,13 @@ import (
 
 // derivedID matches the step id that the worker generates when the code gives a call none: "<tool>:<digest>:<n>". The digest
 // covers the arguments without a data rule, and n numbers the run's calls with that tool and digest.
+// In a Scope, the scope's prefix comes first.
 var derivedID = regexp.MustCompile(`:[0-9a-f]{10}:[0-9]+$`)
 
 // naming generates the step ids of calls to which the code gives none. See derivedID.
 type naming struct {
 	engine hosting.Engine
-	worker hosting.Worker
+	worker hosting.Guard
 	// unmatched has the recorded calls with a generated id that the code has not yet made in this execution, oldest first.
 	unmatched []protocol.StepID
 	// counts has, for each tool and digest, the highest occurrence number up to which all ids are in use.
@@ -28,13 +29,16 @@ type naming struct {
 	given  map[protocol.StepID]bool
 }
 
-func newNaming(engine hosting.Engine, worker hosting.Worker, recorded []protocol.StepID) naming {
+func newNaming(engine hosting.Engine, worker hosting.Guard, recorded []protocol.StepID) naming {
 	derived := slices.DeleteFunc(slices.Clone(recorded), func(id protocol.StepID) bool { return !derivedID.MatchString(string(id)) })
 	return naming{engine, worker, derived, map[string]int{}, map[protocol.StepID]bool{}}
 }
 
+// idPrefix begins the generated ids of all calls to r's tool.
+func (r *callRequest) idPrefix() string { return r.scope + r.Name + ":" }
+
 func (r *callRequest) hasToolOf(id protocol.StepID) bool {
-	return strings.HasPrefix(string(id), r.Name+":")
+	return strings.HasPrefix(string(id), r.idPrefix())
 }
 
 // endedUnregistered reports whether id is a recorded call that has r's request and ended without an operation. That
@@ -45,7 +49,7 @@ func (n *naming) endedUnregistered(id protocol.StepID, r *callRequest) bool {
 	if n.engine.Registered(id) || n.given[id] {
 		return false
 	}
-	return strings.HasPrefix(string(id), r.Name+":"+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
+	return strings.HasPrefix(string(id), r.idPrefix()+digestWithout(r.Value, n.worker.ProtectedFields(r.Name))+":")
 }
 
 // name returns the step id for a call that has none. A request that matches a recorded call gets the recorded id.
@@ -63,7 +67,7 @@ func (n *naming) name(r *callRequest) protocol.StepID {
 			return id
 		}
 	}
-	prefix := r.Name + ":" + digestWithout(r.Value, n.worker.ProtectedFields(r.Name)) + ":"
+	prefix := r.idPrefix() + digestWithout(r.Value, n.worker.ProtectedFields(r.Name)) + ":"
 	for {
 		n.counts[prefix]++
 		// A recorded call that differs only in a protected field may have yet to arrive.

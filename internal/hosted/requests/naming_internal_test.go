@@ -10,7 +10,7 @@ import (
 // newRun is a run without a journal or data rules.
 type newRun struct {
 	hosting.Engine
-	hosting.Worker
+	hosting.Guard
 }
 
 func (newRun) Registered(protocol.StepID) bool { return false }

@@ -36,7 +36,7 @@ type sequence struct {
 	declined map[protocol.StepID]string
 }
 
-func newSequence(engine hosting.Engine, worker hosting.Worker) sequence {
+func newSequence(engine hosting.Engine, worker hosting.Guard) sequence {
 	recorded := engine.Recorded()
 	// Do not wait for a recorded call that an operator has let the run skip. Still pass that call's id to naming. If the code makes
 	// the call after all, it must get the recorded id, because a new id would send the call again.
@@ -136,8 +136,8 @@ func (s *sequence) add(m message) {
 			model, ok := w.(*modelRequest)
 			return !ok || model.Ref != m.Ref && !isPrefetched(w)
 		})
-	case *raiseMessage:
-		// Nothing new starts or is awaited for an attempt that has failed.
+	case *raiseMessage, *closeMessage:
+		// Nothing new starts or is awaited for an attempt that has failed, or a Scope that has ended.
 		s.drop(func(w message) bool {
 			switch w.(type) {
 			case *getRequest, *joinRequest:

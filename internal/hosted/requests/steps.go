@@ -154,6 +154,9 @@ func (e *execution) keepOrAwait(ctx context.Context, r request, f future) (raw, 
 
 func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	tool := workflow.Tool[raw, raw]{Name: r.Name, Version: r.Version}
+	if r.tool != nil {
+		tool = *r.tool
+	}
 	if r.Approval {
 		tool.Hold = workflow.HoldApproval
 	}

@@ -48,7 +48,11 @@ type relayer struct {
 	// call.
 	exchange   *relay.Exchange
 	prefetched *modelCall
+	// lastCalls is the number of calls in the latest reply.
+	lastCalls int
 }
+
+func (r *relayer) Calls() int { return r.lastCalls }
 
 // relayedReply is the result of a step of a relayer. The Reply is for the transcript and the limits.
 type relayedReply struct {
@@ -94,6 +98,7 @@ func (r *relayer) Send(ctx context.Context, id workflow.StepID, req relay.Reques
 		case raw == nil || raw.API != req.API || raw.Stream != req.Stream:
 			err = r.refused("its recorded reply is for another API, or differs in streaming. Put the change under `if await run.patched(...)`")
 		default:
+			r.lastCalls = len(reply.Calls)
 			return raw.body()
 		}
 		if err != nil {

@@ -126,6 +126,9 @@ func (e *Env) Slots(tool string, n int) { e.tool(tool).slots = n }
 // Approve approves the held call of a step. Other held calls stay unsent.
 func (e *Env) Approve(step protocol.StepID) { e.approved[step] = true }
 
+// ApproveTool approves all held calls of a tool. Use it for the calls of an agent, whose step ids are generated.
+func (e *Env) ApproveTool(tool string) { e.tool(tool).approved = true }
+
 // Send sends a signal to the task, the given time after its start.
 func Send[T any](e *Env, after time.Duration, signal workflow.Signal[T], data T) {
 	event := protocol.Event{Name: string(signal), Data: encode(e.t, data)}

@@ -50,6 +50,8 @@ func (op *operation) stands() bool {
 // tool is a stubbed tool with its dispatcher.
 type tool struct {
 	stub, reconcile func(json.RawMessage) (json.RawMessage, error)
+	// approved is set by ApproveTool.
+	approved bool
 	// linked and input are set by UseTools.
 	linked tools.Tool
 	input  engine.InputType
@@ -79,7 +81,7 @@ func (l *line) register(in workflow.Intent, call callRecord) {
 		ID: in.ID, RunID: l.state.RunID, Step: in.Step, Version: in.Version, Tool: in.Tool, Digest: in.Digest,
 		Status: protocol.OperationPrepared, CreatedAt: e.now,
 	}}
-	op.held = (in.Hold != "" || e.tool(in.Tool).linked.Capabilities.Approval) && !e.approved[in.Step]
+	op.held = (in.Hold != "" || e.tool(in.Tool).linked.Capabilities.Approval) && !e.approved[in.Step] && !e.tool(in.Tool).approved
 	if undo := in.Compensate; undo != nil && e.tool(in.Tool).input != nil && e.tool(undo.Tool).input == nil && e.tool(undo.Tool).stub == nil {
 		// It may be in the configuration file, which a test does not have.
 		l.state.Logger.Warn("the test lacks the tool of an undo; a worker without it would not make the call", "step_id", in.Step, "tool", undo.Tool)

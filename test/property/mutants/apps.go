@@ -27,7 +27,7 @@ func apps() []mutant {
 		},
 		{
 			"app: pause", "a call goes before the code has read a verdict",
-			[]edit{{file: "internal/hosted/requests/execution.go", old: `(err != nil || e.app.Overlaps)`, new: `err != nil`}},
+			[]edit{{file: "internal/hosted/requests/app.go", old: `(err != nil || e.app.Overlaps)`, new: `err != nil`}},
 			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
 		},
 		{
@@ -37,7 +37,7 @@ func apps() []mutant {
 		},
 		{
 			"app: finished work", "a shutdown drops the result of an overlapping step",
-			[]edit{{file: "internal/hosted/requests/execution.go", old: `e.saveFinished(ctx)`, new: ``}},
+			[]edit{{file: "internal/hosted/requests/app.go", old: `e.saveFinished(ctx)`, new: ``}},
 			test{"./internal/python/apphost", "TestOverlappingStepsReplayInOrderOfCompletion"},
 		},
 		{
