@@ -1,0 +1,149 @@
+package framework_test
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"log/slog"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/modeltest"
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/worker"
+	"github.com/leasehold/leasehold/pkg/workflow"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
+	"github.com/leasehold/leasehold/pkg/workflow/framework"
+)
+
+// scene has one task, which a real worker runs. The test plays the dispatcher.
+type scene struct {
+	*ledgertest.Scene
+
+	t      *testing.T
+	config worker.Config
+	models agent.Config
+}
+
+func newScene(t *testing.T, script func(modeltest.Request) modeltest.Reply) *scene {
+	t.Helper()
+	s := &scene{Scene: ledgertest.New(t), t: t, config: worker.DefaultConfig()}
+	_, s.models = startModel(t, script)
+	s.config.Edition = 2
+	s.config.PollInterval, s.config.ParkAfter = 50*time.Millisecond, time.Hour
+	s.config.RetryBase, s.config.RetryCap, s.config.DrainTimeout = time.Millisecond, time.Millisecond, time.Millisecond
+	s.config.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}, "unpay": {Class: tools.ClassNone, MaxRequestMS: 1}}
+	task := store.NewTask{TaskID: "bills", Workflow: "clerk", Input: []byte(`"a"`), MaxAttempts: 2}
+	created, err := s.Operator.CreateTasks(t.Context(), store.Actor{Name: "test", Reason: "a test"}, []store.NewTask{task})
+	if err != nil || created[0].Err != nil {
+		t.Fatal(created, err)
+	}
+	return s
+}
+
+type runner func(context.Context) error
+
+func (r runner) Run(ctx context.Context) error { return r(ctx) }
+
+func (s *scene) start(wf workflow.Workflow) (stop func() error) {
+	s.t.Helper()
+	w, err := worker.New(s.config, s.Worker, []workflow.Workflow{wf}, slog.New(slog.DiscardHandler), worker.Metrics{})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	return ledgertest.Run(s.t, runner(func(ctx context.Context) error { return w.Run(agent.WithConfig(ctx, s.models)) }))
+}
+
+func (s *scene) awaitCall() {
+	s.t.Helper()
+	s.Until("the call is registered", func() bool { return s.Text(`SELECT count(*) FROM leasehold.tool_operations`) == "1" })
+}
+
+func (s *scene) pay() {
+	s.t.Helper()
+	s.awaitCall()
+	claims, err := s.Dispatcher.ClaimOperations(s.t.Context(), store.ClaimRequest{Owner: protocol.NewOwner(), Slots: map[string]int{"pay": 1}, TTL: time.Minute})
+	if err != nil || len(claims) != 1 {
+		s.t.Fatal(claims, err)
+	}
+	outcomes, err := s.Dispatcher.CompleteOperations(s.t.Context(), []store.OperationResult{{
+		Claim: claims[0].Claim, Call: protocol.NewCallID(), Digest: claims[0].Digest,
+		Status: protocol.OperationSucceeded, Result: []byte(`"a"`), Basis: string(tools.Succeeded), Evidence: []byte(`{}`),
+	}})
+	if err != nil || outcomes[0].Err != nil {
+		s.t.Fatal(outcomes, err)
+	}
+}
+
+// outcome waits until the run has ended or is blocked, and returns its status or the journal entry of the block.
+func (s *scene) outcome() (outcome string) {
+	s.t.Helper()
+	s.Until("the run ends or is blocked", func() bool {
+		outcome = s.Text(`SELECT coalesce((SELECT min(payload::text) FROM leasehold.run_journal WHERE payload::jsonb ? 'blocked'),
+			(SELECT min(status::text) FROM leasehold.agent_runs WHERE task_id = 'bills' AND finished_at IS NOT NULL), '')`)
+		return outcome != ""
+	})
+	return outcome
+}
+
+// The second worker journals nothing before its timeout, and still gets further in a replay.
+func TestAgentsOwnTimeoutAfterATakeoverDoesNotBlockTheRun(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, payBills)
+	var first, second impatient
+	stop := s.start(first.workflow())
+	s.awaitCall()
+	if err := stop(); err != nil {
+		t.Fatal(err)
+	}
+	s.start(second.workflow())
+	s.Until("the second worker replays", func() bool { return second.timer.Load() != nil })
+	second.expire()
+	s.pay()
+	if got := s.outcome(); got != "succeeded" {
+		t.Errorf("the outcome is %s", got)
+	}
+}
+
+func TestAgentThatCannotUseAReplyUndoesNothing(t *testing.T) {
+	t.Parallel()
+	broken := errors.New(`cannot read "hunter2"`)
+	for name, c := range map[string]struct {
+		err    error
+		hidden *tools.Hidden
+		want   string
+	}{
+		"error":           {broken, nil, "an agent has failed while it handled the calls of a reply"},
+		"data rule":       {broken, &tools.Hidden{Request: []string{"/secret"}}, "its text is not stored"},
+		"permanent error": {workflow.Fail(broken), nil, "failed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, l := newScene(t, payBills), newLoop("", pay)
+			s.config.Tools["pay"] = tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, Hidden: c.hidden}
+			s.start(workflow.Define("clerk", func(ctx context.Context, run *workflow.Run, bills string) (json.RawMessage, error) {
+				if _, err := pay.Call(ctx, run, "fee", bill{"f"}); err != nil {
+					return nil, err
+				}
+				return framework.Run(ctx, run, "bills", func(ctx context.Context) (json.RawMessage, error) {
+					if _, err := l.send(ctx, []modeltest.Message{{Role: "user", Content: bills}}); err != nil {
+						return nil, err
+					}
+					return nil, c.err
+				})
+			}))
+			s.pay()
+			if got := s.outcome(); !strings.Contains(got, c.want) || c.want == "failed" && got != c.want {
+				t.Errorf("the outcome is %s", got)
+			}
+			quoted := s.Text(`SELECT (count(*) > 0)::text FROM leasehold.run_journal WHERE payload::text LIKE '%hunter2%'`)
+			if (quoted == "true") != (c.hidden == nil) {
+				t.Errorf("that the journal has the error's text is %s", quoted)
+			}
+		})
+	}
+}
