@@ -245,7 +245,7 @@ fuzz: ## Fuzz every target for FUZZTIME each (default 20s)
 
 .PHONY: test-model
 test-model: ## Run 30 refund tasks on the trained model in the file GGUF; needs llama-server (ONLY=regexp: some APIs)
-	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see test/README.md))')" \
+	LEASEHOLD_TEST_GGUF="$$(realpath '$(or $(GGUF),$(error set GGUF to a model file; see test/e2e/trained/doc.go))')" \
 		go test -tags trained -count=1 -vet=off -timeout 60m -v -run '/$(ONLY)' ./test/e2e/trained
 
 ##@ Format and generate

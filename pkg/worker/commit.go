@@ -22,6 +22,7 @@ func (s *session) commit(ctx context.Context, w store.Write) (store.WriteResult,
 	w.Expected = s.journal.revision()
 	w.Call = protocol.NewCallID()
 	w.TTL = s.worker.cfg.LeaseTTL
+	// A write also renews the lease, once half a heartbeat interval has passed.
 	w.KeepExpiry = endsLease(w.Kind) || s.lease.trust.Fresh(s.worker.cfg.HeartbeatInterval/2)
 	if endsLease(w.Kind) {
 		s.lease.ending.Store(true)

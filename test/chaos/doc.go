@@ -15,4 +15,7 @@
 // or falsely failed effect, on an illegal state, or if it exercised too little. After a failure,
 // the output folder has the journals and logs. A seed reproduces the schedule and the plans, but
 // not the timing.
+//
+// `make chaos` writes to artifacts/chaos, and CHAOS=-plan prints the schedule of faults. `make chaos-managed`
+// uses the settings of a managed server, where each crash is a failover.
 package main

@@ -58,7 +58,7 @@ func setup(t *testing.T) *scene {
 		_, err = os.Stat(os.Getenv("LEASEHOLD_TEST_GGUF"))
 	}
 	if err != nil {
-		t.Fatalf("the test needs llama-server and the file LEASEHOLD_TEST_GGUF; see test/README.md: %v", err)
+		t.Fatalf("the test needs llama-server and the file LEASEHOLD_TEST_GGUF; see doc.go: %v", err)
 	}
 	s := &scene{World: labtest.New(t, &programs), t: t, port: "0", refunds: lab.NewTool(t)}
 	s.llama = lab.NewWorld(t, s.DB, &lab.Programs{Dir: filepath.Dir(path), Prebuilt: true})

@@ -1,5 +1,5 @@
 // Package operator tests Leasehold with generated work and generated operators, who also restore
-// backups and follow the recovery runbook. test/README.md has its command and variables.
+// backups and follow the recovery runbook. Run it with `make operators`.
 //
 // A trial is judged by its history: what the remote service saw, what the operator allowed, and what
 // callers were told. The judge never reads the ledger. judge_test.go lists its rules. A failure is
@@ -13,6 +13,9 @@
 //     timeouts, cancellations or amendments.
 //   - "idle" only acknowledges a restore. "paste" runs each command that the guide or the product shows.
 //   - "changes" rolls out changes of the tools' settings, while the service rejects nothing.
+//
+// JOB=job7 runs one of the seed's jobs. SHRINK=2m says how long to shrink a seed's first failure; with 0s,
+// the test goes on after a failure. LEASEHOLD_TEST_SOURCE tests the source tree at that absolute path.
 //
 // A restore reloads the tables from a snapshot. So the suite does not test the detection of a failover,
 // which test/e2e/failover does with real servers. test/docs restores real dumps.

@@ -1,5 +1,6 @@
 // Package ordinary measures the price of Leasehold's guards on a day of routine faults: operator
-// decisions, failed runs and delayed calls. test/README.md has its command and variables.
+// decisions, failed runs and delayed calls. Run it with `make ordinary`. A seed takes about three minutes.
+// LEASEHOLD_TEST_BIN tests the leasehold program in that folder, with its schema and without Python tools.
 //
 // One process of each role runs with default settings, and no operator acts. The tools come from
 // `tool import` and `tool entries`, with only the settings that a user must add. events_test.go lists the
