@@ -14,7 +14,7 @@ import (
 const (
 	// outageGrace is how long work continues without the remote witness.
 	outageGrace = 10 * time.Minute
-	// syncTimeout bounds one exchange of a mirror with the remote witness.
+	// syncTimeout bounds one exchange of a mirror with the remote witness. A longer delay counts as an outage.
 	syncTimeout = 3 * time.Second
 )
 
@@ -89,6 +89,7 @@ func (m *mirror) Read() (store.Beat, error) {
 	// unreachable, this process cannot set Lagging on that heartbeat. So return m.err, which stops the keeper's
 	// heartbeats. Otherwise a failover could lose the later heartbeats and still be judged lossless.
 	claimsLast := m.own.Number > 0 && !m.stored.Lagging
+	// A process that has never read the witness gets no grace period either.
 	if m.synced.IsZero() || claimsLast || time.Since(m.synced) > outageGrace {
 		return m.stored, m.err
 	}
@@ -128,6 +129,7 @@ func (m *mirror) confirm(ctx context.Context) (store.Beat, error) {
 	m.sync(ctx)
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	// After an outage, other reconcilers need one exchange to store their heartbeats. The gate does not reopen until then.
 	if m.err == nil && time.Since(m.recovered) < syncTimeout+m.interval {
 		return m.stored, errRecovering
 	}
