@@ -2,7 +2,7 @@
 // requests uses it. None of it is public API.
 //
 // The framework's request is forwarded to the provider with the model name and the API key replaced. The request is
-// never translated to another API, nor journaled.
+// never translated to another API, nor journaled. If the provider rejects it, it is sent again without earlier reasoning.
 package relay
 
 import (
@@ -46,13 +46,14 @@ type Request struct {
 // Conversation handles the requests that a framework sends to one URL from run.model_url.
 type Conversation interface {
 	// Send calls the model, journals the checked reply and returns its body. It retries during an outage of the model. At the
-	// limit on turns or tokens, it waits until the limit is raised.
+	// limit on turns or tokens, it waits until the limit is raised. After a provider's safety stop, or three replies that
+	// Request.Schemas rules out, it waits for an operator's answer.
 	Send(ctx context.Context, id workflow.StepID, req Request) ([]byte, error)
 	// Calls returns the number of function calls in the reply that Send has last returned.
 	Calls() int
 	// Prefetch returns a function that makes the first model call of the next Send, or nil if that call is not allowed.
 	// The function does not use the run, so another goroutine may call it. The function's result final says that Send
-	// needs no further model call, and callsTool that the reply calls a tool.
+	// returns or asks an operator without a further model call, and callsTool that the reply calls a tool.
 	Prefetch(ctx context.Context, id workflow.StepID, req Request) func() (final, callsTool bool)
 }
 

@@ -13,6 +13,9 @@ import (
 // overLimit ends probe.search when its next request would exceed max_tokens. This kind is never journaled.
 const overLimit ErrorKind = "over_limit"
 
+// endsSearch reports whether no further request may follow e, even if e answers a request that was only a check.
+func (e *ModelError) endsSearch() bool { return e.Kind == overLimit || e.Kind == SafetyStop }
+
 // probe sends a request to one model. If the model rejects it, probe tries variants, for example without images, until
 // one is accepted. The accepted variant shows what was wrong; the wording of errors is not used for that. This type is
 // unrelated to the probe of a paused tool.
@@ -103,7 +106,7 @@ func (p *probe) confirm(ctx context.Context, adapted Response, changes, shortene
 	p.spent = before.Add(adapted.Usage)
 	whole, failure := p.send(ctx, shortened, nil)
 	switch {
-	case failure != nil && failure.Kind == overLimit:
+	case failure != nil && failure.endsSearch():
 		return whole, failure
 	case failure != nil || endingOf(whole) == filtered:
 		p.spent = before.Add(whole.Usage)
@@ -135,6 +138,9 @@ func (p *probe) send(ctx context.Context, changes []adaptation, onText func(stri
 	// Some servers cut a long request without an error.
 	if p.name != p.in.Model && info.ContextTokens > 0 && estimateTokens(v.size)*100 >= info.ContextTokens*compactAt {
 		return Response{}, &ModelError{Kind: ContextFull, Message: "the request is too long for context_tokens"}
+	}
+	if p.relayed != nil {
+		p.relayed.adapt(p.issuer(p.name), slices.Concat(p.history.adaptations, changes))
 	}
 	question := p.question(v)
 	question.OnText = onText

@@ -111,6 +111,8 @@ type agent struct {
 	functions    []Function
 	answerSchema *schemas.Schema
 	history      *history
+	// relayed is set in a relayer. It is sent in place of the history, which is empty.
+	relayed *relayedRequest
 
 	// turn is the number of the next reply. turnsBefore is the number of turns in the conversation's earlier runs.
 	turn, turnsBefore int

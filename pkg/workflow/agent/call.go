@@ -46,8 +46,12 @@ type retries struct {
 }
 
 // prepareRetry prepares the next model call after a failed one, as the journaled reply directs. It updates tried, and sleeps if
-// the reply asks for a backoff.
-func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, reply adaptedReply, tried *retries) error {
+// the reply asks for a backoff, or waits if it asks for an operator. waitStep is the step of either.
+func (a *agent) prepareRetry(ctx context.Context, waitStep protocol.StepID, reply adaptedReply, tried *retries) error {
+	if reply.Question != "" {
+		*tried = retries{}
+		return a.awaitOperator(ctx, waitStep, reply.halt)
+	}
 	if tried.searches == nil {
 		tried.searches = map[string]searchState{}
 	}
@@ -70,7 +74,7 @@ func (a *agent) prepareRetry(ctx context.Context, backoffStep protocol.StepID, r
 	if reply.RetryMS == 0 {
 		return nil
 	}
-	return a.run.Sleep(stepctx.WithBackoff(ctx, stepctx.Retry{}), backoffStep, time.Duration(reply.RetryMS)*time.Millisecond)
+	return a.run.Sleep(stepctx.WithBackoff(ctx, stepctx.Retry{}), waitStep, time.Duration(reply.RetryMS)*time.Millisecond)
 }
 
 // isFinal reports whether the call has failed and nothing is left to try.
@@ -167,6 +171,10 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 		if reply.RetryMS > 0 {
 			reply.Brief = shorten(cmp.Or(failure.Brief, failure.Message), maxProblemBytes)
 		}
+		if reply.Failure == SafetyStop {
+			reply.haltWith(fmt.Sprintf("The provider of model %q has stopped this agent for safety (%s). Review what the agent has done.",
+				p.name, shorten(cmp.Or(failure.Brief, failure.Message), maxProblemBytes)))
+		}
 	} else {
 		if req.Compacts > 0 && endingOf(resp) == truncated {
 			written := cmp.Or(resp.Usage.OutputTokens, estimateTokens(resp.Message.size()))
@@ -223,7 +231,7 @@ func (a *agent) lostReply(req request, cause string) Reply {
 func (a *agent) failedReply(req request, failure ModelError, tried retries) Reply {
 	reply := Reply{Failure: failure.Kind, Error: shorten(failure.Message, maxProblemBytes)}
 	switch failure.Kind {
-	case ContextFull:
+	case ContextFull, SafetyStop:
 		return reply
 	case overLimit:
 		// No backoff is needed: the next request step finds max_tokens reached, and waits until it is raised.

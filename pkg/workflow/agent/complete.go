@@ -27,7 +27,8 @@ func WithConfig(ctx context.Context, cfg Config) context.Context {
 
 // Complete calls a configured model in the step named id, and journals the reply. A replay returns that reply. If the
 // model is unavailable or its reply is lost, Complete retries after a durable backoff, until ctx ends or the run's
-// deadline passes. The retries are the steps "id/2" and so on. Fallbacks and streaming work as in the agent.
+// deadline passes. The retries are the steps "id/2" and so on. Fallbacks and streaming work as in the agent. After a
+// [SafetyStop], Complete asks an operator and waits for [RetryModel].
 //
 // Append the response's Message to the next request unchanged. Its tool calls have been checked against the schemas of
 // req.Tools; see [ToolCall.Problem]. If a function has the name of a configured tool, with underscores for its dots,
@@ -50,7 +51,7 @@ func Complete(ctx context.Context, run *workflow.Run, id workflow.StepID, model 
 			return reply.response(), nil
 		}
 		step = protocol.StepID(fmt.Sprintf("%s/%d", id, n))
-		if err := a.prepareRetry(ctx, step+"/backoff", reply, &tried); err != nil {
+		if err := a.prepareRetry(ctx, step+"/"+protocol.StepID(reply.waitName()), reply, &tried); err != nil {
 			return Response{}, err
 		}
 	}

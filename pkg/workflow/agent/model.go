@@ -152,6 +152,9 @@ const (
 	// ReasoningRejected means that the provider refuses the [Fields] of an earlier reply, such as a
 	// signature. The agent treats it as [Rejected].
 	ReasoningRejected ErrorKind = "reasoning_rejected"
+	// SafetyStop means that the provider has stopped the conversation and says not to continue it. The run sends no other
+	// request, to any model, until an operator sends [RetryModel].
+	SafetyStop ErrorKind = "safety_stop"
 )
 
 // ModelError is a failed model call.

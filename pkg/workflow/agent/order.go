@@ -25,8 +25,8 @@ func (r adaptedReply) stages() []stage {
 var _ stepctx.Extender = adaptedReply{}
 
 // ExtendsFormat makes older workers skip a run whose reply has Stages. They would ignore the order, and start all its calls
-// together.
-func (r adaptedReply) ExtendsFormat() bool { return r.Stages != nil }
+// together. They also skip one whose reply has a Question, which they would not ask.
+func (r adaptedReply) ExtendsFormat() bool { return r.Stages != nil || r.Question != "" }
 
 // isDuplicate reports whether a call of a reply was refused only because an earlier one is identical.
 func (c Call) isDuplicate() bool { return c.Problem != "" && c.Arguments != nil }

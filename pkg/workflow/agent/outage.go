@@ -26,7 +26,7 @@ func (p *probe) checkOutage(ctx context.Context) *ModelError {
 	if failure == nil {
 		failure = &ModelError{Message: "the model refuses even a minimal request"}
 	}
-	if failure.Kind == overLimit {
+	if failure.endsSearch() {
 		return failure
 	}
 	if failure.Kind != Unavailable {

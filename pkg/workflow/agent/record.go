@@ -107,6 +107,7 @@ type searchState struct {
 type adaptedReply struct {
 	Reply
 	searchState
+	halt
 
 	Adaptations []adaptation `json:"adaptations,omitempty"`
 	// DiscardedTokens is the part of Usage.InputTokens that belongs to other requests than the answered one.

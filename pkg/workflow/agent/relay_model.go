@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"compress/gzip"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -12,7 +13,22 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/internal/hosted/relay"
+	"github.com/leasehold/leasehold/internal/tool/schemas"
 )
+
+// relayedRequest is the current model call of a relayer.
+type relayedRequest struct {
+	relay.Exchange
+
+	// original is the framework's body. Body may lack some of its reasoning.
+	original json.RawMessage
+	schemas  schemaCache
+	// discarded is set if the latest reply has a call that the framework must not get.
+	discarded error
+}
+
+// schemaCache has the compiled schemas of a conversation by their text. The value is nil for one that does not compile.
+type schemaCache map[string]*schemas.Schema
 
 // relayedModel wraps a configured model for a relayer. Given a Request without messages, it sends the framework's raw
 // request instead. A Request with messages is the minimal one of checkOutage, and is sent unchanged.
@@ -20,7 +36,7 @@ type relayedModel struct {
 	Model
 
 	agent    *agent
-	exchange *relay.Exchange
+	exchange *relayedRequest
 	// retriesMalformed says that a reply with a malformed call counts as lost.
 	retriesMalformed bool
 }
@@ -28,7 +44,7 @@ type relayedModel struct {
 // maxMalformed limits how often a reply with a malformed tool call is requested again. Many frameworks raise an
 // exception on such a reply, and once it is journaled, every attempt of the run would replay it. Once maxMalformed
 // replies have been lost for any reason, a malformed one is passed on, because some frameworks tell the model its
-// mistake.
+// mistake. A framework with Schemas never gets one: after maxMalformed of them, the next makes the run wait for an operator.
 const maxMalformed = 2
 
 func (m relayedModel) Info() ModelInfo { return infoOf(m.Model) }
@@ -39,25 +55,60 @@ func (m relayedModel) Complete(ctx context.Context, req Request) (Response, erro
 	if len(req.Messages) > 0 {
 		return m.Model.Complete(ctx, req)
 	}
-	m.exchange.Reply = nil
-	resp, err := m.Model.Complete(context.WithValue(ctx, relay.ExchangeKey{}, m.exchange), req)
+	m.exchange.Reply, m.exchange.discarded = nil, nil
+	resp, err := m.Model.Complete(context.WithValue(ctx, relay.ExchangeKey{}, &m.exchange.Exchange), req)
 	if resp.FinishReason == "pause_turn" { // the framework continues the turn of a provider's own tool
 		resp.FinishReason = "stop"
 	}
-	switch calls := resp.Message.Calls; {
+	switch {
 	case err != nil:
 	case m.exchange.Reply == nil:
 		err = &ModelError{Kind: Rejected, Message: "a custom model cannot take a framework's request"}
-	case len(calls) > 0 && endingOf(resp) == truncated:
-		err = errors.New("a call was cut off at the output limit; raise the client's limit")
-	case hasDuplicate(calls):
-		err = errors.New("the reply lists a call twice")
-	case slices.ContainsFunc(calls, m.exposesField):
-		err = errors.New("the reply calls a function that was not offered in that form, with values that a data policy may encrypt")
-	case m.retriesMalformed && endingOf(resp) == complete && slices.ContainsFunc(calls, m.isMalformed):
-		err = errors.New("the reply calls a function that was not offered, or its arguments are no JSON object")
+	default:
+		err = m.checkCalls(resp)
+		m.exchange.discarded = err
 	}
 	return resp, err
+}
+
+// checkCalls returns why the framework must not get a reply. The error is stored, so it quotes no arguments.
+func (m relayedModel) checkCalls(resp Response) error {
+	calls := resp.Message.Calls
+	checksForm := m.retriesMalformed && endingOf(resp) == complete
+	switch {
+	case endingOf(resp) == truncated && (len(calls) > 0 || m.exchange.beginsCall()):
+		return errors.New("a call was cut off at the output limit; raise the client's limit")
+	case hasDuplicate(calls):
+		return errors.New("the reply lists a call twice")
+	case slices.ContainsFunc(calls, m.exposesField):
+		return errors.New("the reply calls a function that was not offered in that form, with values that a data policy may encrypt")
+	case checksForm && slices.ContainsFunc(calls, m.isMalformed):
+		return errors.New("the reply calls a function that was not offered, or its arguments are no JSON object")
+	case checksForm:
+		if i := slices.IndexFunc(calls, m.exchange.missesSchema); i >= 0 {
+			return fmt.Errorf("the arguments of a call of %s do not fit its schema", calls[i].Name)
+		}
+	}
+	return nil
+}
+
+// beginsCall reports whether a framework with Schemas would find a call in a reply of the Responses API. A stream that is cut
+// off may begin a call without finishing it, and the Response lists only finished ones.
+func (q *relayedRequest) beginsCall() bool {
+	return q.Schemas != nil && q.API == "responses" && bytes.Contains(q.Reply, []byte(`"type":"function_call"`))
+}
+
+func (q *relayedRequest) missesSchema(c ToolCall) bool {
+	offered := q.Schemas[c.Name]
+	if offered == nil {
+		return false
+	}
+	schema, compiled := q.schemas[string(offered)]
+	if !compiled {
+		schema, _ = schemas.Compile(offered) // one that does not compile allows everything
+		q.schemas[string(offered)] = schema
+	}
+	return schema != nil && schemas.Check(schema, []byte(cmp.Or(c.Arguments, "{}"))) != nil
 }
 
 // exposesField reports whether a call may have the value of an encrypted field.
@@ -71,12 +122,14 @@ func (m relayedModel) exposesField(c ToolCall) bool {
 }
 
 func (m relayedModel) isMalformed(c ToolCall) bool {
-	if c.Extra["custom"] != nil { // OpenAI's custom tools take any text
-		return false
+	if custom := c.Extra["custom"]; custom != nil { // OpenAI's custom tools take any text
+		_, offered := m.exchange.Functions[textOf(object(custom)["name"])]
+		return !offered && m.exchange.Schemas != nil
 	}
 	_, offered := m.exchange.Functions[c.Name]
-	// Some servers send null or nothing for a function without parameters.
-	return !offered || c.Arguments != "" && c.Arguments != "null" && object([]byte(c.Arguments)) == nil
+	// Some servers send null or nothing for a function without parameters. A framework with Schemas may fail on null.
+	empty := c.Arguments == "" || c.Arguments == "null" && m.exchange.Schemas == nil
+	return !offered || !empty && object([]byte(c.Arguments)) == nil
 }
 
 func hasDuplicate(calls []ToolCall) bool {

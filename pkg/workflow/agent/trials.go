@@ -20,6 +20,9 @@ type trial struct {
 // alone before it is combined with others, so that harmless content is rarely dropped along with the content that caused the
 // rejection.
 func (p *probe) trials() (list []trial) {
+	if p.relayed != nil {
+		return p.reasoningTrials()
+	}
 	newest := p.history.newest()
 	requests := []Request{p.question(p.viewFor(p.name))}
 	add := func(changes []adaptation, told notice) {

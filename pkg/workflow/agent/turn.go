@@ -100,7 +100,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 			// Call the model again, from a clean state.
 			tried, overflows = retries{}, 0
 		default:
-			if err := a.prepareRetry(ctx, at.step("backoff"), stored, &tried); err != nil {
+			if err := a.prepareRetry(ctx, at.step(stored.waitName()), stored, &tried); err != nil {
 				return adaptedReply{}, err
 			}
 		}

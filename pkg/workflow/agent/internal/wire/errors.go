@@ -93,6 +93,9 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 	}
 	text := p.Code + " " + p.Type + " " + p.Message
 	switch {
+	// OpenAI says not to continue a conversation that it has stopped with this code, whatever the status.
+	case strings.Contains(p.Code+p.Type, "misalignment_policy_violation"):
+		e.Kind = agent.SafetyStop
 	case status == http.StatusUnauthorized, status == http.StatusPaymentRequired:
 		e.Account = true
 	case status == http.StatusServiceUnavailable, status == statusOverloaded:
@@ -175,8 +178,12 @@ func (p problem) status() int {
 			return http.StatusServiceUnavailable
 		case "api_error", "server_error":
 			return http.StatusInternalServerError
-		case "invalid_request_error", "invalid_prompt", "invalid_image", "invalid_image_url", "authentication_error", "permission_error",
-			"billing_error", "not_found_error":
+		case "invalid_request_error", "authentication_error", "permission_error", "billing_error", "not_found_error",
+			// The codes with which a response of OpenAI's fails because of its request.
+			"invalid_prompt", "bio_policy", "data_residency_mismatch", "invalid_image", "invalid_image_format", "invalid_base64_image",
+			"invalid_image_url", "image_too_large", "image_too_small", "image_parse_error", "image_content_policy_violation",
+			"invalid_image_mode", "image_file_too_large", "unsupported_image_media_type", "empty_image_file",
+			"failed_to_download_image", "image_file_not_found":
 			return http.StatusBadRequest
 		}
 	}
