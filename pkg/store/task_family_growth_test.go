@@ -57,17 +57,8 @@ func TestMaskingReachesAGrandchildWithHiddenValues(t *testing.T) {
 	t.Parallel()
 	for name, hide := range map[string]func(*bundle, *held){
 		"its own": func(_ *bundle, h *held) { h.plan("look", "crm", hidesCard) },
-		"purged": func(b *bundle, h *held) {
-			_, err := b.probe.Exec(b.ctx, `SELECT leasehold.allow_deletes();
-			  UPDATE leasehold.agent_tasks SET hidden_purged = true WHERE active_run_id = '`+h.lease.RunID.String()+`'`)
-			b.noError(err)
-		},
-		"reused": func(b *bundle, h *held) {
-			holder := b.refund("")
-			holder.send(protocol.OperationSucceeded)
-			h.refund(h.operation("refund", "refund", oncePerInvoice, `{"invoice":1}`), "").wantStopped(holder)
-			holder.plan("look", "crm", hidesCard)
-		},
+		"purged":  (*bundle).markHiddenPurged,
+		"reused":  func(b *bundle, h *held) { b.reuse(h).plan("look", "crm", hidesCard) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

@@ -8,24 +8,82 @@ BEGIN
   RETURN (SELECT o.run_id FROM all_operations o WHERE o.run_id BETWEEN lineage_of(p_run) AND lineage_of(p_run, 'f') AND o.capabilities ? 'hidden' LIMIT 1);
 END $$;
 
--- lineage_is_plain reports whether no hidden value can have reached the runs whose ids have the same timestamp as p_run's
--- (lineage_of). It is false if one of those runs has hidden fields, or had them before a purge. It is also false if once_within
--- has stopped a call of such a run, because the run may have got the earlier call's result.
-CREATE OR REPLACE FUNCTION leasehold.lineage_is_plain(p_tenant text, p_run uuid) RETURNS boolean
+-- entry_runs returns up to p_limit runs through which a hidden value can have entered p_run's lineage (lineage_of). Those are the runs
+-- that have hidden fields, and the active runs of tasks that had them before a purge. They also include each run with a call that
+-- once_within has stopped, because the run may have got the earlier call's result. A run can be listed more than once.
+CREATE OR REPLACE FUNCTION leasehold.entry_runs(p_tenant text, p_run uuid, p_limit integer) RETURNS uuid[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_first uuid := lineage_of(p_run);
   v_last  uuid := lineage_of(p_run, 'f');
 BEGIN
-  RETURN first_hidden_run(p_run) IS NULL
-    AND NOT EXISTS (SELECT FROM agent_tasks t WHERE t.active_run_id BETWEEN v_first AND v_last AND t.hidden_purged)
-    AND NOT EXISTS (SELECT FROM operation_intents i
-                    WHERE i.operation_id > p_tenant || '/' || v_first AND i.operation_id < p_tenant || '/' || v_last || '0' AND i.repeats IS NOT NULL);
+  RETURN ARRAY(
+    SELECT o.run_id FROM all_operations o WHERE o.run_id BETWEEN v_first AND v_last AND o.capabilities ? 'hidden'
+    UNION ALL
+    SELECT t.active_run_id FROM agent_tasks t WHERE t.active_run_id BETWEEN v_first AND v_last AND t.hidden_purged
+    UNION ALL
+    SELECT split_part(i.operation_id, '/', 2)::uuid FROM operation_intents i
+    WHERE i.operation_id > p_tenant || '/' || v_first AND i.operation_id < p_tenant || '/' || v_last || '0' AND i.repeats IS NOT NULL
+    LIMIT p_limit);
+END $$;
+
+-- lineage_is_plain reports whether no hidden value can have reached p_run's lineage.
+CREATE OR REPLACE FUNCTION leasehold.lineage_is_plain(p_tenant text, p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ BEGIN RETURN entry_runs(p_tenant, p_run, 1) = '{}'; END $$;
+
+-- has_one_lineage reports whether all stored runs of a task are in the lineage of its active run. A new run is always in the lineage of
+-- the run before it, except for a retry by a release up to 0.3, which has a random id. So it is enough to check the oldest run. If that
+-- run seems older than its task, the clock was set back. The order of the runs is then unknown, and the result is false.
+CREATE OR REPLACE FUNCTION leasehold.has_one_lineage(p_task leasehold.agent_tasks) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN (
+    SELECT bool_and(lineage_of(r.run_id) = lineage_of(p_task.active_run_id) AND r.created_at >= p_task.created_at) FROM (
+      (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task.task_id ORDER BY x.created_at LIMIT 1)
+      UNION ALL
+      (SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task.task_id ORDER BY x.created_at LIMIT 1)) r) IS TRUE;
+END $$;
+
+-- runs_to_search returns the runs of a task that a search for hidden values must read. A chat can have thousands of runs, so it
+-- selects only those that are entry_runs, or have a descendant that is one. It adds the parents of children that may be in another
+-- lineage (child_tasks.in_lineage).
+--
+-- Unrelated tasks can share the lineage, so there may be more entry runs than the task has runs. It is then cheaper to return all runs.
+-- The loop raises its limit until one of the two lists is complete, so its cost is that of the shorter list.
+CREATE OR REPLACE FUNCTION leasehold.runs_to_search(p_task text) RETURNS uuid[]
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_limit integer := 4;
+  v_task  agent_tasks;
+  v_runs  uuid[];
+BEGIN
+  LOOP
+    v_runs := ARRAY(SELECT r.run_id FROM all_runs r WHERE r.task_id = p_task LIMIT v_limit);
+    IF cardinality(v_runs) < v_limit THEN
+      RETURN v_runs;
+    END IF;
+    SELECT * INTO v_task FROM agent_tasks t WHERE t.task_id = p_task;
+    v_runs := entry_runs(v_task.tenant_id, v_task.active_run_id, v_limit) || ARRAY(
+      SELECT c.parent_run_id FROM child_tasks c
+      WHERE c.parent_run_id BETWEEN lineage_of(v_task.active_run_id) AND lineage_of(v_task.active_run_id, 'f') AND c.in_lineage IS NULL
+      LIMIT v_limit);
+    EXIT WHEN cardinality(v_runs) < v_limit AND has_one_lineage(v_task);
+    v_limit := v_limit * 4;
+  END LOOP;
+  RETURN ARRAY(
+    WITH RECURSIVE ancestor(run_id, task_id) AS (
+      SELECT r.id, run_task(r.id) FROM unnest(v_runs) r(id)
+      UNION
+      SELECT c.parent_run_id, run_task(c.parent_run_id) FROM ancestor a
+      CROSS JOIN LATERAL (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = a.task_id OFFSET 0) c
+    )
+    SELECT a.run_id FROM ancestor a WHERE a.task_id = p_task);
 END $$;
 
 -- value_sources returns the runs whose hidden values may have reached a task. Values pass between the runs of a task, between
 -- parents and children, from a run to its compensation, and from the holder of an intent to the repeats that it stops. To save
--- reads, it skips children for which lineage_is_plain rules out such values.
+-- reads, it skips the runs that runs_to_search rules out, and the children for which lineage_is_plain is true.
 CREATE OR REPLACE FUNCTION leasehold.value_sources(p_task text) RETURNS SETOF uuid
 LANGUAGE plpgsql STABLE SECURITY DEFINER ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
@@ -39,21 +97,21 @@ BEGIN
         UNION ALL
         SELECT run_task(t.compensates) FROM agent_tasks t WHERE t.task_id = s.task_id AND t.compensates IS NOT NULL
         UNION ALL
-        SELECT x.task_id FROM all_runs r CROSS JOIN LATERAL (
+        SELECT x.task_id FROM agent_tasks t CROSS JOIN unnest(runs_to_search(s.task_id)) r(run_id) CROSS JOIN LATERAL (
           SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = r.run_id AND c.in_lineage IS NULL
           UNION ALL
           SELECT c.task_id FROM child_tasks c WHERE c.parent_run_id = r.run_id AND c.in_lineage AND CASE
-            WHEN EXISTS (SELECT FROM child_tasks k WHERE k.parent_run_id = r.run_id) THEN NOT lineage_is_plain(r.tenant_id, r.run_id) END
+            WHEN EXISTS (SELECT FROM child_tasks k WHERE k.parent_run_id = r.run_id) THEN NOT lineage_is_plain(t.tenant_id, r.run_id) END
           UNION ALL
           -- Add the tasks whose results this run reused when once_within stopped its calls as repeats. The range
           -- matches the operation ids that begin with tenant/run/, because '0' is the character after '/'.
           SELECT run_task(h.run_id::uuid) FROM (
             SELECT DISTINCT split_part(i.repeats, '/', 2) FROM operation_intents i
-            WHERE i.operation_id > r.tenant_id || '/' || r.run_id || '/' AND i.operation_id < r.tenant_id || '/' || r.run_id || '0'
+            WHERE i.operation_id > t.tenant_id || '/' || r.run_id || '/' AND i.operation_id < t.tenant_id || '/' || r.run_id || '0'
               AND i.repeats IS NOT NULL) h(run_id) OFFSET 0) x
-        WHERE r.task_id = s.task_id OFFSET 0) n(task_id)
+        WHERE t.task_id = s.task_id OFFSET 0) n(task_id)
     )
-    SELECT r.run_id FROM source s CROSS JOIN LATERAL (SELECT r.run_id FROM all_runs r WHERE r.task_id = s.task_id OFFSET 0) r;
+    SELECT r.run_id FROM source s CROSS JOIN unnest(runs_to_search(s.task_id)) r(run_id);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.value_sources TO leasehold_operator, leasehold_auditor;
 

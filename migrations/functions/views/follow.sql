@@ -88,7 +88,7 @@ BEGIN
     v_recent := coalesce(v_recent, ARRAY(
       SELECT r.run_id FROM (
         (SELECT x.run_id, x.created_at FROM agent_runs x WHERE x.task_id = p_task ORDER BY x.created_at DESC LIMIT 20)
-        UNION ALL SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task) r
+        UNION ALL (SELECT x.run_id, x.created_at FROM archived_runs x WHERE x.task_id = p_task ORDER BY x.created_at DESC LIMIT 20)) r
       ORDER BY r.created_at DESC LIMIT 20));
     v_id := coalesce(v_run.resumed_from, (SELECT p.id FROM unnest(v_recent) p(id) WHERE derived_run_id(p.id, p_task) = v_id));
     IF i = 20 THEN
