@@ -2,12 +2,14 @@ package api_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/client"
@@ -60,6 +62,45 @@ func TestRequestIsHandledOnceAndGetsItsOwnReply(t *testing.T) {
 	_, err := client.Request[int](t.Context(), s.as("shop"), addition("fails", "a", -1))
 	if _, failed := errors.AsType[*client.FailedError](err); !failed {
 		t.Errorf("a failed task: %v", err)
+	}
+}
+
+func TestLongTextArrivesAsReplyEventAndQuestion(t *testing.T) {
+	t.Parallel()
+	// JSON takes six bytes for each of these characters.
+	s, text := setup(t, nil), strings.Repeat("<&\x01\x00", 64<<10)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ int) (bool, error) {
+		request, err := workflow.Signal[workflow.Request[int]]("add").Receive(ctx, run, "request")
+		if err != nil {
+			return false, err
+		}
+		if err := workflow.Publish(ctx, run, "reply", request.ReplyTo, text); err != nil {
+			return false, err
+		}
+		return workflow.Signal[bool]("agree").Ask(ctx, run, "agree", text).Get(ctx)
+	}))
+	shop := s.as("shop")
+	if got, err := client.Request[string](ctx, shop, addition("chat", "a", 1)); err != nil || got != text {
+		t.Fatalf("the reply has %d bytes, %v", len(got), err)
+	}
+	s.Until("the whole question", func() bool {
+		open, err := s.as("vera").ListQuestions(ctx, store.Page{})
+		s.check(err)
+		return len(open) == 1 && open[0].Text == strings.ReplaceAll(text, "\x00", "\ufffd")
+	})
+	_, err := s.Operator.SendSignal(ctx, store.Signal{TaskID: "chat", Name: "agree", Data: []byte("true")}, reviewer)
+	s.check(err)
+	var streamed string
+	for e, err := range shop.TaskProgress(ctx, "chat", "") {
+		s.check(err)
+		if e.Value != nil {
+			s.check(json.Unmarshal(e.Value.Data, &streamed))
+		}
+	}
+	if agreed, err := client.Wait[bool](ctx, shop, "chat"); err != nil || !agreed || streamed != text {
+		t.Errorf("the event has %d bytes, and the task returned %t, %v", len(streamed), agreed, err)
 	}
 }
 

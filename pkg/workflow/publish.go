@@ -9,15 +9,17 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// maxPublished is the size in bytes of the largest published value.
-const maxPublished = 16 << 10
+// maxPublished limits a published value, in bytes of JSON. A model's answer of 256 KiB must fit whatever its characters, and
+// JSON takes six bytes for a character such as '<'.
+const maxPublished = 2 << 20
 
 // Publish makes value the task's latest value of that name, such as its progress or a quote. Whoever
 // may read the task's result can wait for the value, and gets it in the task's event stream.
 //
 // It is a step like [Do]: each call needs its own id, and a replay publishes nothing. The name follows
-// the rules of a signal's name, and the value has at most 16 KiB of JSON. Otherwise the error wraps
-// [protocol.ErrInvalid], and returning it fails the run.
+// the rules of a signal's name, and the value has at most 2 MiB of JSON, which is enough for any text of 256 KiB.
+// Otherwise the error wraps [protocol.ErrInvalid]. Returning it fails the run. Under edition 2 it blocks the run
+// instead, if a failure could start an undo.
 //
 // If a step fails before this Publish and is later retried, the replay publishes the value again.
 func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value T) error {
@@ -64,8 +66,8 @@ func encodePublished[T any](name string, value T) (json.RawMessage, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: value: %w", protocol.ErrInvalid, unencodable("a published value", err))
 	}
-	if len(data) > maxPublished {
-		return nil, fmt.Errorf("%w: value: %d bytes exceed the limit of %d KiB", protocol.ErrInvalid, len(data), maxPublished>>10)
+	if err := protocol.CheckSize(len(data), maxPublished); err != nil {
+		return nil, bug("a published value is too large", err)
 	}
 	return data, nil
 }

@@ -84,7 +84,7 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 	src := &signalSource{Run: run, id: id, name: string(s), recorded: run.journal.receipts[id], data: reflect.TypeFor[T]()}
 	example, err := json.Marshal(new(T))
 	err = bug("a signal's name or type is invalid", cmp.Or(err, protocol.ValidateSignalName(src.name)))
-	if err := cmp.Or(err, protocol.CheckSize(len(question), protocol.MaxSignalBytes)); err != nil {
+	if err := cmp.Or(err, bug("a question is too long", protocol.CheckSize(len(question), protocol.MaxSignalBytes))); err != nil {
 		return nil, Fail(fmt.Errorf("signal of step %q: %w", id, err))
 	}
 	run.compareResultType(id, src.data)

@@ -68,6 +68,8 @@ class ReviewTest(unittest.TestCase):
 
         self.client.submit({"task_id": "chat", "workflow": "chat", "input": 0})
         self.assertEqual([say("ü/1", "hello"), say("2", "more"), say("ü/1", "hello")], ["1 hello", "2 more", "1 hello"])
+        long = "<" * (128 << 10)
+        self.assertEqual(say("long", long), "3 " + long)
         with self.assertRaises(leasehold.TimedOutError):
             self.client.request("chat", {"name": "unread", "key": "3"}, timeout=0.2)
         self.assertRaisesRegex(leasehold.LeaseholdError, "succeeded without a reply", say, "end", "")

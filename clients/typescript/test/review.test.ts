@@ -46,6 +46,8 @@ await test("a request is handled once and gets its own reply", async () => {
   const start = { task_id: "chat", workflow: "chat", input: 0 };
   const say = (key: string, data: string) => lossy.request("chat", { name: "say", key, data, start });
   assert.deepEqual([await say("ü/1", "hello"), await say("2", "more"), await say("ü/1", "hello")], ["1 hello", "2 more", "1 hello"]);
+  const long = "<".repeat(128 << 10);
+  assert.equal(await say("long", long), `3 ${long}`);
   await assert.rejects(client.request("chat", { name: "unread", key: "3" }, { timeoutMs: 200 }), { name: "TimedOutError" });
   await assert.rejects(say("end", ""), /succeeded without a reply/);
 });

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -139,6 +140,19 @@ func Table() []Slip {
 		}},
 		{Name: "nan_published", Blocks: "JSON", Python: true, code: func(o *order) error {
 			return workflow.Publish(o.ctx, o.run, "mean", "mean", pick(o, math.NaN(), 0))
+		}},
+		{Name: "long_reply", Python: true, code: func(o *order) error {
+			return workflow.Publish(o.ctx, o.run, "reply", "reply", strings.Repeat("<", 256<<10))
+		}},
+		{Name: "oversized_reply", Blocks: "a published value is too large", Python: true, code: func(o *order) error {
+			return workflow.Publish(o.ctx, o.run, "reply", "reply", strings.Repeat("x", pick(o, 2<<20, 1)))
+		}},
+		{Name: "oversized_question", Blocks: "a question is too long", code: func(o *order) error {
+			if o.fixed {
+				return nil
+			}
+			_, err := workflow.Signal[bool]("agree").Ask(o.ctx, o.run, "agree", strings.Repeat("x", 1<<20+1)).Get(o.ctx)
+			return err
 		}},
 		{Name: "nul_in_a_request", Blocks: "fit", After: "a", Python: true, code: func(o *order) error { return o.ship("a", pick(o, "a\x00", "a")) }},
 		{Name: "nil_pointer", Blocks: "the code has a bug", After: "a", Python: true, code: func(o *order) error {

@@ -107,8 +107,10 @@ func TestSlipsUnderTheKit(t *testing.T) {
 func TestKitRefundsAfterABugUnderEditionOne(t *testing.T) {
 	t.Parallel()
 	table := slips.Table()
-	k := runInKit(t, table[slices.IndexFunc(table, func(s slips.Slip) bool { return s.Name == "nil_pointer" })], 1, false)
-	k.expectEffects(t, "test", "refund")
+	for _, name := range []string{"nil_pointer", "oversized_reply", "oversized_question"} {
+		k := runInKit(t, table[slices.IndexFunc(table, func(s slips.Slip) bool { return s.Name == name })], 1, false)
+		k.expectEffects(t, "test", "refund")
+	}
 }
 
 func TestKitFailsForAnUndoThatItsToolRejects(t *testing.T) {

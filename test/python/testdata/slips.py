@@ -117,6 +117,14 @@ async def nan_published(run: leasehold.Run) -> None:
     await run.publish("mean", "mean", mean())
 
 
+async def long_reply(run: leasehold.Run) -> None:
+    await run.publish("reply", "reply", "<" * (256 << 10))
+
+
+async def oversized_reply(run: leasehold.Run) -> None:
+    await run.publish("reply", "reply", "x" * pick(2 << 20, 1))
+
+
 async def nul_in_a_request(run: leasehold.Run) -> None:
     await send(run, pick("a\0", "a"), "a")
 

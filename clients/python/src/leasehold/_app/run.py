@@ -445,7 +445,7 @@ class Run:
         return self._step(wire.Compensate(op="compensate", id=id))
 
     def publish(self, id: str, name: str, value: object) -> Step[None]:
-        """Make a value of up to 16 KiB the task's latest of that name, for `Client.value` and the event stream.
+        """Make a value of up to 2 MiB the task's latest of that name, for `Client.value` and the event stream.
 
         Args:
             id: The step's id.
