@@ -18,12 +18,15 @@ type Schema = jsonschema.Schema
 
 // Compile refuses a schema with external references.
 func Compile(schema json.RawMessage) (*Schema, error) {
+	return compile(jsonschema.NewCompiler(), schema)
+}
+
+func compile(c *jsonschema.Compiler, schema json.RawMessage) (*Schema, error) {
 	const url = "urn:schema"
 	doc, err := jsonschema.UnmarshalJSON(bytes.NewReader(schema))
 	if err != nil {
 		return nil, fmt.Errorf("is not JSON: %w", err)
 	}
-	c := jsonschema.NewCompiler()
 	c.UseLoader(jsonschema.SchemeURLLoader{}) // the default one reads local files
 	if err := c.AddResource(url, doc); err != nil {
 		return nil, err

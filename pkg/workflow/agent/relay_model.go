@@ -105,7 +105,7 @@ func (q *relayedRequest) missesSchema(c ToolCall) bool {
 	}
 	schema, compiled := q.schemas[string(offered)]
 	if !compiled {
-		schema, _ = schemas.Compile(offered) // one that does not compile allows everything
+		schema, _ = schemas.CompileForGo(offered) // one that does not compile allows everything
 		q.schemas[string(offered)] = schema
 	}
 	return schema != nil && schemas.Check(schema, []byte(cmp.Or(c.Arguments, "{}"))) != nil

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/replay/runcheck"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -25,6 +27,7 @@ type scene struct {
 	*ledgertest.Scene
 
 	t      *testing.T
+	run    protocol.RunID
 	config worker.Config
 	models agent.Config
 }
@@ -42,6 +45,7 @@ func newScene(t *testing.T, script func(modeltest.Request) modeltest.Reply) *sce
 	if err != nil || created[0].Err != nil {
 		t.Fatal(created, err)
 	}
+	s.run = created[0].RunID
 	return s
 }
 
@@ -145,5 +149,42 @@ func TestAgentThatCannotUseAReplyUndoesNothing(t *testing.T) {
 				t.Errorf("that the journal has the error's text is %s", quoted)
 			}
 		})
+	}
+}
+
+// plainSource is a runcheck.Source without data rules, stored requests or types.
+type plainSource struct{ runcheck.Source }
+
+func (plainSource) ProtectedFields(context.Context, string) ([]string, error) { return nil, nil }
+func (plainSource) WriterShape(context.Context, protocol.RunID, int) ([]string, error) {
+	return nil, nil
+}
+func (plainSource) Request(context.Context, protocol.OperationID) (json.RawMessage, error) {
+	return nil, nil
+}
+
+func TestRunCheckAllowsAChangedPromptButNotAChangedRequest(t *testing.T) {
+	t.Parallel()
+	s := newScene(t, payBills)
+	s.start(clerk(newLoop("", pay)))
+	s.awaitCall()
+	var recorded runcheck.Recorded
+	live, err := dbquery.ReadLiveRun(t.Context(), s.Operator.Pool(), s.run)
+	if err != nil || json.Unmarshal(live.Export, &recorded.Export) != nil {
+		t.Fatal(live, err)
+	}
+	same, changed := newLoop("", pay), newLoop("", pay)
+	inner := changed.pay
+	changed.pay = func(ctx context.Context, b bill) (string, error) { return inner(ctx, bill{"new " + b.Name}) }
+	for blocking, l := range []loop{same, changed} {
+		wf := workflow.Define("clerk", func(ctx context.Context, run *workflow.Run, _ string) (string, error) {
+			return framework.Run(ctx, run, "bills", func(ctx context.Context) (string, error) { return l.ask(ctx, "another prompt") })
+		})
+		checker := runcheck.New(runcheck.Code{Workflows: []workflow.Workflow{wf}}, plainSource{})
+		err := checker.Check(t.Context(), recorded)
+		checker.Close()
+		if report := checker.Report(); err != nil || report.Blocking() != blocking || report.Fit != 1-blocking {
+			t.Errorf("error %v, report %+v", err, report)
+		}
 	}
 }
