@@ -88,7 +88,11 @@ func pythonGuide(t *testing.T, release *tree) string {
 // frameworksGuide returns the guide's commands, which copy its code from the example. They install the
 // versions that the release has pinned, and a free port replaces the model's.
 func frameworksGuide(t *testing.T, release *tree) string {
-	guide := readFile(t, release.Root, "docs/guides/frameworks.md")
+	page := "docs/guides/frameworks-python.md"
+	if _, err := os.Stat(filepath.Join(release.Root, page)); err != nil {
+		page = "docs/guides/frameworks.md" // up to 0.7, this page was for Python
+	}
+	guide := readFile(t, release.Root, page)
 	blocks := doctest.Blocks(guide, "sh")
 	fixtures := filepath.Join(release.Root, "test/python/testdata")
 	_, port, err := net.SplitHostPort(pythontest.ReserveAddress(t))

@@ -64,7 +64,8 @@ func TestEveryShellBlockOfTheGuidesHasATest(t *testing.T) {
 		"applications":       {"applications_test.go", "TestApplicationGuideRunsAsWritten", ""},
 		"callbacks":          {"../../internal/tool/callbacks/*_test.go", "TestDocumentedShellExampleSendsAValidCallback", "Send a callback"},
 		"connect-your-api":   {"quickstart_test.go", "TestConnectYourAPIRunsAsWritten", ""},
-		"frameworks":         {"../python/*_test.go", "TestFrameworkGuide", ""},
+		"frameworks":         {"frameworks_test.go", "TestFrameworkGuideRunsAsWritten", ""},
+		"frameworks-python":  {"../python/*_test.go", "TestFrameworkGuide", ""},
 		"python":             {"python_test.go", "TestPythonGuideRunsAsWritten", ""},
 		"writing-an-adapter": {"adapter_test.go", "TestAdapterGuideRunsAsWritten", ""},
 	}

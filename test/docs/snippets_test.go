@@ -3,6 +3,7 @@
 package docs_test
 
 import (
+	"regexp"
 	"strings"
 	"testing"
 
@@ -37,6 +38,17 @@ func TestProvisioningGuideShowsTheCodeOfItsExample(t *testing.T) {
 		t.Error("the guide shows no code")
 	}
 	expectInExample(t, "provisioning", example, blocks)
+}
+
+func TestFrameworkGuideShowsTheCodeOfItsExamples(t *testing.T) {
+	t.Parallel()
+	blocks := doctest.Blocks(doctest.Read(t, "../../docs/guides/frameworks.md"), "go")
+	unindent := regexp.MustCompile(`(?m)^\t+`)
+	for i := range blocks {
+		blocks[i] = unindent.ReplaceAllString(blocks[i], "")
+	}
+	tested := doctest.Read(t, "../../examples/eino/*.go", "../frameworks/*/*.go")
+	expectInExample(t, "frameworks", unindent.ReplaceAllString(tested, ""), blocks)
 }
 
 func expectInExample(t *testing.T, guide, example string, blocks []string) {

@@ -14,7 +14,7 @@ import (
 
 func TestFrameworkGuide(t *testing.T) {
 	t.Parallel()
-	guide := doctest.Read(t, "../../docs/guides/frameworks.md", "../../docs/guides/framework-tools.md")
+	guide := doctest.Read(t, "../../docs/guides/frameworks-python.md", "../../docs/guides/framework-tools.md")
 	t.Run("snippets", func(t *testing.T) {
 		t.Parallel()
 		unindented := func(code string) string { return strings.Join(strings.Fields(code), " ") }
