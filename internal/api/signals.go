@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"net/http"
 	"reflect"
+	"time"
 
 	"github.com/danielgtaylor/huma/v2"
 
@@ -19,12 +20,13 @@ const maxStartBytes = 1 << 20
 
 // newSignal is a signal to send.
 type newSignal struct {
-	Name     string          `json:"name"`
-	Data     json.RawMessage `json:"data,omitempty" doc:"any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage."`
-	Key      string          `json:"key,omitempty" doc:"signals with the same name and key are delivered once"`
-	Question string          `json:"question,omitempty" doc:"step id of a question; the signal is refused unless that question is open"`
-	Start    json.RawMessage `json:"start,omitempty" doc:"A task as for create-task, with the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run."`
-	Reason   string          `json:"reason,omitempty" maxLength:"2000" doc:"Recorded in the audit log with your name."`
+	Name       string          `json:"name"`
+	Data       json.RawMessage `json:"data,omitempty" doc:"any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage."`
+	Key        string          `json:"key,omitempty" doc:"signals with the same name and key are delivered once"`
+	Question   string          `json:"question,omitempty" doc:"step id of a question; the signal is refused unless that question is open"`
+	Start      json.RawMessage `json:"start,omitempty" doc:"A task as for create-task, with the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run."`
+	AcceptedAt time.Time       `json:"accepted_at,omitzero" required:"false" doc:"For an operator who repeats a signal after a restore: when it was first accepted. The default is the end of the lost period."`
+	Reason     string          `json:"reason,omitempty" maxLength:"2000" doc:"Recorded in the audit log with your name."`
 }
 
 type signalInput struct {
@@ -68,7 +70,9 @@ func (a *API) signalRoutes() {
 			OperationID: "signal-" + target, Method: http.MethodPost, Path: "/" + target + "s/{id}/signals", Tags: []string{target + "s"},
 			Summary: summary, Errors: []int{http.StatusNotFound}, MaxBodyBytes: protocol.MaxSignalBytes + maxStartBytes + maxBody,
 		}, func(ctx context.Context, in *signalInput) (_ *body[store.SentSignal], err error) {
-			signal := store.Signal{Name: in.Body.Name, Data: in.Body.Data, Key: in.Body.Key, Question: protocol.StepID(in.Body.Question)}
+			signal := store.Signal{
+				Name: in.Body.Name, Data: in.Body.Data, Key: in.Body.Key, Question: protocol.StepID(in.Body.Question), AcceptedAt: in.Body.AcceptedAt,
+			}
 			if target == "task" {
 				signal.TaskID = protocol.TaskID(in.ID)
 			} else if signal.RunID, err = (RunID{in.ID}).parse(); err != nil {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -51,7 +52,13 @@ is safe to repeat.`,
 	cmd.Flags().StringVar(&signal.Key, "key", "", "deliver signals with this name and key only once")
 	cmd.Flags().StringVar((*string)(&signal.Question), "question", "", "send only if this step's question is still open")
 	cmd.Flags().StringVar(&start, "start", "", "create the task from this task file unless it exists; - is standard input")
+	addAcceptedAt(cmd, &signal.AcceptedAt)
 	return cmd
+}
+
+func addAcceptedAt(cmd *cobra.Command, at *time.Time) {
+	cmd.Flags().TimeVar(at, "accepted-at", time.Time{}, []string{time.RFC3339Nano},
+		"after a restore: when the lost input was first accepted, in RFC 3339 (default: the end of the lost period)")
 }
 
 // taskToStart reads the file of --start. It returns nil if there is none.

@@ -22,11 +22,12 @@ import (
 )
 
 type sayFlags struct {
-	images    []string
-	key       string
-	end, wait bool
-	interrupt bool
-	timeout   time.Duration
+	images     []string
+	key        string
+	end, wait  bool
+	interrupt  bool
+	timeout    time.Duration
+	acceptedAt time.Time
 }
 
 func (e *env) taskSay() *cobra.Command {
@@ -73,6 +74,7 @@ is safe to repeat; it exits with 3 if the earlier answer has been purged.`,
 	cmd.Flags().StringVar(&f.key, "key", "", "deliver messages with this key only once")
 	cmd.Flags().BoolVar(&f.wait, "wait", false, "wait for the answer and print it")
 	cmd.Flags().DurationVar(&f.timeout, "timeout", 0, "stop waiting after this long; 0 means no limit")
+	addAcceptedAt(cmd, &f.acceptedAt)
 	return cmd
 }
 
@@ -108,7 +110,7 @@ func (e *env) sendMessage(ctx context.Context, l ledger, task protocol.TaskID, m
 		return usageError{fmt.Errorf("TEXT and --image, as JSON with base64: %w", err)}
 	}
 	// The key also finds the message in the task's stream.
-	signal := store.Signal{TaskID: task, Name: string(agent.NextMessage), Data: data, Key: cmp.Or(f.key, uuid.NewString())}
+	signal := store.Signal{TaskID: task, Name: string(agent.NextMessage), Data: data, Key: cmp.Or(f.key, uuid.NewString()), AcceptedAt: f.acceptedAt}
 	sent, err := l.SendSignal(ctx, signal, e.by())
 	if invalid, ok := errors.AsType[*protocol.FieldError](err); ok && invalid.Field == "data" {
 		return usageError{fmt.Errorf("TEXT %w", invalid.Err)}

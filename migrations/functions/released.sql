@@ -230,6 +230,15 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
 
+CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover_v3(
+  p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_no_dispatch boolean, p_actor text, p_reason text,
+  p_look_up boolean, p_defer_success boolean
+) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT * FROM acknowledge_failover_v4(p_seen, p_next, p_lost, p_beat, p_top_epoch, p_no_dispatch, p_actor, p_reason, p_look_up, p_defer_success, NULL)
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover_v3 TO leasehold_operator, leasehold_reconciler;
+
 -- release_failover_holds_v2 lifts the failover holds without excluding any task. Its callers could not tell the operator which
 -- tasks had been excluded.
 CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v2(p_tool text, p_despite_audit boolean, p_actor text, p_reason text) RETURNS bigint
@@ -306,6 +315,21 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
   SELECT v.event_id, v.name, v.data, v.sender, v.status, v.created_at, v.effects FROM read_events_v3(p_run, p_owner, p_epoch, p_names) v
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_events_v2 TO leasehold_worker;
+
+-- Released programs cannot give the time of a repeated signal. If that is needed, the signal counts as late. The wait then
+-- times out, and the recovery's questions say that timing has decided a step.
+CREATE OR REPLACE FUNCTION leasehold.send_signal_v2(
+  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  SELECT * INTO outcome, run_id FROM send_signal_v3(p_run, p_task, p_name, p_data, p_key, p_question, p_actor, p_reason, p_submitter, NULL);
+  IF outcome = 'needs_time' THEN
+    SELECT * INTO outcome, run_id FROM send_signal_v3(p_run, p_task, p_name, p_data, p_key, p_question, p_actor, p_reason, false, upper(lost_period()));
+  END IF;
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal_v2 TO leasehold_operator;
 
 CREATE OR REPLACE FUNCTION leasehold.send_signal(
   p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text

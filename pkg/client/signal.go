@@ -32,6 +32,9 @@ func (c *Client) SendSignal(ctx context.Context, signal Signal, by Actor) (SentS
 	if len(signal.Data) > 0 {
 		body["data"] = signal.Data
 	}
+	if !signal.AcceptedAt.IsZero() {
+		body["accepted_at"] = signal.AcceptedAt
+	}
 	if signal.Start != nil {
 		start, err := encode(newTask(*signal.Start))
 		if err := cmp.Or(err, protocol.CheckSize(len(start), maxStartBytes)); err != nil {

@@ -68,7 +68,8 @@ type Acknowledgement struct {
 	LookUp bool
 	// DeferSuccess applies only with LookUp and NoDispatch. It keeps unfinished root tasks from succeeding until the
 	// gate opens. An operator then has time to repeat the cancellations that were lost. A task is exempt if its
-	// deadline is near, or if another task from before the failover waits for its concurrency key.
+	// deadline is near, or if another task from before the failover waits for its concurrency key. Until the gate opens,
+	// submitters' signals to unfinished tasks also wait, and so do the timeouts of waits for signals.
 	DeferSuccess bool
 }
 
@@ -81,7 +82,7 @@ type Acknowledged struct {
 }
 
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
-  FROM leasehold.acknowledge_failover_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
+  FROM leasehold.acknowledge_failover_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`
 
 // AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first fence the old server.
 // The error wraps ErrConflict if another caller has acknowledged the failover first, or if there is nothing to
@@ -92,8 +93,13 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 		Incarnation          *int64
 		Doubts, Raised, Held int64
 	}
+	var lastHeartbeat time.Time
+	if !a.Water.Lagging {
+		lastHeartbeat = a.Water.At
+	}
 	rows, err := query(ctx, s, once("acknowledge the failover", acknowledgeSQL,
 		int64(a.Seen), int64(a.Next), a.Lost, a.Water.Number, int64(a.Water.TopEpoch), a.NoDispatch, a.By.Name, a.By.Reason, a.LookUp, a.DeferSuccess,
+		nullTime(lastHeartbeat),
 	).within(bulkTimeout), pgx.RowToStructByPos[row])
 	if err != nil {
 		return Acknowledged{}, err

@@ -33,6 +33,9 @@ type Signal struct {
 	// FromSubmitter says that the sender is a submitter, which may not answer questions. Only [Store.SendSignal] uses
 	// this field. For a signal that is sent in another way, the role of the sender's login or token decides that.
 	FromSubmitter bool
+	// AcceptedAt is for an operator who repeats a signal that a restore has lost. It is when the signal was first accepted,
+	// and decides whether the signal came before a wait's timeout. The default is the end of the lost period.
+	AcceptedAt time.Time
 }
 
 // SentSignal is the result of sending a signal.
@@ -55,6 +58,8 @@ func (g *Signal) check() ([]byte, error) {
 		switch {
 		case !g.RunID.IsZero() || g.Question != "":
 			return nil, &protocol.FieldError{Field: "start", Err: errors.New("cannot be combined with a run id or a question")}
+		case !g.AcceptedAt.IsZero():
+			return nil, &protocol.FieldError{Field: "start", Err: errors.New("cannot be combined with accepted_at")}
 		case g.TaskID != g.Start.TaskID:
 			return nil, &protocol.FieldError{Field: "start.task_id", Err: fmt.Errorf("must be %q, the task that is signalled", g.TaskID)}
 		}
@@ -78,7 +83,7 @@ func (g *Signal) check() ([]byte, error) {
 	return data, nil
 }
 
-const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal_v2($1, $2, $3, $4, $5, $6, $7, $8, $9)`
+const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 const signalWithStartSQL = `SELECT outcome, run_id
   FROM leasehold.signal_with_start_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
@@ -137,6 +142,12 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 		err = fmt.Errorf("%w: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; try again, or cancel the run", protocol.ErrNotAllowed)
 	case "not_asked":
 		err = fmt.Errorf("%w: question %q is not open", protocol.ErrConflict, g.Question)
+	case "needs_time":
+		return SentSignal{}, &protocol.FieldError{Field: "accepted_at", Err: errors.New("is needed, because the run's wait for this signal timed out " +
+			"in the lost period. Give the time at which the signal was first accepted, with --accepted-at. Send a new signal after the confirmation")}
+	case "bad_time":
+		return SentSignal{}, &protocol.FieldError{Field: "accepted_at", Err: errors.New("must be in the lost period, " +
+			"and applies only when an operator repeats a signal for a task in recovery")}
 	default:
 		err = fmt.Errorf("%w: the run has 10,000 unreceived signals named %q", protocol.ErrNotAllowed, g.Name)
 	}
@@ -153,7 +164,8 @@ func (g *Signal) operatorCall(data []byte, by Actor) (call, error) {
 	key := cmp.Or(g.Key, uuid.NewString())
 	if g.Start == nil {
 		return retried(verb, sendSignalSQL,
-			nullRun(g.RunID), string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason, g.FromSubmitter), nil
+			nullRun(g.RunID), string(g.TaskID), g.Name, string(data), key, nullText(string(g.Question)), by.Name, by.Reason, g.FromSubmitter,
+			nullTime(g.AcceptedAt)), nil
 	}
 	t := *g.Start
 	input, digest, err := t.normalise()

@@ -149,6 +149,11 @@ export interface components {
         };
         /** @description A signal to send. */
         NewSignal: {
+            /**
+             * Format: date-time
+             * @description For an operator who repeats a signal after a restore: when it was first accepted. The default is the end of the lost period.
+             */
+            accepted_at?: string;
             /** @description any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage. */
             data?: unknown;
             /** @description signals with the same name and key are delivered once */

@@ -45,11 +45,16 @@ BEGIN
           LIMIT 1);
 END $$;
 
--- send_signal_v2 adds a signal to the mailbox of run p_run, or of the active run of task p_task. If p_question is not
+-- send_signal_v3 adds a signal to the mailbox of run p_run, or of the active run of task p_task. If p_question is not
 -- null, it is the id of a step that asks a question, and the run must be waiting for this signal as the answer.
--- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | older_worker | full.
-CREATE OR REPLACE FUNCTION leasehold.send_signal_v2(
-  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean
+--
+-- During a recovery (recovery/inputs.sql), a submitter's signal waits in pending_signals. An operator's signal repeats a lost one,
+-- which was first accepted at p_accepted_at. That may be null, unless the outcome is then 'needs_time'.
+--
+-- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | older_worker | full | needs_time | bad_time.
+CREATE OR REPLACE FUNCTION leasehold.send_signal_v3(
+  p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean,
+  p_accepted_at timestamptz
 ) RETURNS TABLE (outcome text, run_id uuid)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off SET lock_timeout = '5s' AS $$
@@ -59,6 +64,9 @@ DECLARE
   v_active uuid;
   v_run    record;
   v_same   boolean;
+  v_waits  boolean := false;
+  v_ahead  bigint := 0;
+  v_at     timestamptz := p_accepted_at;
 BEGIN
   IF (p_name ~ '^[A-Za-z0-9._:-]+$' AND octet_length(p_name) <= 128) IS NOT TRUE OR p_data IS NULL THEN
     RAISE EXCEPTION 'a signal needs a valid name and data' USING ERRCODE = 'LH003';
@@ -71,10 +79,18 @@ BEGIN
     PERFORM FROM agent_runs r WHERE r.run_id = v_id FOR NO KEY UPDATE;
   END LOOP;
   PERFORM enter_gate(false);
-  SELECT r.task_id, r.finished_at INTO v_run FROM agent_runs r WHERE r.run_id = v_id;
+  SELECT r.task_id, r.finished_at, EXISTS (SELECT FROM failover_tasks f WHERE f.task_id = r.task_id) AS in_recovery
+  INTO v_run FROM agent_runs r WHERE r.run_id = v_id;
   -- First deliver the signals that applications have already committed to pending_signals, so that this one cannot overtake them.
   PERFORM drain_pending_signals(v_id, v_run.task_id);
   v_same := repeats_signal(CASE WHEN p_run IS NULL THEN p_task ELSE v_run.task_id END, v_id, p_name, p_key, p_data);
+  IF v_run.in_recovery AND awaits_inputs() THEN
+    v_waits := p_submitter;
+    v_at := coalesce(p_accepted_at, repeated_signal_time(v_run.task_id));
+  END IF;
+  IF v_waits THEN
+    SELECT coalesce(v_same, p.same), p.total INTO v_same, v_ahead FROM pending_like(v_run.task_id, v_id, p_name, p_key, p_data) p;
+  END IF;
 
   run_id := v_id;
   outcome := CASE
@@ -87,15 +103,20 @@ BEGIN
       WHERE w.run_id = v_id AND w.questions @> jsonb_build_array(jsonb_build_object('step_id', p_question, 'signal', p_name)))
       THEN 'not_asked'
     WHEN holder_would_drop(v_id, p_name, p_data) THEN 'older_worker'
-    WHEN (SELECT count(*) FROM run_events e WHERE e.run_id = v_id AND e.name = p_name AND NOT e.received) >= 10000 THEN 'full'
+    WHEN v_ahead + (SELECT count(*) FROM run_events e WHERE e.run_id = v_id AND e.name = p_name AND NOT e.received) >= 10000 THEN 'full'
+    WHEN p_accepted_at IS NOT NULL THEN CASE WHEN v_run.in_recovery AND NOT p_submitter AND p_accepted_at <@ lost_period() THEN 'ok' ELSE 'bad_time' END
+    WHEN v_at IS NOT NULL AND NOT v_waits AND needs_signal_time(v_id, p_name, v_at) THEN 'needs_time'
     ELSE 'ok' END;
-  IF outcome = 'ok' THEN
+  IF outcome = 'ok' AND v_waits THEN
+    INSERT INTO pending_signals (task_id, run_id, name, key, data, sender, from_submitter)
+    VALUES (v_run.task_id, v_id, p_name, p_key, p_data, sender_label(p_actor, true), true);
+  ELSIF outcome = 'ok' THEN
     INSERT INTO run_events (run_id, task_id, name, key, data, sender, from_submitter, to_task, created_at)
-    VALUES (v_id, v_run.task_id, p_name, p_key, p_data, sender_label(p_actor, p_submitter), p_submitter, p_run IS NULL, clock_timestamp());
+    VALUES (v_id, v_run.task_id, p_name, p_key, p_data, sender_label(p_actor, p_submitter), p_submitter, p_run IS NULL, coalesce(v_at, clock_timestamp()));
     PERFORM wake_runs(ARRAY[v_id], ARRAY[p_name]);
     PERFORM raise_interrupt(v_id) WHERE is_interrupt(v_id, p_name, p_data);
-    PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name));
   END IF;
+  PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name)) WHERE outcome = 'ok';
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.send_signal_v2 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal_v3 TO leasehold_operator;

@@ -2,8 +2,10 @@
 --
 -- An application's transaction must not lock a run, so it only adds a row to pending_signals. A
 -- later transaction locks the run, moves the row to run_events and ends the run's wait, as
--- send_signal_v2 does. Every poll of the queue and every sweep delivers what has been committed.
+-- send_signal_v3 does. Every poll of the queue and every sweep delivers what has been committed.
 -- A function that depends on the order or the time of a run's signals first delivers that run's pending signals.
+--
+-- During a recovery, a submitter's signals stay here until the lost ones are repeated (recovery/inputs.sql).
 
 -- stamp_pending_signal runs when the sender commits, and gives the signal a new id and the current time. Signals are thus ordered
 -- by commit. A wait gets a signal that was committed before its timeout, even if the delivery comes later.
@@ -44,6 +46,15 @@ BEGIN
   END LOOP;
 END $$;
 
+-- pending_like counts a task's pending signals of a name. same is as for repeats_signal, among those for the run p_run.
+-- PostgreSQL inlines it.
+CREATE OR REPLACE FUNCTION leasehold.pending_like(p_task text, p_run uuid, p_name text, p_key text, p_data jsonb) RETURNS TABLE (total bigint, same boolean)
+LANGUAGE sql STABLE ROWS 1 AS $$
+  SELECT pg_catalog.count(*), (pg_catalog.array_agg(p.data = p_data ORDER BY p.signal_id)
+                                 FILTER (WHERE CASE WHEN p.key = p_key THEN leasehold.last_continuation(p.run_id, p_task) = p_run END))[1]
+  FROM leasehold.pending_signals p WHERE p.task_id = p_task AND p.name = p_name
+$$;
+
 -- drain_pending_signals delivers the pending signals of p_run, in order, up to the id p_through or all of them. The
 -- caller has locked the run and entered the gate. A run that has ended gets its signals too, so that they are reported
 -- as unreceived. The function returns whether it removed any signal from pending_signals.
@@ -60,7 +71,8 @@ DECLARE
 BEGIN
   FOR v_id IN
     SELECT p.signal_id FROM pending_signals p
-    WHERE p.task_id = p_task AND p.signal_id <= p_through AND last_continuation(p.run_id, p_task) = p_run ORDER BY p.signal_id
+    WHERE p.task_id = p_task AND p.signal_id <= p_through AND last_continuation(p.run_id, p_task) = p_run
+      AND NOT (EXISTS (SELECT FROM failover_tasks) AND signal_must_wait(p_task, p.from_submitter, p.created_at)) ORDER BY p.signal_id
   LOOP
     -- Stop if the signal is an interrupt, and the worker that holds the run may be too old to understand it. The sender
     -- has committed, so the signal cannot be refused. Leave it and later signals pending until that worker has parked
@@ -133,7 +145,8 @@ DECLARE
 BEGIN
   FOR v_signal IN
     SELECT p.signal_id, p.task_id, p.run_id, pg_column_size(p.data) AS bytes FROM pending_signals p
-    WHERE in_batch((SELECT r.tenant_id FROM agent_runs r WHERE r.run_id = p.run_id)) ORDER BY p.signal_id LIMIT 1000
+    WHERE in_batch((SELECT r.tenant_id FROM agent_runs r WHERE r.run_id = p.run_id))
+      AND NOT (EXISTS (SELECT FROM failover_tasks) AND signal_must_wait(p.task_id, p.from_submitter, p.created_at)) ORDER BY p.signal_id LIMIT 1000
   LOOP
     v_run := last_continuation(v_signal.run_id, v_signal.task_id);
     IF NOT try_lock_mailbox(v_run) THEN

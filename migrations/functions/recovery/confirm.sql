@@ -1,6 +1,7 @@
 -- A loss also discards inputs: signals, approvals and cancellations. No lookup can find those, so an operator must send
 -- them again and then confirm that this is done. Until that confirmation, "failover recover" lets runs execute, but
--- they cannot send calls. Their success is also deferred, with the exceptions that success_delay_ms lists.
+-- they cannot send calls. Their success is also deferred, with the exceptions that success_delay_ms lists. inputs.sql keeps new
+-- signals and timeouts from overtaking the repeated ones.
 
 -- inputs_are_confirmed reports whether an operator has confirmed the lost inputs, or has run "failover release --all".
 CREATE OR REPLACE FUNCTION leasehold.inputs_are_confirmed() RETURNS boolean
@@ -25,6 +26,7 @@ BEGIN
     ORDER BY r.run_id DESC LIMIT 1))
   WHERE NOT inputs_are_confirmed();
   PERFORM require_lookups(lock_operations(unfinished_operations(), 10000)) WHERE FOUND;
+  PERFORM recall_timeouts() WHERE p_defer_success;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.start_recovery TO leasehold_operator;
 
@@ -66,15 +68,15 @@ CREATE OR REPLACE FUNCTION leasehold.success_delay_ms(p_run uuid) RETURNS bigint
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (
-    SELECT milliseconds(least(interval '10 minutes', r.deadline - now() - interval '1 minute')) FROM agent_runs r, lost_history l, database_gate g
+    SELECT milliseconds(least(interval '10 minutes', r.deadline - now() - interval '1 minute')) FROM agent_runs r, lost_history l
     WHERE r.run_id = p_run AND lost_in_failover(p_run)
-      AND ((l.defers_success AND g.state <> 'open') OR (l.last_survivor IS NOT NULL AND undo_was_found(p_run)))
+      AND (awaits_inputs() OR (l.last_survivor IS NOT NULL AND undo_was_found(p_run)))
       AND family_root(r.task_id) = r.task_id AND (r.deadline < now() + interval '2 minutes') IS NOT TRUE
       AND NOT EXISTS (SELECT FROM run_slots own JOIN run_slots s USING (concurrency_key)
                       WHERE own.run_id = p_run AND s.state = 'waiting' AND lost_in_failover(s.run_id)));
 END $$;
 
--- wake_deferred_successes queues the parked runs of tasks that may now succeed.
+-- wake_deferred_successes queues the parked runs of tasks that may now succeed, and those whose postponed timeout may now fire.
 CREATE OR REPLACE FUNCTION leasehold.wake_deferred_successes(p_tasks text[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
@@ -82,7 +84,9 @@ BEGIN
   PERFORM requeue_runs(ARRAY(
     SELECT q.run_id FROM run_queue q
     WHERE q.run_id = ANY (ARRAY(SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = ANY (p_tasks)))
-      AND q.available_at > now() AND (SELECT success_delay_ms(q.run_id) IS NULL FROM last_entry(q.run_id) e WHERE e.payload ? 'deferred_success')
+      AND q.available_at > now() AND (
+        (SELECT success_delay_ms(q.run_id) IS NULL FROM last_entry(q.run_id) e WHERE e.payload ? 'deferred_success')
+        OR (wait_timeout(q.run_id) <= now() AND NOT awaits_inputs()))
     ORDER BY q.run_id FOR UPDATE), clock_timestamp());
 END $$;
 
@@ -107,6 +111,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_root  text;
   v_tasks text[];
+  v_all   text[] := ARRAY(SELECT f.task_id FROM failover_tasks f);
 BEGIN
   UPDATE lost_history SET confirmed_at = clock_timestamp(), defers_success = false;
   -- Handle tasks that wait for a concurrency key last. is_idle is false for such a task until the task that has the key has left the
@@ -122,5 +127,6 @@ BEGIN
       PERFORM advance_family(v_root);
     END IF;
   END LOOP;
+  PERFORM wake_deferred_successes(v_all);  -- set_gate does not see the tasks that have just left the recovery
   PERFORM set_gate('open', p_actor, p_reason) FROM database_gate g WHERE g.state = 'no_dispatch';
 END $$;

@@ -17,7 +17,7 @@ CREATE OR REPLACE FUNCTION leasehold.next_loss(p_incarnation bigint, p_at timest
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT true, least(l.incarnation, p_incarnation), least(l.since, b.at), least(l.acknowledged_at, p_at), '{}'::text[], false,
     reported_by_tool('sender', l.senders), NULL::timestamptz, reported_by_tool('paths', l.paths),
-    p_at, (SELECT x.last_survivor FROM lost_history x), false, NULL::timestamptz, '{}'::text[], '{}'::text[]
+    p_at, (SELECT x.last_survivor FROM lost_history x), false, NULL::timestamptz, '{}'::text[], '{}'::text[], NULL::timestamptz
   -- Merge with the earlier loss if its recovery is unfinished: it is not released, or a live task is still in failover_tasks.
   FROM contract_beat b LEFT JOIN lost_history l ON NOT l.released OR EXISTS (SELECT FROM failover_tasks f WHERE task_is_live(f.task_id))
 $$;

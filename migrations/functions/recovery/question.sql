@@ -86,7 +86,8 @@ BEGIN
     -- 'send' is offered only once. If a call is held again after that answer, the dispatcher's settings differ from those
     -- before the loss (sender.sql), so the key may not prevent a duplicate.
     WHEN finding IN ('no lookup','not found','id not found','lookup failed') AND p.status = 'prepared' AND h.answer IS NULL
-     AND lost_key_expiry(p) > now() AND NOT has_lost_effects(p.run_id) AND key_covers_call(p, l) THEN '{happened,refused,send,stopped}'
+     AND lost_key_expiry(p) > now() AND NOT has_lost_effects(p.run_id) AND key_covers_call(p, l)
+     AND NOT timing_is_uncertain(root_task(p.run_id)) THEN '{happened,refused,send,stopped}'
     ELSE '{happened,refused,stopped}' END;
   remote_id := coalesce(nullif(v_found.remote_id, ''), CASE finding WHEN 'accepted' THEN p.remote_id END);
   has_result := v_found.result IS NOT NULL OR (v_found.operation_id IS NOT NULL AND has_lookup(p) AND h.answer ->> 'answer' IS DISTINCT FROM 'happened');

@@ -82,6 +82,8 @@ BEGIN
                            creators = CASE WHEN p_fresh THEN with_actor(t.creators, p_actor) ELSE t.creators END
   WHERE t.task_id = p_task;
   PERFORM enqueue_run(v_new, p_task, v_at);
+  -- A signal that waits for a recovery comes after the lost inputs, and this retry is one of them.
+  UPDATE pending_signals p SET run_id = v_new WHERE p.task_id = p_task AND signal_must_wait(p_task, p.from_submitter, p.created_at);
   -- Always keep a pending interrupt signal. Otherwise the new run would send the calls that the user has stopped with it.
   IF p_keep_signals OR has_interrupt(v_old.run_id) THEN
     PERFORM keep_signals(v_old.run_id, v_new);

@@ -147,9 +147,7 @@ BEGIN
   END IF;
   -- Skip pending_signals at SERIALIZABLE. Transactions that read and then insert into it would abort each other, whatever their tasks.
   IF current_setting('transaction_isolation') <> 'serializable' THEN
-    SELECT count(*), (array_agg(p.data = data ORDER BY p.signal_id)
-                        FILTER (WHERE CASE WHEN p.key = key THEN last_continuation(p.run_id, task_id) = run_id END))[1]
-    INTO v_pending, v_same FROM pending_signals p WHERE p.task_id = task_id AND p.name = name;
+    SELECT p.total, p.same INTO v_pending, v_same FROM pending_like(task_id, run_id, name, key, data) p;
   END IF;
   -- Delivery moves a signal from pending_signals to run_events. Reading them in that order finds it in at least one.
   v_same := coalesce(repeats_signal(task_id, run_id, name, key, data), v_same);

@@ -1,0 +1,262 @@
+//go:build ci
+
+package store_test
+
+import (
+	"errors"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/jackc/pgx/v5"
+
+	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
+)
+
+// recoverFromAnHourAgo starts a recovery whose lost period began an hour ago. heartbeat is the witness's last.
+func (b *bundle) recoverFromAnHourAgo(heartbeat store.Beat) {
+	b.t.Helper()
+	b.asSuperuser(`UPDATE leasehold.contract_beat SET beat = beat + 1, at = now() - interval '1 hour'`)
+	leased := b.running() // acknowledgeLoss expects a lease
+	b.acknowledgeLoss(store.Acknowledgement{Seen: 1, LookUp: true, NoDispatch: true, DeferSuccess: true, Water: heartbeat})
+	b.cancel(leased.lease.RunID)
+	b.noError(b.recovery().RecordAudit(b.ctx, nil))
+}
+
+func minutesAgo(n int) time.Time { return time.Now().Add(-time.Duration(n) * time.Minute) }
+
+// parkUntil parks a run on an event, with a timeout that ends at the given time.
+func (h *held) parkUntil(event string, timeout time.Time) {
+	h.b.t.Helper()
+	h.must(store.WritePark, func(w *store.Write) {
+		w.Payload, w.Wait.Timeout = []byte(`{"events": [`+strconv.Quote(event)+`], "any": true, "pause_ms": 3600000}`), time.Hour
+	})
+	h.b.asSuperuser(`UPDATE leasehold.run_waits SET created_at = $2::timestamptz - interval '1 hour' WHERE run_id = $1`, h.lease.RunID.String(), timeout)
+	h.b.asSuperuser(`UPDATE leasehold.run_queue SET available_at = $2 WHERE run_id = $1`, h.lease.RunID.String(), timeout)
+}
+
+// wantReady polls the queue, and compares the tasks whose runs a worker could take. A child counts as "child".
+func (b *bundle) wantReady(want string) {
+	b.t.Helper()
+	b.pollQueue(b.worker)
+	if got := b.text(`SELECT coalesce(string_agg(split_part(r.task_id, '/', 1), ' ' ORDER BY r.task_id), '')
+		FROM leasehold.run_queue q JOIN leasehold.agent_runs r USING (run_id) WHERE q.ready`); got != want {
+		b.t.Errorf("ready: %q, want %q", got, want)
+	}
+}
+
+func (b *bundle) submitGo(task protocol.TaskID, data int, key string) (store.SentSignal, error) {
+	g := goSignal(data, key)
+	g.TaskID, g.FromSubmitter = task, true
+	return b.operator.SendSignal(b.ctx, g, sender)
+}
+
+func (b *bundle) signalAsApplication(g store.Signal) {
+	b.t.Helper()
+	tx := b.applicationTx("submitter", pgx.ReadCommitted)
+	b.signalIn(tx, g)
+	b.noError(tx.Commit(b.ctx))
+}
+
+func TestSubmittersSignalsFollowTheRepeatedOnes(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	h.parkForGo()
+	b.signalAsApplication(goSignal(1, "before the backup"))
+	b.recoverFromAnHourAgo(store.Beat{})
+	fresh := b.runningAs("new")
+
+	b.signalAsApplication(goSignal(998, "a"))
+	for i, task := range []protocol.TaskID{"t", "t", "new"} {
+		if sent, err := b.submitGo(task, 999, "b"); err != nil || sent.Duplicate != (i == 1) {
+			t.Errorf("signal %d: %+v, %v", i, sent, err)
+		}
+	}
+	if _, err := b.submitGo("t", 7, "b"); !errors.Is(err, protocol.ErrConflict) {
+		t.Errorf("other data under a waiting key: %v", err)
+	}
+	_, err := b.submitGo("t", 100, "lost") // a client's retry of a signal that the operator repeats too
+	b.noError(err)
+	b.pollQueue(b.worker)
+	b.expectUnreceived(h.lease.RunID, "go=1")
+	b.expectUnreceived(fresh.lease.RunID, "go=999")
+
+	_, err = b.operator.SendSignal(b.ctx, goSignal(100, "lost"), sender)
+	b.noError(err)
+	b.answer(lostInputs, "repeated")
+	b.pollQueue(b.worker)
+	b.expectUnreceived(h.lease.RunID, "go=1 go=100 go=998 go=999")
+}
+
+func TestFamilyWithAWaitingSignalIsNotIdle(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("idle").parkForGo()
+	b.runningAs("t").parkForGo()
+	b.recoverFromAnHourAgo(store.Beat{})
+	_, err := b.submitGo("t", 1, "a")
+	b.noError(err)
+	b.wantReady("")
+	b.answer(lostInputs, "repeated")
+	b.wantInRecovery("t")
+	b.wantReady("t")
+}
+
+func TestWaitingSignalsDelayNoOtherTask(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("old").parkForGo()
+	b.recoverFromAnHourAgo(store.Beat{})
+	b.asSuperuser(`INSERT INTO leasehold.pending_signals (task_id, run_id, name, data, sender, from_submitter)
+		SELECT task_id, active_run_id, 'go', '1', 'shop', true FROM leasehold.agent_tasks, generate_series(1, 1001)`)
+	b.runningAs("t").parkForGo()
+	b.signalAsApplication(goSignal(1, "a"))
+	b.wantReady("t")
+}
+
+func TestWaitingSignalFollowsARepeatedRetry(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	b.recoverFromAnHourAgo(store.Beat{})
+	_, err := b.submitGo("t", 1, "a")
+	b.noError(err)
+	next := b.failAndRetry(h, "t", false)
+	b.answer(lostInputs, "repeated")
+	b.pollQueue(b.worker)
+	b.expectUnreceived(next.lease.RunID, "go=1")
+}
+
+func TestTimeoutOfAWaitForASignalIsPostponedUntilTheConfirmation(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("fired").parkUntil("go", minutesAgo(30))
+	b.wantReady("fired") // a worker has polled before the recovery
+	b.runningAs("lost").parkUntil("go", minutesAgo(30))
+	parent, busy := b.runningAs("parent"), b.runningAs("busy")
+	task, child := b.child(parent, "child")
+	child.parkForGo()
+	parent.parkUntil(string(task), minutesAgo(30))
+	task, _ = b.child(busy, "child")
+	busy.parkUntil(string(task), minutesAgo(30))
+	later := b.runningAs("later")
+	later.parkUntil("go", time.Now().Add(time.Hour))
+	b.recoverFromAnHourAgo(store.Beat{})
+	b.asSuperuser(`UPDATE leasehold.run_waits SET created_at = clock_timestamp() - interval '1 hour' WHERE run_id = $1`, later.lease.RunID.String())
+	b.asSuperuser(`UPDATE leasehold.run_queue SET available_at = clock_timestamp() WHERE run_id = $1`, later.lease.RunID.String())
+	b.runningAs("new").parkUntil("go", minutesAgo(1))
+	b.wantReady("busy new")
+
+	// A timeout in the lost period may have led to calls, so its family is not idle. One after that period cannot have.
+	b.answer(lostInputs, "repeated")
+	b.wantInRecovery("busy fired lost parent")
+	b.wantReady("busy fired later lost new parent")
+}
+
+func TestReleaseLeavesOutAFamilyWhoseTimeoutWasPostponed(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("t").parkUntil("go", minutesAgo(30))
+	b.recoverFromAnHourAgo(store.Beat{})
+	b.wantReady("")
+	b.wantLeftOut("", "t timer")
+	b.wantReady("t")
+}
+
+func TestDeadlineOfATaskIsNotPostponed(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.acquire(b.task(func(n *store.NewTask) { n.TaskID, n.Deadline = "t", time.Now().Add(time.Hour) }), ttl)
+	h.parkUntil("go", minutesAgo(30))
+	b.recoverFromAnHourAgo(store.Beat{})
+	b.plant(spot{}, `UPDATE leasehold.agent_runs SET deadline = now()`)
+	b.wantReady("t")
+}
+
+func TestRepeatedSignalHasTheTimeOfItsFirstAcceptance(t *testing.T) {
+	t.Parallel()
+	heartbeat, given := store.Beat{At: minutesAgo(20)}, minutesAgo(40)
+	for name, c := range map[string]struct {
+		heartbeat      store.Beat
+		timeout, given time.Time
+		stored         time.Time
+		refusal        string
+	}{
+		"timeout after the heartbeat":  {heartbeat: heartbeat, timeout: minutesAgo(10), stored: heartbeat.At},
+		"timeout before the heartbeat": {heartbeat: heartbeat, timeout: minutesAgo(30), refusal: "is needed"},
+		"given time":                   {heartbeat: heartbeat, timeout: minutesAgo(30), given: given, stored: given},
+		"lagging witness":              {heartbeat: store.Beat{At: heartbeat.At, Lagging: true}, timeout: minutesAgo(10), refusal: "is needed"},
+		"no witness":                   {timeout: minutesAgo(10), refusal: "is needed"},
+		"time before the backup":       {timeout: minutesAgo(10), given: minutesAgo(61), refusal: "must be in the lost period"},
+		"time after the restore":       {timeout: minutesAgo(10), given: minutesAgo(-30), refusal: "must be in the lost period"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			h := b.runningAs("t")
+			h.parkUntil("go", c.timeout)
+			b.recoverFromAnHourAgo(c.heartbeat)
+			g := goSignal(1, "a")
+			g.AcceptedAt = c.given
+			_, err := b.operator.SendSignal(b.ctx, g, sender)
+			if c.refusal != "" {
+				if invalid, ok := errors.AsType[*protocol.FieldError](err); !ok || invalid.Field != "accepted_at" || !strings.Contains(err.Error(), c.refusal) {
+					t.Errorf("the error is %v", err)
+				}
+				b.wantReady("")
+				return
+			}
+			b.noError(err)
+			b.wantReady("t")
+			events, err := b.worker.ReadEvents(b.ctx, b.acquire(h.lease.RunID, ttl).lease, []string{"go"})
+			if err != nil || len(events) != 1 || events[0].At.Sub(c.stored).Abs() > time.Microsecond {
+				t.Errorf("events %+v, error %v; want the time %s", events, err, c.stored)
+			}
+		})
+	}
+}
+
+func TestRepeatedSignalsKeepTheirOrderInTime(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	b.recoverFromAnHourAgo(store.Beat{At: minutesAgo(20)})
+	for _, name := range []string{"c", "a", "b"} {
+		b.signal(h.lease.RunID, name)
+	}
+	if got := b.text(`SELECT string_agg(name, ' ' ORDER BY created_at, name) FROM leasehold.run_events`); got != "c a b" {
+		t.Errorf("the order is %s", got)
+	}
+}
+
+func TestReleasedProgramCanRepeatASignalWithoutItsTime(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("t").parkUntil("go", minutesAgo(30))
+	b.recoverFromAnHourAgo(store.Beat{})
+	if got := b.text(`SELECT outcome FROM leasehold.send_signal_v2(NULL, 't', 'go', '1', 'a', NULL, 'ann', '', false)`); got != "ok" {
+		t.Errorf("the outcome is %s", got)
+	}
+	b.wantReady("t")
+}
+
+func TestSendIsNotOfferedIfTimingMayHaveChangedThePath(t *testing.T) {
+	t.Parallel()
+	for payloads, want := range map[string]string{
+		`{"note":{"timeout_ms":5}}`:                               "no lookup: happened refused send stopped",
+		`{"received":{"name":"go"}}`:                              "no lookup: happened refused send stopped",
+		`{"note":{"timeout_ms":5}} {"received":{"name":"go"}}`:    "no lookup: happened refused stopped",
+		`{"note":{"error":{"message":"late"},"expired":{"n":1}}}`: "no lookup: happened refused stopped",
+	} {
+		b := setup(t)
+		h := b.runningAs("t")
+		b.recoverFromAnHourAgo(store.Beat{})
+		for payload := range strings.FieldsSeq(payloads) {
+			h.must(store.WriteStep, func(w *store.Write) { w.StepID, w.Payload = "wait", []byte(payload) })
+		}
+		b.wantQuestion(string(h.plan("refund", "pay", `{"class":"idempotency_key","retention_ms":86400000}`).ID), want)
+	}
+}
