@@ -148,14 +148,26 @@ func TestCallThatLostTheRaceWithAnErrorIsNotMadeInAReplay(t *testing.T) {
 	}
 }
 
+// cancelledAtCheck is a context that is cancelled at the last moment: when its error is first read.
+type cancelledAtCheck struct {
+	context.Context
+
+	cancel context.CancelFunc
+}
+
+func (c cancelledAtCheck) Err() error {
+	c.cancel()
+	return c.Context.Err()
+}
+
 func TestCancelledCallIsNotMade(t *testing.T) {
 	t.Parallel()
 	f, l := setup(t, payBills), newLoop("", pay)
 	inner := l.pay
 	l.pay = func(ctx context.Context, b bill) (string, error) {
 		ctx, cancel := context.WithCancel(ctx)
-		cancel()
-		return inner(ctx, b)
+		defer cancel()
+		return inner(cancelledAtCheck{ctx, cancel}, b)
 	}
 	if _, err := workflowtest.Run(f.Env, clerk(l), "a"); err == nil || f.effects("pay") != "" || len(f.model.Requests()) != 1 {
 		t.Errorf("error %v, paid %q, %d model requests", err, f.effects("pay"), len(f.model.Requests()))

@@ -39,7 +39,7 @@ func recovery() []mutant {
 		},
 		{
 			"recovery: success", "a task succeeds before its cancellation is repeated",
-			sql("success_delay_ms", "l.defers_success", "false"), store("TestTaskSucceedsOnlyAfterTheConfirmation"),
+			sql("success_delay_ms", "awaits_inputs()", "false"), store("TestTaskSucceedsOnlyAfterTheConfirmation"),
 		},
 		{
 			"recovery: intent", "a lost intent is repeated without a question",

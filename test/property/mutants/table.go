@@ -7,9 +7,10 @@ const (
 	schemaSQL    = "migrations/schema/0001_create_ledger.sql"
 )
 
-// table lists all mutants: those of the four invariants, then those of the send fence, of replay, of deploys, of slips, of apps, of tenants and of purging.
+// table lists all mutants, starting with those of the four invariants.
 func table() []mutant {
-	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), modelled(), recovery(), restores(), attempts(), rollouts(), undoing(), replay(), deploys(), slips(), apps(), tenants(), retention())
+	return slices.Concat(fencing(), ordering(), identity(), outcomes(), sending(), modelled(), recovery(), restores(), inputs(), attempts(),
+		rollouts(), undoing(), replay(), deploys(), slips(), apps(), frameworks(), tenants(), retention())
 }
 
 func store(name string) test    { return test{"./pkg/store", name} }
