@@ -104,8 +104,11 @@ func TestAgentsOwnTimeoutAfterATakeoverDoesNotBlockTheRun(t *testing.T) {
 	if err := stop(); err != nil {
 		t.Fatal(err)
 	}
+	s.config.ParkAfter = time.Millisecond
 	s.start(second.workflow())
-	s.Until("the second worker replays", func() bool { return second.timer.Load() != nil })
+	s.Until("the second worker waits for the call", func() bool {
+		return second.timer.Load() != nil && s.Text(`SELECT count(*) FROM leasehold.run_waits`) == "1"
+	})
 	second.expire()
 	s.pay()
 	if got := s.outcome(); got != "succeeded" {
