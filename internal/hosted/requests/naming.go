@@ -15,7 +15,7 @@ import (
 
 // derivedID matches the step id that the worker generates when the code gives a call none: "<tool>:<digest>:<n>". The digest
 // covers the arguments without a data rule, and n numbers the run's calls with that tool and digest.
-// In a Scope, the scope's prefix comes first.
+// In a Scope, the scope's id and the conversation's name come first.
 var derivedID = regexp.MustCompile(`:[0-9a-f]{10}:[0-9]+$`)
 
 // naming generates the step ids of calls to which the code gives none. See derivedID.

@@ -31,6 +31,17 @@ type scopedEngine struct {
 	prefix string
 }
 
+// callPrefix begins the ids of a conversation's calls. The result must be the same in every release.
+// Suppose that two agents make equal calls, and a replay gets them in another order. With a common prefix, each agent would get
+// the other's outcome, and the replay would wait for a recorded request of the agent that has yet to be served.
+func (e scopedEngine) callPrefix(conversation string) string {
+	const hashLength = 8
+	if len(conversation) > max(hashLength, maxScopeID-len(e.prefix)) || strings.Contains(conversation, ":") {
+		conversation = string(workflow.SafeID("/" + conversation))[:hashLength]
+	}
+	return e.prefix + conversation + ":"
+}
+
 // turnID matches the id of a model request, and of the steps that retry it.
 var turnID = regexp.MustCompile(`\.[0-9]+(/.+)?$`)
 

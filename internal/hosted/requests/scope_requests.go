@@ -114,7 +114,7 @@ func (s *Scope) Ask(ctx context.Context, owner *Owner, options relay.Options, re
 // function is the name under which the model was offered the tool.
 func (s *Scope) Call(ctx context.Context, name, function string, tool workflow.Tool[raw, raw], value raw) (string, error) {
 	what := "the call of " + tool.Name
-	r := &callRequest{Name: tool.Name, Value: value, ForModel: true, scope: s.engine.prefix, tool: &tool, caller: ctx}
+	r := &callRequest{Name: tool.Name, Value: value, ForModel: true, scope: s.engine.callPrefix(name), tool: &tool, caller: ctx}
 	s.mu.Lock()
 	c := s.conversations[name]
 	if c != nil {
