@@ -3,27 +3,15 @@
 package python_test
 
 import (
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/db/localpg"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
 )
-
-// postgres runs a client program of PostgreSQL on the site's database.
-func (s *site) postgres(name string, args ...string) {
-	s.t.Helper()
-	bin, err := localpg.Find(s.Ctx, localpg.FindOptions{})
-	s.must(err)
-	args = append([]string{"--dbname", s.DB.DSN("superuser")}, args...)
-	if out, err := exec.CommandContext(s.Ctx, filepath.Join(bin.Dir, name), args...).CombinedOutput(); err != nil {
-		s.t.Fatalf("%s: %v\n%s", name, err, out)
-	}
-}
 
 func TestCallsThatALookupFindsAfterARestoreNeedNoDecision(t *testing.T) {
 	t.Parallel()
@@ -31,7 +19,7 @@ func TestCallsThatALookupFindsAfterARestoreNeedNoDecision(t *testing.T) {
 	tasks := s.submitMany("letters", "sent", 30)
 	s.Submit(store.NewTask{TaskID: "unsent", Workflow: "letters"})
 	dump := filepath.Join(t.TempDir(), "dump")
-	s.postgres("pg_dump", "--schema=leasehold", "--format=custom", "--file", dump)
+	labtest.RunClient(t, s.DB, "pg_dump", "--schema=leasehold", "--format=custom", "--file", dump)
 	s.Cancel(s.ActiveRun("unsent")).Must(t)
 	s.startServers(s.workflows, s.tools)
 	worker := s.Start("leasehold", s.As("worker"), lab.WithFile(s.File(s.config)))
@@ -40,7 +28,7 @@ func TestCallsThatALookupFindsAfterARestoreNeedNoDecision(t *testing.T) {
 	worker.Kill()
 	dispatcher.Kill()
 
-	s.postgres("pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
+	labtest.RunClient(t, s.DB, "pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
 	s.startRoles("worker", "dispatcher", "reconciler")
 	s.cli("failover", "acknowledge", "--fenced", "--no-dispatch", "--reason=restored")
 	found := s.cli("failover", "audit", "--apply", "--wait=1m", "--reason=found")
@@ -60,7 +48,7 @@ func TestLookupCannotRuleOutTheUndoOfACallThatWasRecordedByHand(t *testing.T) {
 	s := newSite(t, "letters:app", "[withdrawn]", "[{name: post, "+queried+"}, {name: recall, "+queried+"}]")
 	run := s.submitAs("letter", "withdrawn")
 	dump := filepath.Join(t.TempDir(), "dump")
-	s.postgres("pg_dump", "--schema=leasehold", "--format=custom", "--file", dump)
+	labtest.RunClient(t, s.DB, "pg_dump", "--schema=leasehold", "--format=custom", "--file", dump)
 	s.startServers(s.workflows, s.tools)
 	worker := s.Start("leasehold", s.As("worker"), lab.WithFile(s.File(s.config)))
 	dispatcher := s.Start("leasehold", s.As("dispatcher"), lab.WithFile(s.File(s.config)))
@@ -70,7 +58,7 @@ func TestLookupCannotRuleOutTheUndoOfACallThatWasRecordedByHand(t *testing.T) {
 	worker.Kill()
 	dispatcher.Kill()
 
-	s.postgres("pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
+	labtest.RunClient(t, s.DB, "pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
 	s.startRoles("worker", "dispatcher", "reconciler")
 	s.cli("failover", "acknowledge", "--fenced", "--no-dispatch", "--reason=restored")
 	audit := func() string { return s.cli("failover", "audit", "--apply", "--wait=1m", "--reason=found") }

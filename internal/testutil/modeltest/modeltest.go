@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // Request is a received request, in the form of chat completions whatever its API.
@@ -92,6 +93,8 @@ type Server struct {
 
 	// BaseURL is the value of a model's base_url, for every API.
 	BaseURL string
+	// Lenient accepts what some frameworks send to OpenAI: the results of a reply's calls in any order, and arguments that are no JSON.
+	Lenient atomic.Bool
 
 	mu       sync.Mutex
 	requests []Request
@@ -116,7 +119,7 @@ func Start(script func(Request) Reply) *Server {
 		{"anthropic", "messages", readAnthropic, anthropicBody, streamAnthropic},
 	} {
 		mux.HandleFunc("POST /v1/"+a.path, func(w http.ResponseWriter, r *http.Request) {
-			req, err := a.request(r)
+			req, err := a.request(r, s.Lenient.Load())
 			if err != nil {
 				http.Error(w, fmt.Sprintf(`{"error":{"type":"invalid_request_error","message":%s}}`, quote(err.Error())), http.StatusBadRequest)
 				return
@@ -132,7 +135,7 @@ func Start(script func(Request) Reply) *Server {
 	return s
 }
 
-func (a api) request(r *http.Request) (Request, error) {
+func (a api) request(r *http.Request, lenient bool) (Request, error) {
 	body, _ := io.ReadAll(r.Body) // a truncated body fails to decode
 	var common struct {
 		Model    string
@@ -150,7 +153,7 @@ func (a api) request(r *http.Request) (Request, error) {
 	if len(req.Tools) == 0 && (common.Choice != nil || common.Parallel != nil) {
 		return req, errors.New("tool_choice and parallel_tool_calls need tools")
 	}
-	return req, req.check()
+	return req, req.check(lenient)
 }
 
 // Requests returns the valid requests so far.
@@ -162,7 +165,7 @@ func (s *Server) Requests() []Request {
 
 var validName = regexp.MustCompile(`^[A-Za-z0-9_-]{1,64}$`)
 
-func (r Request) check() error {
+func (r Request) check(lenient bool) error {
 	for _, tool := range r.Tools {
 		if !validName.MatchString(tool.Function.Name) {
 			return fmt.Errorf("invalid function name %q", tool.Function.Name)
@@ -171,14 +174,14 @@ func (r Request) check() error {
 	var open []string
 	seen := map[string]bool{"": true}
 	for i, m := range r.Messages {
-		switch {
-		case m.Role == "tool" && len(open) > 0 && m.CallID == open[0]:
-			open = open[1:]
+		switch at := slices.Index(open, m.CallID); {
+		case m.Role == "tool" && (at == 0 || at > 0 && lenient):
+			open = slices.Delete(open, at, at+1)
 		case m.Role == "tool" || len(open) > 0:
 			return fmt.Errorf("message %d does not answer the next call of %q", i, open)
 		}
 		for _, c := range m.Calls {
-			if seen[c.ID] || !validName.MatchString(c.Function.Name) || !json.Valid([]byte(c.Function.Arguments)) {
+			if seen[c.ID] || !validName.MatchString(c.Function.Name) || !lenient && !json.Valid([]byte(c.Function.Arguments)) {
 				return fmt.Errorf("message %d has the invalid call %+v", i, c)
 			}
 			seen[c.ID], open = true, append(open, c.ID)

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"testing"
 
@@ -33,6 +34,19 @@ func On(t *testing.T, db lab.Database, programs *lab.Programs) *lab.World {
 	t.Helper()
 	readMains(t, programs)
 	return lab.NewWorld(t, db, programs)
+}
+
+// RunClient runs a client program of PostgreSQL, such as pg_dump, on db as the superuser.
+func RunClient(t *testing.T, db lab.Database, name string, args ...string) {
+	t.Helper()
+	bin, err := localpg.Find(t.Context(), localpg.FindOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	args = append([]string{"--dbname", db.DSN("superuser")}, args...)
+	if out, err := exec.CommandContext(t.Context(), filepath.Join(bin.Dir, name), args...).CombinedOutput(); err != nil {
+		t.Fatalf("%s: %v\n%s", name, err, out)
+	}
 }
 
 // readMains reads the source of the main packages, which tests cannot import. That makes `go test`
