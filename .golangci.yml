@@ -140,7 +140,7 @@ linters:
           files: ["${base-path}/{cmd,internal,migrations,pkg}/**", "!${base-path}/internal/failover/configmap/**", "!$test"]
           deny: [{pkg: k8s.io, desc: "the typed clients would be linked into every program"}]
         model-sdks:
-          files: [$all]
+          files: [$all, "!${base-path}/test/frameworks/**"]
           deny:
             - {pkg: github.com/openai/openai-go, desc: &sdk "its minor releases change types, which breaks applications that require another one"}
             - {pkg: github.com/anthropics/anthropic-sdk-go, desc: *sdk}

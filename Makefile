@@ -92,8 +92,9 @@ test-python: ## Test Python workflows and tools with real processes (ONLY=regexp
 	SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -parallel 6 -vet=off -timeout 0 -v -run '$(ONLY)' -skip '$(SKIP)' ./test/python
 
 .PHONY: test-frameworks
-test-frameworks: ## Test Python agent frameworks through faults (ONLY=regexp: some of them)
+test-frameworks: ## Test Go and Python agent frameworks through faults (ONLY=regexp: some of them, such as go-eino)
 	@.ci/setup.sh clients
+	go test -tags suite,frameworks -count=1 -parallel 6 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/frameworks
 	go test -tags suite,frameworks -count=1 -parallel 2 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/python
 
 .PHONY: compat
@@ -140,7 +141,7 @@ test-provision: ## Test examples/provision, and run 100 clusters through kills, 
 	go test -tags suite -count=1 -vet=off -timeout 50m -v -skip '$(SKIP)' ./test/e2e/provision
 
 .PHONY: lint
-lint: ## Run go vet, golangci-lint, ShellCheck and actionlint
+lint: ## Run go vet, golangci-lint, ShellCheck and actionlint (FRAMEWORKS=1: also in the agent frameworks' modules)
 	@.ci/setup.sh lint
 	@.ci/lint.sh
 
@@ -164,7 +165,7 @@ docs: ## Build the manual's site in dist/docs/site, and check its links and the 
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run all three tiers, on fresh databases
-	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos chaos-managed ordinary deploys test-checkout test-provision slow-tools test-k8s spec mutants bench SHORT=1 BENCH=-complete
+	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos chaos-managed ordinary deploys test-checkout test-provision slow-tools test-k8s spec mutants bench SHORT=1 BENCH=-complete FRAMEWORKS=1
 
 .PHONY: test-rare
 test-rare: ## Run the tests that the build tag release adds, and all product tests with the race detector

@@ -76,9 +76,9 @@ matrix() {
 	done
 
 	for module in $(.ci/modules.sh | tail -n +2); do
-		# Only the examples start goroutines. The others have large dependencies to compile again.
+		# Only the examples and the frameworks start goroutines. The others have large dependencies to compile again.
 		local test=(go test)
-		[[ $module == ./examples/* ]] && test=("${race[@]}")
+		[[ $module == ./examples/* || $module == ./test/frameworks/* ]] && test=("${race[@]}")
 		step "module $module" in_folder "$module" "${test[@]}" "${flags[@]}" -tags release ./...
 	done
 }

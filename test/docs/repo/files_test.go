@@ -85,8 +85,9 @@ func TestModulesAgreeOnVersions(t *testing.T) {
 	first := map[string]use{}
 	for name, text := range files(t, `(^|/)go\.mod$`) {
 		for _, m := range requirement.FindAllStringSubmatch(text, -1) {
-			// The dependencies of the development tools and of Temporal are never linked into the product.
-			if (name == "tools/go.mod" || name == "bench/temporal/go.mod") && strings.Contains(m[1], ".") || m[1]+"/" == module {
+			// The dependencies of the development tools, Temporal and the agent frameworks are never linked into the product.
+			apart := name == "tools/go.mod" || name == "bench/temporal/go.mod" || strings.HasPrefix(name, "test/frameworks/")
+			if apart && strings.Contains(m[1], ".") || m[1]+"/" == module {
 				continue
 			}
 			if other, ok := first[m[1]]; ok && other.version != m[2] {
