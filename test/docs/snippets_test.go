@@ -3,7 +3,6 @@
 package docs_test
 
 import (
-	"regexp"
 	"strings"
 	"testing"
 
@@ -40,15 +39,13 @@ func TestProvisioningGuideShowsTheCodeOfItsExample(t *testing.T) {
 	expectInExample(t, "provisioning", example, blocks)
 }
 
-func TestFrameworkGuideShowsTheCodeOfItsExamples(t *testing.T) {
+func TestFrameworkGuideShowsTheCodeOfItsExample(t *testing.T) {
 	t.Parallel()
 	blocks := doctest.Blocks(doctest.Read(t, "../../docs/guides/frameworks.md"), "go")
-	unindent := regexp.MustCompile(`(?m)^\t+`)
-	for i := range blocks {
-		blocks[i] = unindent.ReplaceAllString(blocks[i], "")
+	if len(blocks) == 0 {
+		t.Error("the guide shows no code")
 	}
-	tested := doctest.Read(t, "../../examples/eino/*.go", "../frameworks/*/*.go")
-	expectInExample(t, "frameworks", unindent.ReplaceAllString(tested, ""), blocks)
+	expectInExample(t, "frameworks", doctest.Read(t, "../../examples/eino/chat.go"), blocks)
 }
 
 func expectInExample(t *testing.T, guide, example string, blocks []string) {

@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// maxScopeID leaves room for a tool's name and a digest in the id of a call.
-const maxScopeID = 48
+// maxScopeID leaves room in the id of a call for a conversation's short name, a tool's name of 64 characters, and a digest.
+const maxScopeID = 38
 
 // shortScopeID returns the id under which a Scope is journaled. The result must be the same in every release.
 // It has no colon, so that the prefix of one scope never begins that of another.
