@@ -141,7 +141,7 @@ test-provision: ## Test examples/provision, and run 100 clusters through kills, 
 	go test -tags suite -count=1 -vet=off -timeout 50m -v -skip '$(SKIP)' ./test/e2e/provision
 
 .PHONY: lint
-lint: ## Run go vet, golangci-lint, ShellCheck and actionlint (FRAMEWORKS=1: also in the agent frameworks' modules)
+lint: ## Run go vet, golangci-lint, ShellCheck and actionlint
 	@.ci/setup.sh lint
 	@.ci/lint.sh
 
@@ -165,7 +165,7 @@ docs: ## Build the manual's site in dist/docs/site, and check its links and the 
 # The benchmarks must only give each figure a value, because timings on a shared machine are unreliable.
 .PHONY: check-release
 check-release: ## Run all three tiers, on fresh databases
-	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos chaos-managed ordinary deploys test-checkout test-provision slow-tools test-k8s spec mutants bench SHORT=1 BENCH=-complete FRAMEWORKS=1
+	@CI=1 LEASEHOLD_TEST_FRESH=1 $(MAKE) -j1 --keep-going test-all test-clients test-python test-frameworks lint lint-clients docs vuln lint-k8s upgraded compat programs operators accept chaos chaos-managed ordinary deploys test-checkout test-provision slow-tools test-k8s spec mutants bench SHORT=1 BENCH=-complete
 
 .PHONY: test-rare
 test-rare: ## Run the tests that the build tag release adds, and all product tests with the race detector

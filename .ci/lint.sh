@@ -16,8 +16,6 @@ find . \( -name .git -o -name node_modules -o -path ./bin \) -prune -o \( -name 
 echo "== GitHub Actions"
 go tool -modfile=tools/go.mod actionlint .github/workflows/*.yml || failed=1
 for module in $(.ci/modules.sh); do
-	# These have few lines, but their dependencies take minutes to compile and analyse.
-	[[ $module == ./test/frameworks/* && -z ${FRAMEWORKS:-} ]] && continue
 	echo "== $module"
 	go vet -C "$module" -tags ci,release,suite,compat,k8s,trained,frameworks,deploys,slowtools ./... || failed=1
 	(cd "$module" && "$linter" run --config "$root/.golangci.yml" ./...) || failed=1

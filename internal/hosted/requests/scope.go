@@ -168,7 +168,7 @@ func (s *Scope) outcome(err error) error {
 type actedError struct{ error }
 
 func (e actedError) Unwrap() error      { return e.error }
-func (actedError) Is(target error) bool { return target == workflow.ErrMayTakeEffect } //nolint:errorlint // errors.Is does the unwrapping
+func (actedError) Is(target error) bool { return target == workflow.ErrMayTakeEffect }
 
 // hiddenError replaces the text of a framework's error, which may quote the arguments of a call. The console and the API mask
 // a task's data only after the task has called a tool with data rules, and the task may not have done so yet.

@@ -71,7 +71,9 @@ func (c *Conversation) name() string { return string(workflow.SafeID(cmp.Or(c.Na
 
 // Client returns an HTTP client that opens no connection. Each request becomes a step, which the worker sends to the
 // configured model with its own key. The client speaks chat completions, the Responses API and the Messages API.
-func (c *Conversation) Client() *http.Client { return &http.Client{Transport: transport{c}} }
+func (c *Conversation) Client() *http.Client {
+	return &http.Client{Transport: transport{c}, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+}
 
 var notInFunctionName = regexp.MustCompile(`[^A-Za-z0-9_-]`)
 
