@@ -67,6 +67,7 @@ commits are waiting for a missing standby.`,
 		e.say("started incarnation %d: %d operations marked unknown, %d lease epochs raised, %d operations held", done.Incarnation,
 			done.Doubts, done.Raised, done.Held)
 		if s.lost() {
+			e.nameLostTicks(ctx, st)
 			e.nameHeld(ctx, st)
 			e.say("until the recovery releases them, these also wait: further calls and undos of unfinished or retried tasks, except plan steps " +
 				"that an idempotency key protects, and new calls of tools with once_within in every task")
@@ -127,6 +128,18 @@ func (e *env) acknowledge(ctx context.Context, st *control.Service, s failoverSt
 		Seen: s.Contract.Incarnation, Next: next, Lost: s.lost(), Water: water, By: e.by(),
 		NoDispatch: a.noDispatch, LookUp: true, DeferSuccess: a.deferSuccess,
 	})
+}
+
+// nameLostTicks counts and prints the ticks that the loss has dropped. Like nameHeld, it returns no error.
+func (e *env) nameLostTicks(ctx context.Context, st *control.Service) {
+	uncounted := st.CountLostTicks(ctx, e.by())
+	ticks, err := st.LostTicks(ctx)
+	for _, note := range (control.RecoveryState{LostTicks: ticks}).TickNotes() {
+		e.say("%s", note)
+	}
+	if err := errors.Join(uncounted, err); err != nil {
+		e.say("cannot list the dropped ticks of schedules: %v", err)
+	}
 }
 
 // nameHeld prints how many operations of each tool wait because of lost history. It returns no error,

@@ -147,6 +147,9 @@ func (e *env) showQuestions(ctx context.Context, st *control.Service, wait time.
 	if e.output == "json" {
 		return e.printJSON(state)
 	}
+	for _, note := range state.TickNotes() {
+		e.printLine(note)
+	}
 	for _, q := range state.Questions {
 		if err := e.printRecoveryQuestion(ctx, st, q, false); err != nil {
 			return err

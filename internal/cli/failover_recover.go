@@ -82,7 +82,7 @@ func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tool
 		e.say("no lost commit is known. If you have restored a disk snapshot without a witness, stop the dispatchers now: see docs/operations/restore.md")
 		return e.showQuestions(ctx, st, 0)
 	}
-	if err := st.StartRecovery(ctx); err != nil {
+	if err := errors.Join(st.StartRecovery(ctx), st.CountLostTicks(ctx, e.by())); err != nil {
 		return err
 	}
 	a, err := e.newAuditor(ctx, st, reg, true)

@@ -3,10 +3,13 @@ package cli_test
 import (
 	"errors"
 	"net/url"
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -109,4 +112,43 @@ func TestClosingAChangedServerSaysThatALossIsNotRuledOut(t *testing.T) {
 	s := serve(t)
 	s.rewrite(`UPDATE leasehold.database_gate SET timeline = '00000007'`)
 	s.expect("cli", "failover close --reason restore", 409, "does not rule out a loss", "next: leasehold failover recover")
+}
+
+// serveWithWitness is serve with a witness that has the given heartbeat.
+func serveWithWitness(t *testing.T, b store.Beat) (*served, *contract.File) {
+	t.Helper()
+	path := filepath.Join(t.TempDir(), "witness")
+	witness := contract.NewFile(path)
+	if _, err := witness.Advance(b); err != nil {
+		t.Fatal(err)
+	}
+	return serve(t, "contract: {witness_file: '"+path+"'}"), witness
+}
+
+func TestRecoveryNamesAndCountsDroppedTicks(t *testing.T) {
+	t.Parallel()
+	const recoverNow = "failover recover --fenced --stopped-for 1h --wait 0 --reason restored"
+	for _, command := range []string{recoverNow, "failover acknowledge --fenced --reason restored"} {
+		year := func(ago int) time.Time { return time.Date(time.Now().UTC().Year()-ago, 1, 1, 0, 0, 0, 0, time.UTC) }
+		s, _ := serveWithWitness(t, store.Beat{Incarnation: 1, Number: 9, At: year(2).Add(time.Hour)})
+		for _, name := range []string{"yearly", "paused"} {
+			s.expect("cli", "schedule create "+name+" --cron @yearly -f "+s.file("task.yaml", "workflow: report\ninput: {}\n"), 200)
+		}
+		s.expect("cli", "schedule pause paused --reason unused", 200)
+		backup := "'" + year(5).Format(time.RFC3339) + "'"
+		s.rewrite(`UPDATE leasehold.schedules SET handled_until = ` + backup + `; UPDATE leasehold.contract_beat SET beat = 1, at = ` + backup +
+			`; UPDATE leasehold.database_gate SET timeline = '00000007'`)
+
+		named := []string{
+			"yearly has dropped 3 tick(s) from " + year(4).Format(time.DateOnly), "may have run",
+			"yearly has dropped 2 tick(s) from " + year(1).Format(time.DateOnly), "count as skipped", "!paused has dropped",
+		}
+		s.expect("cli", command, 200, named...)
+		s.expect("cli", recoverNow, 200, named...)
+		s.expect("console", "/inbox", 200, named...)
+		s.expect("cli", "failover questions -o json", 200, `"may_have_run": false`)
+		s.expect("cli", "schedule show yearly", 200, "0 fired, 2 skipped")
+		s.expect("api", "/schedules/yearly", 200, `"skipped":2`)
+		s.expect("console", "/audit", 200, "yearly", year(4).Format(time.DateOnly))
+	}
 }

@@ -21,7 +21,7 @@ func (c *Console) addRecovery(q *request, p *inboxPage, items []store.InboxItem)
 		return items, nil
 	}
 	state, err := c.Control.ReadRecovery(q.Context(), maxDecided)
-	if err != nil || len(state.Questions)+len(state.Behind)+state.Pending == 0 {
+	if err != nil || len(state.Questions)+len(state.Behind)+len(state.LostTicks)+state.Pending == 0 {
 		return items, err
 	}
 	p.Recovery = &state

@@ -31,6 +31,7 @@ type maintenance interface {
 	CloseGate(ctx context.Context, by store.Actor) (look func(context.Context) (left int64, drained bool, err error), err error)
 	Beat(ctx context.Context, proven time.Time, d store.Durability, measure bool) (store.Beat, error)
 	SetDurability(ctx context.Context, d store.Durability, by store.Actor) error
+	CountLostTicks(ctx context.Context, by store.Actor) error
 	AcknowledgeFailover(ctx context.Context, a store.Acknowledgement) (store.Acknowledged, error)
 	OpenTools(ctx context.Context) ([]string, error)
 	HeldSinceFailover(ctx context.Context, tool string) ([]store.LedgerEntry, error)

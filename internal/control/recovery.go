@@ -26,6 +26,8 @@ type RecoveryState struct {
 	// Behind has the tasks that cannot yet repeat their lost steps, for example because they are paused, blocked or wait for a
 	// timer.
 	Behind []protocol.TaskID `json:"behind,omitempty"`
+	// LostTicks has the ticks of schedules that the loss has dropped.
+	LostTicks []dbquery.LostTicks `json:"lost_ticks,omitempty"`
 
 	Progress dbquery.Progress `json:"-"`
 }
@@ -49,6 +51,9 @@ func (s *Service) ReadRecovery(ctx context.Context, limit int) (RecoveryState, e
 	progress, err := s.RecoveryProgress(ctx)
 	state := RecoveryState{Finished: !progress.Unfinished, Questions: []RecoveryQuestion{}, Progress: progress}
 	if err != nil || state.Finished {
+		return state, err
+	}
+	if state.LostTicks, err = s.LostTicks(ctx); err != nil {
 		return state, err
 	}
 	subjects, err := s.RecoverySubjects(ctx, limit)

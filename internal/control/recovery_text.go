@@ -87,3 +87,19 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 		"A task that waits for a read-only tool shows its later calls only after you confirm, so cancel it then.",
 		textfmt.Timestamp(p.Since), textfmt.Timestamp(p.Until))
 }
+
+// TickNotes has a sentence for each entry of LostTicks, and then says what to do about them.
+func (r RecoveryState) TickNotes() (notes []string) {
+	for _, t := range r.LostTicks {
+		fate := "They were due after the old database's last heartbeat, and count as skipped."
+		if t.MayHaveRun {
+			fate = "They may have run on the old database."
+		}
+		notes = append(notes, fmt.Sprintf("Schedule %s has dropped %d tick(s) from %s to %s. %s",
+			t.Schedule, t.Count, textfmt.Timestamp(t.First), textfmt.Timestamp(t.Last), fate))
+	}
+	if len(notes) > 0 {
+		notes = append(notes, "Dropped ticks never fire. If one has had no effect at your services, make up for it with leasehold schedule trigger.")
+	}
+	return notes
+}

@@ -173,6 +173,7 @@ var withoutLease = map[string]string{
 	"acknowledge_failover_v4":   "as acknowledge_failover",
 	"start_recovery":            "operator; only adds holds",
 	"record_lists":              "operator; lifts only the hold of new calls whose lost intents are restored",
+	"count_lost_ticks":          "operator; counts each dropped period once, audited",
 	"recovery_questions":        "reads what a recovery holds",
 	"answer_question":           "operator; only a subject in the state that was seen, audited",
 	"recovery_has_work":         "reads whether a lookup or a pass is due",

@@ -51,7 +51,7 @@ type ScheduleView struct {
 	TriggeredStatus protocol.RunStatus `json:"triggered_status,omitempty"`
 	// Fired counts the tasks that ticks have created.
 	Fired int64 `json:"fired"`
-	// Skipped counts the ticks dropped by the overlap policy "skip" or because their task id was taken.
+	// Skipped counts the ticks dropped by the overlap policy "skip", by a recovery from lost commits, or because their task id was taken.
 	Skipped   int64     `json:"skipped"`
 	CreatedAt time.Time `json:"created_at"`
 }

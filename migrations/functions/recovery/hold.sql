@@ -40,9 +40,7 @@ DECLARE
   v_loss lost_history := next_loss(p_incarnation, p_at);
   v_open text[] := unfinished_operations();
 BEGIN
-  -- Skip the schedule ticks up to now. A tick may have created a task in the lost commits, and a second task would repeat its
-  -- effects under new operation ids.
-  UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
+  PERFORM drop_lost_ticks(v_loss.acknowledged_at, p_at);
   UPDATE operation_holds h SET shown = false, finding = NULL, answer = NULL WHERE h.reason = 'failover';
   UPDATE operation_holds h SET due_at = p_at, failures = 0 WHERE h.reason = 'lookup';
   UPDATE failover_tasks f SET left_out = '{}' WHERE f.left_out <> '{}';
