@@ -11,6 +11,7 @@ package control
 
 import (
 	"context"
+	"log/slog"
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
@@ -30,6 +31,8 @@ type Options struct {
 	LacksTools bool
 	// Cancelled is called after a run has been cancelled.
 	Cancelled func(context.Context, protocol.RunID)
+	// Logger gets a line for each accepted input, such as a signal or an approval.
+	Logger *slog.Logger
 }
 
 // Service runs operator queries and actions. It is safe for concurrent use.
@@ -65,6 +68,9 @@ type plainQueries interface {
 func New(st *store.Store, o Options) *Service {
 	if o.Config == nil {
 		o.Config = func() (*config.Config, error) { return &config.Config{}, nil }
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Service{plainQueries: st, maintenance: st, store: st, options: o, workers: &workerCache{}, checked: &checkedInputs{}}
 	s.watcher = newWatcher(s.readStates)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -41,7 +42,8 @@ func (s *Service) DecideOperation(ctx context.Context, d store.Decision) (protoc
 	if err != nil {
 		return 0, err
 	}
-	return s.store.DecideOperation(ctx, d)
+	revision, err := s.store.DecideOperation(ctx, d)
+	return revision, s.logInput(ctx, err, "resolution", d.Actor, operationAttr(d.OperationID), slog.String("status", string(d.Status)))
 }
 
 // AmendOperation replaces the request of an unsent operation. Fields that still hold their
@@ -58,7 +60,8 @@ func (s *Service) AmendOperation(ctx context.Context, a store.Amendment) (protoc
 	if err != nil {
 		return "", err
 	}
-	return s.store.AmendOperation(ctx, a)
+	amended, err := s.store.AmendOperation(ctx, a)
+	return amended, s.logInput(ctx, err, "amendment", a.Actor, operationAttr(a.OperationID))
 }
 
 func checkApproval(a store.Approval) error {
@@ -74,7 +77,7 @@ func (s *Service) ApproveOperation(ctx context.Context, a store.Approval) error 
 	if err := cmp.Or(checkApproval(a), checkDuration("valid_for", a.ValidFor, 30)); err != nil {
 		return err
 	}
-	return s.store.ApproveOperation(ctx, a)
+	return s.logInput(ctx, s.store.ApproveOperation(ctx, a), "approval", a.Actor, operationAttr(a.OperationID))
 }
 
 // DenyOperation cancels an operation that is held for approval.
@@ -86,7 +89,7 @@ func (s *Service) DenyOperation(ctx context.Context, a store.Approval) error {
 	if err := checkApproval(a); err != nil {
 		return err
 	}
-	return s.store.DenyOperation(ctx, a)
+	return s.logInput(ctx, s.store.DenyOperation(ctx, a), "denial", a.Actor, operationAttr(a.OperationID))
 }
 
 // AuthorizeResend allows one more send of an unknown operation under the same id.
@@ -98,7 +101,7 @@ func (s *Service) AuthorizeResend(ctx context.Context, id protocol.OperationID, 
 	if err := CheckReason(by); err != nil {
 		return err
 	}
-	return s.store.AuthorizeResend(ctx, id, seen, acceptDuplicate, by)
+	return s.logInput(ctx, s.store.AuthorizeResend(ctx, id, seen, acceptDuplicate, by), "resend", by, operationAttr(id))
 }
 
 // SettleOperation marks an effect as undone, or gives up its undo.
@@ -112,7 +115,7 @@ func (s *Service) SettleOperation(ctx context.Context, q store.Settlement) error
 		require(q.GiveUp || (q.CompensatedBy == "") != (q.External == ""), "compensated_by", "or an external reference must be given, but not both")); err != nil {
 		return err
 	}
-	return s.store.SettleOperation(ctx, q)
+	return s.logInput(ctx, s.store.SettleOperation(ctx, q), "settlement", q.Actor, operationAttr(q.OperationID), slog.Bool("give_up", q.GiveUp))
 }
 
 // AcknowledgeContradiction records that contradicting evidence was reviewed.
@@ -136,7 +139,7 @@ func (s *Service) AllowRepeat(ctx context.Context, id protocol.OperationID, by s
 	if err := CheckReason(by); err != nil {
 		return err
 	}
-	return s.store.AllowRepeat(ctx, id, by)
+	return s.logInput(ctx, s.store.AllowRepeat(ctx, id, by), "allow-repeat", by, operationAttr(id))
 }
 
 // QueryDoubts makes the reconcilers look up unknown operations at once. It covers the operations in ids. If ids is

@@ -3,6 +3,7 @@ package control
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/store"
@@ -13,7 +14,8 @@ func (s *Service) PauseQueue(ctx context.Context, queue string, by store.Actor) 
 	if err := cmp.Or(CheckReason(by), require(queue != "", "queue", "must be given")); err != nil {
 		return time.Time{}, err
 	}
-	return s.store.PauseQueue(ctx, queue, by)
+	since, err := s.store.PauseQueue(ctx, queue, by)
+	return since, s.logInput(ctx, err, "pause", by, slog.String("queue", queue))
 }
 
 // ResumeQueue ends the pause of a queue.
@@ -21,7 +23,7 @@ func (s *Service) ResumeQueue(ctx context.Context, queue string, by store.Actor)
 	if err := CheckReason(by); err != nil {
 		return err
 	}
-	return s.store.ResumeQueue(ctx, queue, by)
+	return s.logInput(ctx, s.store.ResumeQueue(ctx, queue, by), "resume", by, slog.String("queue", queue))
 }
 
 // SetGate changes the state of the gate. It refuses to open the gate after an unacknowledged failover.

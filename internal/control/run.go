@@ -178,7 +178,7 @@ func (s *Service) CancelRun(ctx context.Context, id protocol.RunID, by store.Act
 	if err != nil {
 		return err
 	}
-	err = s.store.CancelRun(ctx, id, by)
+	err = s.logInput(ctx, s.store.CancelRun(ctx, id, by), "cancellation", by, runAttr(id))
 	if err == nil && s.options.Cancelled != nil {
 		s.options.Cancelled(ctx, id)
 	}
@@ -195,7 +195,7 @@ func (s *Service) CancelTask(ctx context.Context, task protocol.TaskID, by store
 	if err == nil && s.options.Cancelled != nil {
 		s.options.Cancelled(ctx, id)
 	}
-	return id, err
+	return id, s.logInput(ctx, err, "cancellation", by, taskAttr(task), runAttr(id))
 }
 
 // ContinueRun lets a blocked run continue past the mismatch that the operator saw.
@@ -216,8 +216,9 @@ func (s *Service) continueRun(ctx context.Context, id protocol.RunID, seen proto
 	if err := CheckReason(by); err != nil {
 		return err
 	}
+	proceed := s.store.ContinueRun
 	if repeat {
-		return s.store.ContinueRunWithRepeat(ctx, id, seen, by)
+		proceed = s.store.ContinueRunWithRepeat
 	}
-	return s.store.ContinueRun(ctx, id, seen, by)
+	return s.logInput(ctx, proceed(ctx, id, seen, by), "continue", by, runAttr(id))
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control/taskspec"
@@ -164,7 +165,7 @@ func (s *Service) PauseSchedule(ctx context.Context, name string, by store.Actor
 	if err != nil {
 		return err
 	}
-	return s.store.PauseSchedule(ctx, name, by)
+	return s.logInput(ctx, s.store.PauseSchedule(ctx, name, by), "pause", by, slog.String("schedule", name))
 }
 
 // ResumeSchedule continues a paused schedule at its next future tick.
@@ -173,7 +174,7 @@ func (s *Service) ResumeSchedule(ctx context.Context, name string, by store.Acto
 	if err != nil {
 		return err
 	}
-	return s.store.ResumeSchedule(ctx, name, by)
+	return s.logInput(ctx, s.store.ResumeSchedule(ctx, name, by), "resume", by, slog.String("schedule", name))
 }
 
 // DeleteSchedule removes a schedule and keeps its tasks.

@@ -28,6 +28,9 @@ func (s *Service) SendSignal(ctx context.Context, signal store.Signal, by store.
 	// Read before sending, because the message itself may lead to a question or an approval.
 	waitsFor := s.messageWaitsFor(ctx, signal)
 	sent, err := s.store.SendSignal(ctx, signal, by)
+	if err == nil {
+		s.logSignal(ctx, signal, sent, by)
+	}
 	if err == nil && !sent.Duplicate {
 		sent.WaitsFor = waitsFor
 	}

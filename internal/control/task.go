@@ -3,6 +3,7 @@ package control
 import (
 	"cmp"
 	"context"
+	"log/slog"
 	"slices"
 	"strings"
 
@@ -73,7 +74,8 @@ func (s *Service) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Ru
 	if err := checkSteps(r); err != nil {
 		return protocol.RunID{}, err
 	}
-	return s.store.RetryTask(ctx, r)
+	id, err := s.store.RetryTask(ctx, r)
+	return id, s.logInput(ctx, err, "retry", r.Actor, taskAttr(r.TaskID), slog.Bool("fresh", r.Fresh), slog.Bool("repeat_effects", r.RepeatEffects))
 }
 
 // ChosenSteps converts the values of a flag or a form to store.RetryTask.Steps. It returns nil if values is nil. It

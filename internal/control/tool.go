@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
@@ -89,7 +90,8 @@ func (s *Service) HoldTool(ctx context.Context, h store.ToolHold) (time.Time, er
 	if err := cmp.Or(CheckReason(h.Actor), checkDuration("for", h.For, 30)); err != nil {
 		return time.Time{}, err
 	}
-	return s.store.HoldTool(ctx, h)
+	until, err := s.store.HoldTool(ctx, h)
+	return until, s.logInput(ctx, err, "pause", h.Actor, slog.String("tool", h.Tool), slog.Time("until", until))
 }
 
 // ReleaseTool ends the pause of a tool.
@@ -97,7 +99,7 @@ func (s *Service) ReleaseTool(ctx context.Context, tool string, by store.Actor) 
 	if err := CheckReason(by); err != nil {
 		return err
 	}
-	return s.store.ReleaseTool(ctx, tool, by)
+	return s.logInput(ctx, s.store.ReleaseTool(ctx, tool, by), "resume", by, slog.String("tool", tool))
 }
 
 // Bottlenecks returns the limits that hold back calls now.

@@ -18,6 +18,8 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	unknown := o.Status == protocol.OperationUnknown
 	_, windowDisputed := findRule(o.Rules, "once_within")
 	switch {
+	case o.ApprovalMayBeLost:
+		return lostApprovalCause(f, o)
 	case o.Hold == "failover":
 		return cause(store.CauseReview, "call to "+o.Tool+" may have happened: a failover may have lost the record of a send", seeQuestions)
 	case o.Hold == "lookup" && f.Gate == "open" && !o.NeedsApproval:
@@ -80,8 +82,6 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	}
 	return cause(store.CauseNoDispatcher, "no dispatcher has sent the call to "+o.Tool, "Start a dispatcher whose configuration has this tool and its data rules (see leasehold tool list).")
 }
-
-const seeQuestions = "The inbox and leasehold failover questions show what the recovery needs to know."
 
 // lookupCause covers a call that waits, after a failover or restore, for a reconciler to ask its service whether it was already sent.
 func lookupCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {

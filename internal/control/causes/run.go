@@ -49,7 +49,7 @@ func (d Diagnosis) CauseOf(f dbquery.RunFacts) *store.Cause {
 	if f.Status.Terminal() {
 		return nil
 	}
-	causes := []*store.Cause{d.parkCause(f), crashCause(f), d.queueCause(f), d.retryCause(f), progressCause(f), d.childCause(f), scheduleCause(f)}
+	causes := []*store.Cause{d.parkCause(f), recoveryCause(f), crashCause(f), d.queueCause(f), d.retryCause(f), progressCause(f), d.childCause(f), scheduleCause(f)}
 	for _, o := range f.Operations {
 		if c := operationCause(f, o); c != nil {
 			c.OperationID = o.OperationID
@@ -85,6 +85,9 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 		c := newCause(store.CauseReview, f.Since, "waits for an undo that has failed", "Retry the undo's task, or settle the operation.")
 		c.OperationID = f.FailedUndo
 		return c
+	case f.Question != nil && f.Recovery != nil:
+		return newCause(store.CauseQuestion, f.Since, "needs an answer, which a restore or failover may have lost: "+f.Question.Text,
+			"If it was answered in the lost period, give the same answer. "+seeQuestions)
 	case f.Question != nil:
 		return newCause(store.CauseQuestion, f.Since, "needs an answer: "+f.Question.Text, "Answer the question.")
 	case f.Blocked != nil:

@@ -60,6 +60,15 @@ type RunFacts struct {
 	DeferredSuccess bool `json:"deferred_success"`
 	// UndoFound is set with DeferredSuccess if a service shows that an undo of the run was sent in the lost history.
 	UndoFound bool `json:"undo_found"`
+	// Recovery is set for a parked run whose task is in a recovery from lost history.
+	Recovery *struct {
+		Since time.Time `json:"since"`
+		// Signal is one of those that the run waits for, or empty.
+		Signal string `json:"signal"`
+		// These two end when an operator confirms the lost inputs.
+		SignalWaits      bool `json:"signal_waits"`
+		TimeoutPostponed bool `json:"timeout_postponed"`
+	} `json:"recovery"`
 	// Rules are the settings of MissingTool on which the running processes disagree, each with a process that reported it.
 	Rules        []RuleSource       `json:"rules"`
 	MissingTool  string             `json:"missing_tool"`
@@ -120,6 +129,8 @@ type OperationFacts struct {
 	NeedsApproval bool                     `json:"needs_approval"`
 	Since         time.Time                `json:"since"`
 	Attempts      int                      `json:"attempts"`
+	// ApprovalMayBeLost is set if the call lacks an approval, and its task is in a recovery from lost history.
+	ApprovalMayBeLost bool `json:"approval_may_be_lost"`
 	// ResponseStatus is the HTTP status of the last send, or 0. ResponseHidden is set if a data policy hides it.
 	ResponseStatus int  `json:"response_status"`
 	ResponseHidden bool `json:"response_hidden"`

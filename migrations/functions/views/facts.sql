@@ -7,7 +7,7 @@ RETURNS boolean LANGUAGE sql IMMUTABLE AS
 $$ SELECT (p_tenants IS NULL OR p_tenant = ANY (p_tenants)) AND p_only_workflow IN ('', p_workflow) AND p_only_queue IN ('', p_queue) $$;
 
 -- sample_live_runs returns the oldest and the newest 1,000 live runs that match. Those might all be sleeping, so it adds up to
--- 500 runs from each of eight groups, such as runs with held calls, blocked runs and executing runs. Each scan reads at most
+-- 500 runs from each of nine groups, such as runs with held calls, blocked runs and executing runs. Each scan reads at most
 -- 10,000 rows. partial is true if runs may have been left out.
 CREATE OR REPLACE FUNCTION leasehold.sample_live_runs(p_tenants text[], p_workflow text, p_queue text, OUT runs uuid[], OUT partial boolean)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -29,7 +29,7 @@ BEGIN
         UNION ALL (SELECT * FROM live x WHERE x.status = 'running' ORDER BY x.created_at DESC LIMIT 10000)) s ORDER BY s.created_at DESC LIMIT 10000) r
     WHERE run_matches(r.tenant_id, r.workflow, r.queue, p_tenants, p_workflow, p_queue) LIMIT 1000);
   runs := runs || ARRAY(
-    SELECT m.run_id FROM generate_series(1, 8) AS source(n), LATERAL (
+    SELECT m.run_id FROM generate_series(1, 9) AS source(n), LATERAL (
       SELECT c.run_id FROM (
         SELECT x.run_id FROM tool_operations x WHERE n = 1 AND x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL)
         UNION ALL SELECT x.run_id FROM tool_operations x WHERE n = 2 AND x.status = 'prepared' AND x.hold IS NULL
@@ -38,6 +38,7 @@ BEGIN
         UNION ALL SELECT x.run_id FROM run_waits x WHERE n = 5 AND x.questions IS NOT NULL
         UNION ALL SELECT x.run_id FROM run_queue x WHERE n = 6 AND x.ready
         UNION ALL SELECT x.run_id FROM run_blocks x WHERE n = 7
+        UNION ALL SELECT (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = x.task_id) FROM failover_tasks x WHERE n = 9
         UNION ALL SELECT x.run_id FROM worker_leases x WHERE n = 8 AND x.owner IS NOT NULL LIMIT 10000) c
       CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = c.run_id OFFSET 0) r
       WHERE r.finished_at IS NULL AND run_matches(r.tenant_id, r.workflow, r.queue, p_tenants, p_workflow, p_queue) LIMIT 500) m);
@@ -88,6 +89,7 @@ BEGIN
     'blocked', e.payload -> 'blocked', 'missing_tool', e.payload -> 'missing_tool', 'missing_model', e.payload -> 'missing_model',
     'missing_app', e.payload -> 'missing_app', 'missing_field', e.payload -> 'missing_field', 'blocked_detail', e.payload -> 'blocked_detail',
     'deferred_success', e.payload -> 'deferred_success', 'undo_found', CASE WHEN e.payload ? 'deferred_success' THEN undo_was_found(f.run_id) END,
+    'recovery', (SELECT recovery_facts(f.run_id, x) FROM failover_tasks x WHERE w.run_id IS NOT NULL AND x.task_id = r.task_id),
     'rules', (SELECT jsonb_agg(x) FROM rule_sources(e.payload ->> 'missing_tool', '{}') x),
     'since', coalesce(e.payload -> 'since', to_jsonb(coalesce(w.created_at, r.updated_at))),
     'failed_undo', CASE WHEN r.status IN ('pending','running') AND EXISTS (SELECT FROM stopped_compensations)

@@ -60,6 +60,16 @@ BEGIN
     WHERE strpos(e.name, '/') = 0 AND e.name <> ALL (p_awaited) ORDER BY e.created_at DESC LIMIT 1);
 END $$;
 
+-- recovery_facts describes how a recovery holds up the parked run p_run of the task p (recovery/inputs.sql).
+CREATE OR REPLACE FUNCTION leasehold.recovery_facts(p_run uuid, p leasehold.failover_tasks) RETURNS jsonb
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN jsonb_build_object(
+    'since', p.created_at, 'signal', (SELECT min(s.name) FROM awaited_signals(p_run) s(name)),
+    'signal_waits', EXISTS (SELECT FROM pending_signals s WHERE s.task_id = p.task_id AND signal_must_wait(s.task_id, s.from_submitter, s.created_at)),
+    'timeout_postponed', CASE WHEN wait_timeout(p_run) <= now() THEN postponed_timeout(p_run) IS NOT NULL END);
+END $$;
+
 -- slots_of_ancestors counts how many slots of the concurrency key p_key are held by ancestors that are waiting for p_task. If
 -- they hold all slots, p_task can never start.
 CREATE OR REPLACE FUNCTION leasehold.slots_of_ancestors(p_task text, p_key text) RETURNS integer
@@ -140,6 +150,7 @@ BEGIN
       'since', greatest(o.since, CASE WHEN o.status = 'prepared' AND o.hold IS NULL AND NOT o.needs_approval THEN
                  CASE WHEN p.resumed OR p.until + interval '5 seconds' < now() THEN p.until ELSE p.since END END),
       'lookup_due_at', (SELECT h.due_at FROM operation_holds h WHERE o.hold = 'lookup' AND h.operation_id = o.operation_id AND h.reason = 'lookup'),
+      'approval_may_be_lost', CASE WHEN o.needs_approval THEN lost_in_failover(o.run_id) AND 'approval' = ANY (holds_of(o.operation_id)) END,
       'misfit', o.hold = 'rule' AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = o.operation_id AND h.misfits IS NOT NULL),
       'rules', (SELECT jsonb_agg(s) FROM rule_sources(o.tool_name, CASE o.hold
                   WHEN 'rule' THEN '{checks_input,intent_key,intent_sealing,resource_key}'::text[] ELSE '{}' END) s),
