@@ -106,6 +106,10 @@ func (p *process) watched(st *store.Store, run func(context.Context) error) func
 		work.Go(func() error { return watchLoop(watching) })
 		work.Go(func() error {
 			defer stop()
+			watch.AwaitComparison(ctx)
+			if ctx.Err() != nil {
+				return nil // stopped before the role started
+			}
 			return run(ctx)
 		})
 		return work.Wait()

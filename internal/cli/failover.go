@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,6 +72,8 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 	switch {
 	case c.Standby:
 		s.Broken = "this server is a standby"
+	case s.isNew():
+		s.Broken = contract.NewDatabase
 	case s.superseded():
 		s.Broken = fmt.Sprintf("the witness has incarnation %d, but this database has %d: this is an old primary, or an acknowledgement was not finished",
 			water.Incarnation, c.Incarnation)
@@ -85,6 +88,7 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 	case c.ReadOnly:
 		s.Broken = "this server is read-only (default_transaction_read_only)"
 	}
+	s.Contract.WorkRuns = s.Broken == "" // the database does not know the witness
 	if s.acknowledgeable() {
 		loss := contract.Missing(c, water)
 		s.Loss = &loss
@@ -100,6 +104,9 @@ func (s failoverState) acknowledgeable() bool {
 
 // lost reports whether an acknowledgement is pending, and commits may be missing.
 func (s failoverState) lost() bool { return s.Loss != nil && s.Loss.Verdict != contract.LossNone }
+
+// isNew reports whether the witness belongs to another database, which this one has replaced.
+func (s failoverState) isNew() bool { return s.Water != nil && contract.IsNew(s.Contract, *s.Water) }
 
 // superseded reports whether the witness has a newer incarnation than this database. Either this
 // server is an old primary, or an acknowledgement was interrupted after it had updated the witness.
@@ -123,6 +130,9 @@ Exits with code 4 if writes or sends are blocked.`,
 			}
 			if err := e.printFailoverState(s); err != nil {
 				return err
+			}
+			if ahead := contract.WitnessIsAhead(s.Contract, *cmp.Or(s.Water, &store.Beat{})); ahead != "" {
+				e.say("warning: %s", ahead)
 			}
 			e.sayNextStep(ctx, st)
 			if s.Broken != "" {
@@ -215,9 +225,12 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 		} else if err != nil {
 			return err
 		}
-		w, err := e.witness()
+		s, w, err := e.failoverState(ctx, st)
 		if err != nil {
 			return err
+		}
+		if s.isNew() { // a heartbeat would hide that
+			return fmt.Errorf("%w: %s", protocol.ErrGateClosed, s.Broken)
 		}
 		// Record the old primary's final WAL position for the witness and the operator.
 		b, err := st.Beat(ctx, time.Time{}, store.DurabilityAsynchronous, true)
@@ -297,6 +310,9 @@ failover acknowledge".`,
 			s, _, err := e.failoverState(ctx, st)
 			if err != nil {
 				return err
+			}
+			if s.isNew() {
+				return fmt.Errorf("%w: %s", protocol.ErrConflict, s.Broken)
 			}
 			if s.Contract.Difference != "" || s.superseded() {
 				return fmt.Errorf("%w: %s; see `leasehold failover status`, and acknowledge it", protocol.ErrConflict, s.Broken)

@@ -59,6 +59,8 @@ func nextFailoverStep(s failoverState, p dbquery.Progress) failoverStep {
 		return failoverStep{"connect to the primary, or fence it and promote this server", nextStatus}
 	case c.Stuck:
 		return failoverStep{"attach a synchronous standby, or clear synchronous_standby_names", nextStatus}
+	case s.isNew():
+		return failoverStep{"connect to the witness's database or restore it, or else delete the witness", nextStatus}
 	case s.superseded():
 		return failoverStep{"point every DSN at the database that has replaced this one. Acknowledge here only if there is none", nextStatus}
 	case c.State == "closed" && c.Difference == "":

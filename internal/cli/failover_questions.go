@@ -34,13 +34,17 @@ The console's inbox has them too. Calls with the same workflow, tool and finding
 share a question. Give its id to see all of them, with their whole requests.`,
 		RunE: e.withControl(func(ctx context.Context, st *control.Service, args []string) error {
 			if len(args) == 0 {
-				return e.showQuestions(ctx, st, 0)
+				_, err := e.showQuestions(ctx, st, 0)
+				return err
 			}
 			q, err := st.FindRecoveryQuestion(ctx, args[0], 0)
 			if err != nil {
 				return err
 			}
 			if e.output == "json" {
+				if err := st.DescribeCalls(ctx, q.Subjects); err != nil {
+					return err
+				}
 				return e.printJSON(q)
 			}
 			defer e.explainAnswers([]control.RecoveryQuestion{q})
@@ -51,9 +55,9 @@ share a question. Give its id to see all of them, with their whole requests.`,
 
 func (e *env) failoverAnswer() *cobra.Command {
 	var (
-		a       control.RecoveryAnswer
-		results string
-		wait    time.Duration
+		a               control.RecoveryAnswer
+		result, results string
+		wait            time.Duration
 	)
 	cmd := &cobra.Command{
 		Use: "answer QUESTION ANSWER --reason REASON", Short: "Answer a question of a recovery",
@@ -61,7 +65,10 @@ func (e *env) failoverAnswer() *cobra.Command {
 		Args:    exactArgs("QUESTION", "ANSWER"),
 		Long: `Answer one of "leasehold failover questions", which explains the answers. An
 answer covers only the calls or tasks that the question had when it was shown.
-The command then lets the runs go on, and prints the remaining questions.
+The command then lets the runs go on, and prints the remaining questions. After
+--only, the rest of the question has a new id, which is printed last.
+
+"stopped" is another name for the answer not-made-send, and the one in JSON.
 
 Exits with code 4 if the question has changed, or if a call was skipped or needs
 a second operator.`,
@@ -75,6 +82,11 @@ a second operator.`,
 		if json.Unmarshal(text, &a.Results) != nil {
 			return usageError{errors.New("--results must be a JSON object whose keys are operation ids")}
 		}
+		if result != "" {
+			if a.Result, err = e.jsonFlag("result", result); err != nil {
+				return err
+			}
+		}
 		q, err := st.FindRecoveryQuestion(ctx, args[0], 0)
 		if err != nil {
 			return err
@@ -83,38 +95,56 @@ a second operator.`,
 		if err != nil {
 			return err
 		}
-		open, err := e.applyAnswer(ctx, st, a, subjects)
+		decided, err := e.applyAnswer(ctx, st, a, subjects)
 		if err != nil {
 			return err
 		}
-		if err := e.showQuestions(ctx, st, wait); err != nil || open == 0 {
+		if _, err := e.showQuestions(ctx, st, wait); err != nil {
 			return err
 		}
-		return conflictError{fmt.Errorf("%d of %d were skipped or need a second operator", open, len(subjects))}
+		if err := e.sayRest(ctx, st, q, decided); err != nil || len(decided) == len(subjects) {
+			return err
+		}
+		return conflictError{fmt.Errorf("%d of %d were skipped or need a second operator", len(subjects)-len(decided), len(subjects))}
 	})
 	cmd.Flags().StringArrayVar(&a.Only, "only", nil, "answer only for this task or operation; repeatable")
+	cmd.Flags().StringVar(&result, "result", "", "one response for all selected calls that lack one, as JSON or @FILE; refused for several if an undo, plan step or waiting repeat reads it")
 	cmd.Flags().StringVar(&results, "results", "", "the services' responses by operation id, as JSON or @FILE; needed if a workflow reads one that no lookup has found")
 	cmd.Flags().DurationVar(&wait, "wait", 10*time.Second, "how long to wait for runs and lookups that make no progress")
 	return cmd
 }
 
-// applyAnswer returns the number of subjects that the answer has not decided.
-func (e *env) applyAnswer(ctx context.Context, st *control.Service, a control.RecoveryAnswer, subjects []dbquery.Subject) (open int, err error) {
+// sayRest says under which id the subjects of q remain that an answer has not decided.
+func (e *env) sayRest(ctx context.Context, st *control.Service, q control.RecoveryQuestion, decided []dbquery.Subject) error {
+	rest, err := st.RestOf(ctx, q, decided, 0)
+	switch left := len(q.Subjects) - len(decided); {
+	case err != nil || left == 0 || rest.ID == q.ID:
+	case rest.ID == "":
+		e.say("the other %d of question %s have changed: see the questions above", left, q.ID)
+	default:
+		e.say("the other %d of question %s are now question %s", left, q.ID, rest.ID)
+	}
+	return err
+}
+
+// applyAnswer returns the subjects that the answer has decided.
+func (e *env) applyAnswer(ctx context.Context, st *control.Service, a control.RecoveryAnswer, subjects []dbquery.Subject) (decided []dbquery.Subject, err error) {
 	for done := 0; done < len(subjects); {
 		items, err := st.AnswerRecovery(ctx, a, subjects[done:])
 		for i, item := range items {
-			if item.Outcome != control.OutcomeDecided {
-				open++
+			if item.Outcome == control.OutcomeDecided {
+				decided = append(decided, subjects[done+i])
+			} else {
 				e.say("%s %s: %s", item.Outcome, subjects[done+i].ID, item.Error)
 			}
 		}
 		done += len(items)
 		if err != nil {
-			return open, fmt.Errorf("stopped after %d of %d: %w", done, len(subjects), err)
+			return decided, fmt.Errorf("stopped after %d of %d: %w", done, len(subjects), err)
 		}
-		e.say("answered for %d of %d", done-open, len(subjects))
+		e.say("answered for %d of %d", len(decided), len(subjects))
 	}
-	return open, nil
+	return decided, nil
 }
 
 // awaitQuestions waits until no run or lookup of the recovery is pending, or until their number has not fallen
@@ -139,12 +169,21 @@ func awaitQuestions(ctx context.Context, st *control.Service, wait time.Duration
 	}
 }
 
-func (e *env) showQuestions(ctx context.Context, st *control.Service, wait time.Duration) error {
+func (e *env) showQuestions(ctx context.Context, st *control.Service, wait time.Duration) (control.RecoveryState, error) {
 	state, err := awaitQuestions(ctx, st, wait)
 	if err != nil {
-		return err
+		return state, err
 	}
+	return state, e.printRecoveryState(ctx, st, state)
+}
+
+func (e *env) printRecoveryState(ctx context.Context, st *control.Service, state control.RecoveryState) error {
 	if e.output == "json" {
+		for _, q := range state.Questions {
+			if err := st.DescribeCalls(ctx, q.Subjects); err != nil {
+				return err
+			}
+		}
 		return e.printJSON(state)
 	}
 	for _, note := range state.TickNotes() {
@@ -170,7 +209,13 @@ func (e *env) showQuestions(ctx context.Context, st *control.Service, wait time.
 }
 
 func (e *env) printRecoveryQuestion(ctx context.Context, st *control.Service, q control.RecoveryQuestion, whole bool) error {
-	const briefRequest = 200
+	brief := func(document json.RawMessage) string {
+		const limit = 200
+		if !whole && len(document) > limit {
+			return fmt.Sprintf("%.*s…", limit, document)
+		}
+		return string(document)
+	}
 	e.printLine("")
 	e.printLine("Question " + q.ID + ". " + q.Title())
 	e.printLine("  " + q.Advice)
@@ -178,15 +223,17 @@ func (e *env) printRecoveryQuestion(ctx context.Context, st *control.Service, q 
 	if !whole {
 		q.Subjects = q.Subjects[:min(total, maxListed)]
 	}
-	requests, err := st.Requests(ctx, q.Calls())
+	err := st.DescribeCalls(ctx, q.Subjects)
 	for _, s := range q.Subjects {
 		switch s.Kind {
 		case dbquery.SubjectCall:
-			request := string(requests[s.Operation()])
-			if !whole && len(request) > briefRequest {
-				request = fmt.Sprintf("%.*s…", briefRequest, request)
+			e.printLine(strings.TrimRight(fmt.Sprintf("    %s  %s  %s  %s", s.Task, s.ID, brief(s.Request), s.RemoteID), " "))
+			if s.Found != nil {
+				e.printLine("      found: " + brief(s.Found))
 			}
-			e.printLine(strings.TrimRight(fmt.Sprintf("    %s  %s  %s  %s", s.Task, s.ID, request, s.RemoteID), " "))
+			if note := q.ResultNote(s); note != "" {
+				e.printLine("      happened " + note)
+			}
 		case dbquery.SubjectTask:
 			e.printLine("    " + s.ID)
 		case dbquery.SubjectTool:
@@ -195,6 +242,9 @@ func (e *env) printRecoveryQuestion(ctx context.Context, st *control.Service, q 
 	}
 	if more := total - len(q.Subjects); more > 0 {
 		e.printLine(fmt.Sprintf("    and %d more: %s", more, e.commandLine(nextQuestions+" "+q.ID)))
+	}
+	if note := q.SharedResultNote(); note != "" {
+		e.printLine("  " + note + " Give it with --result JSON.")
 	}
 	e.printLine("  Answers: " + q.AnswerList())
 	return err
@@ -210,10 +260,10 @@ func (e *env) explainAnswers(questions []control.RecoveryQuestion) {
 	explained := map[string]bool{}
 	for _, q := range questions {
 		for _, answer := range q.Answers {
-			if !explained[answer] {
-				e.printLine(fmt.Sprintf("%-9s %s", answer, q.Meaning(answer)))
+			if meaning := q.Meaning(answer); !explained[meaning] {
+				e.printLine(fmt.Sprintf("%-14s %s", q.AnswerName(answer), meaning))
+				explained[meaning] = true
 			}
-			explained[answer] = true
 		}
 	}
 	e.printLine("")

@@ -42,8 +42,9 @@ The witness cannot see a loss of less than one heartbeat. Under synchronous or
 platform durability, add --assume-loss if this server is a restore, a clone or a
 promoted read replica, or is in another region.
 
-Exits with code 1 if a list or a lookup fails, and with code 4 if this server
-cannot be acknowledged.`,
+A call whose lookup keeps failing becomes a question. The command then prints
+the questions, and exits with code 1. It also exits with code 1 if a list or the
+lookup of an undo fails, and with code 4 if this server cannot be acknowledged.`,
 	}
 	cmd.RunE = e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 		if err := o.check(e.reason); err != nil {
@@ -80,7 +81,8 @@ func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tool
 	}
 	if !progress.Unfinished {
 		e.say("no lost commit is known. If you have restored a disk snapshot without a witness, stop the dispatchers now: see docs/operations/restore.md")
-		return e.showQuestions(ctx, st, 0)
+		_, err := e.showQuestions(ctx, st, 0)
+		return err
 	}
 	if err := errors.Join(st.StartRecovery(ctx), st.CountLostTicks(ctx, e.by())); err != nil {
 		return err
@@ -91,9 +93,9 @@ func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tool
 	}
 	e.say("comparing with the services, and letting the runs catch up, which needs running workers and reconcilers")
 	a.SetPeriod(defaultAuditPeriod, false)
-	found, err := a.Run(ctx, o.wait)
-	if err != nil {
-		return fmt.Errorf("the comparison is incomplete, so correct this and repeat the command: %w", err)
+	found, failed := a.Run(ctx, o.wait)
+	if failed != nil && !errors.Is(failed, audit.ErrLookups) {
+		return fmt.Errorf("the comparison is incomplete, so correct this and repeat the command: %w", failed)
 	}
 	if err := a.RecordLists(ctx); err != nil {
 		return err
@@ -101,7 +103,11 @@ func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tool
 	for _, line := range audit.Remedies(found) {
 		e.say("%s (failover audit -o tsv lists them)", line)
 	}
-	return e.showQuestions(ctx, st, o.wait)
+	state, err := e.showQuestions(ctx, st, o.wait)
+	if err != nil || failed == nil || !state.AwaitsLookups() {
+		return err
+	}
+	return fmt.Errorf("%w\nReconcilers repeat them, and ask about the calls meanwhile. Correct the error and wait, or answer the questions", failed)
 }
 
 func (e *env) acknowledgeIfNeeded(ctx context.Context, st *control.Service, reg *tools.Registry, o recoverOptions) (acknowledged bool, err error) {
@@ -109,7 +115,7 @@ func (e *env) acknowledgeIfNeeded(ctx context.Context, st *control.Service, reg 
 	switch {
 	case err != nil:
 		return false, err
-	case s.Contract.Standby || s.superseded():
+	case s.Contract.Standby || s.superseded() || s.isNew() && !s.acknowledgeable():
 		return false, fmt.Errorf("%w: %s", protocol.ErrGateClosed, s.Broken)
 	case !s.acknowledgeable():
 		return false, nil

@@ -67,7 +67,7 @@ func TestAnswerCoversOnlyTheCallsThatWereShown(t *testing.T) {
 	s.expect("console", "/inbox", 200, "3 call(s) to mail", "/recovery/"+confirmation, "approval 0")
 	s.expect("console", "/recovery/"+ids[0][1], 200, string(mails[1]), "!"+string(mails[2]), "! checked")
 
-	s.expect("cli", answer+" send", 422, "happened, refused, stopped")
+	s.expect("cli", answer+" send", 422, "happened, refused, not-made-send")
 	s.expect("cli", answer+" happened --only typo", 422, "typo")
 	s.expect("cli", answer+` happened --results {"typo":1}`, 422, "typo")
 	s.expect("console", "/recovery/"+ids[0][1]+" answer=happened&reason=seen", 422, "Select the rows")
@@ -127,7 +127,6 @@ func serveWithWitness(t *testing.T, b store.Beat) (*served, *contract.File) {
 
 func TestRecoveryNamesAndCountsDroppedTicks(t *testing.T) {
 	t.Parallel()
-	const recoverNow = "failover recover --fenced --stopped-for 1h --wait 0 --reason restored"
 	for _, command := range []string{recoverNow, "failover acknowledge --fenced --reason restored"} {
 		year := func(ago int) time.Time { return time.Date(time.Now().UTC().Year()-ago, 1, 1, 0, 0, 0, 0, time.UTC) }
 		s, _ := serveWithWitness(t, store.Beat{Incarnation: 1, Number: 9, At: year(2).Add(time.Hour)})

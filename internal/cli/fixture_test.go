@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -129,7 +130,11 @@ type served struct {
 	config string
 	url    string
 	dir    string
+	// said has what the console has written to standard error so far.
+	said atomic.Pointer[string]
 }
+
+func (s *served) log() string { return *s.said.Load() }
 
 // tokens maps user names to API tokens.
 var tokens = map[string]string{"vera": "lsh_vera", "otto": "lsh_otto", "shop": "lsh_shop"}
@@ -158,6 +163,7 @@ func serve(t *testing.T, settings ...string) *served {
 		for {
 			n, err := said.Read(buf)
 			text.Write(buf[:n])
+			s.said.Store(new(text.String()))
 			if m := regexp.MustCompile(`Console +(http://\S+)`).FindStringSubmatch(text.String()); m != nil {
 				select {
 				case address <- m[1]:

@@ -32,6 +32,8 @@ type bulkDecisionPage struct {
 	// Items are the operations that have yet to be handled.
 	Items    []control.DecisionItem
 	Proposed int
+	// Rest is what remains of a recovery's question after an answer. Its ID is empty if nothing does.
+	Rest control.RecoveryQuestion
 }
 
 // WithUnread counts the items whose conversation has unread messages.

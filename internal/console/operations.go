@@ -72,6 +72,9 @@ func (c *Console) inbox(q *request) error {
 	if err != nil {
 		return err
 	}
+	if p.Recovery != nil {
+		questions += len(p.Recovery.Questions)
+	}
 	p.Tabs = q.tabsOf("show", "question", "decision", "approval", "undo_failed", "contradiction", "mine", "unassigned")
 	addInboxCounts(p.Tabs, items, p.frame.Inbox, questions, q.person.Name)
 	count := map[string]int{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -34,7 +35,6 @@ type recoveryPage struct {
 	frame
 
 	Question control.RecoveryQuestion
-	Requests map[protocol.OperationID]json.RawMessage
 }
 
 // MayAnswer reports whether the user may answer the question. Confirming that the lost inputs were
@@ -62,7 +62,7 @@ func (c *Console) recoveryQuestion(q *request) error {
 	if err != nil {
 		return err
 	}
-	if p.Requests, err = c.Control.Requests(q.Context(), p.Question.Calls()); err != nil {
+	if err := c.Control.DescribeCalls(q.Context(), p.Question.Subjects); err != nil {
 		return err
 	}
 	q.show(http.StatusOK, "recovery", p)
@@ -89,6 +89,9 @@ func (c *Console) answerRecovery(q *request) error {
 			a.Results[id] = json.RawMessage(result)
 		}
 	}
+	if result := strings.TrimSpace(q.PostFormValue("result")); result != "" {
+		a.Result = json.RawMessage(result)
+	}
 	subjects, err := a.Select(p.Question)
 	if err != nil {
 		return err
@@ -98,6 +101,13 @@ func (c *Console) answerRecovery(q *request) error {
 		return err
 	}
 	done := bulkDecisionPage{bulkPage: bulkPage{frame: p.frame}, Items: items}
+	var decided []dbquery.Subject
+	for i, item := range items {
+		if item.Outcome == control.OutcomeDecided {
+			decided = append(decided, subjects[i])
+		}
+	}
+	done.Rest, _ = c.Control.RestOf(q.Context(), p.Question, decided, maxDecided) // the answer is applied, and the inbox has the rest too
 	done.advance(nil, len(items))
 	if left := len(subjects) - len(items); left > 0 {
 		done.Skipped += left

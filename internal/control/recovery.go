@@ -5,10 +5,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
@@ -33,7 +33,7 @@ type RecoveryState struct {
 }
 
 // RecoveryQuestion is one question for an operator. It groups the calls, tasks or tools (its subjects) that have the same
-// workflow, tool and finding. A finding is a label for what is known about a subject, such as "not found".
+// workflow, tool, finding and TimingUncertain. A finding is a label for what is known about a subject, such as "not found".
 type RecoveryQuestion struct {
 	// ID is a digest of the subjects, so an answer covers only what was shown.
 	ID       string `json:"id"`
@@ -72,7 +72,7 @@ func (s *Service) ReadRecovery(ctx context.Context, limit int) (RecoveryState, e
 
 func (r *RecoveryState) add(s dbquery.Subject) {
 	i := slices.IndexFunc(r.Questions, func(q RecoveryQuestion) bool {
-		return q.Workflow == s.Workflow && q.Tool == s.Tool && q.Finding == s.Finding
+		return q.Workflow == s.Workflow && q.Tool == s.Tool && q.Finding == s.Finding && q.Subjects[0].TimingUncertain == s.TimingUncertain
 	})
 	if i < 0 {
 		i = len(r.Questions)
@@ -86,7 +86,15 @@ func (r *RecoveryState) add(s dbquery.Subject) {
 	q.Answers = slices.Compact(q.Answers)
 }
 
+// AwaitsLookups reports whether a lookup has failed, or may yet fail.
+func (r RecoveryState) AwaitsLookups() bool {
+	return r.Pending > 0 || slices.ContainsFunc(r.Questions, func(q RecoveryQuestion) bool { return q.Finding == "lookup failed" })
+}
+
 func extendID(id string, s dbquery.Subject) string {
+	if s.TimingUncertain { // an answer that was chosen without that warning is refused
+		id += " timing"
+	}
 	return fmt.Sprintf("%.6x", sha256.Sum256(fmt.Appendln(nil, id, s.Kind, s.ID, s.Version)))
 }
 
@@ -109,12 +117,34 @@ func (s *Service) FindRecoveryQuestion(ctx context.Context, id string, limit int
 	return RecoveryQuestion{}, fmt.Errorf("%w: question %q is answered, has changed or never existed: list the questions again", protocol.ErrNotAllowed, id)
 }
 
+// RestOf returns the question about the subjects of q that are not in answered. Its ID is empty if there are none, or if they
+// have changed since q was shown.
+func (s *Service) RestOf(ctx context.Context, q RecoveryQuestion, answered []dbquery.Subject, limit int) (RecoveryQuestion, error) {
+	done, id := map[string]bool{}, ""
+	for _, subject := range answered {
+		done[subject.ID] = true
+	}
+	for _, subject := range q.Subjects {
+		if !done[subject.ID] {
+			id = extendID(id, subject)
+		}
+	}
+	if id == "" {
+		return RecoveryQuestion{}, nil
+	}
+	rest, err := s.FindRecoveryQuestion(ctx, id, limit)
+	if errors.Is(err, protocol.ErrNotAllowed) {
+		err = nil
+	}
+	return rest, err
+}
+
 // IsConfirmation reports whether q asks the operator to confirm that lost signals, approvals and cancellations were sent again.
 func (q RecoveryQuestion) IsConfirmation() bool { return q.Subjects[0].Kind == dbquery.SubjectInputs }
 
 // AnswerList names the answers for display.
 func (q RecoveryQuestion) AnswerList() string {
-	return cmp.Or(strings.Join(q.Answers, ", "), "none until the lost inputs are confirmed")
+	return cmp.Or(nameAnswers(q.Answers), "none until the lost inputs are confirmed")
 }
 
 // Calls returns the ids of the subjects that are calls.
@@ -134,16 +164,23 @@ type RecoveryAnswer struct {
 	Only []string
 	// Results has what the workflows get from the calls, by operation id.
 	Results map[string]json.RawMessage
-	Actor   store.Actor
+	// Result is for each selected call that has none in Results, and none from a lookup.
+	Result json.RawMessage
+	Actor  store.Actor
 }
 
-// Select checks the answer, and returns the subjects that it is for.
-func (a RecoveryAnswer) Select(q RecoveryQuestion) ([]dbquery.Subject, error) {
+// Select checks the answer, and returns the subjects that it is for. It brings a into the form that AnswerRecovery needs.
+func (a *RecoveryAnswer) Select(q RecoveryQuestion) ([]dbquery.Subject, error) {
+	if a.Answer == answerNotMadeSend {
+		a.Answer = answerStopped
+	}
 	if !slices.Contains(q.Answers, a.Answer) {
-		return nil, fmt.Errorf("%w: answer %q: the answers to this question are: %s", protocol.ErrInvalid, a.Answer, q.AnswerList())
+		return nil, fmt.Errorf("%w: answer %q: the answers to this question are: %s", protocol.ErrInvalid, q.AnswerName(a.Answer), q.AnswerList())
 	}
 	err := cmp.Or(CheckReason(a.Actor),
-		require(len(a.Results) == 0 || a.Answer == answerHappened || a.Answer == answerRefused, "results", "apply only to happened and refused"))
+		require(len(a.Results) == 0 || a.Answer == answerHappened || a.Answer == answerRefused, "results", "apply only to happened and refused"),
+		require(a.Result == nil || a.Answer == answerHappened, "result", "applies only to happened"),
+		require(a.Result == nil || json.Valid(a.Result), "result", `must be JSON, such as {"id": "ch_1"}`))
 	subjects := slices.DeleteFunc(slices.Clone(q.Subjects), func(s dbquery.Subject) bool {
 		return a.Only != nil && !slices.Contains(a.Only, s.ID) && !slices.Contains(a.Only, string(s.Task))
 	})
@@ -155,6 +192,13 @@ func (a RecoveryAnswer) Select(q RecoveryQuestion) ([]dbquery.Subject, error) {
 		known := slices.ContainsFunc(subjects, func(s dbquery.Subject) bool { return id == s.ID })
 		err = cmp.Or(err, require(known, "results", fmt.Sprintf("has %q, which is not a selected call", id)),
 			require(json.Valid(a.Results[id]), "results", fmt.Sprintf("must have JSON for %q", id)))
+	}
+	sharing := slices.DeleteFunc(slices.Clone(subjects), func(s dbquery.Subject) bool { _, shared := a.resultFor(s); return !shared })
+	err = cmp.Or(err, require(a.Result == nil || len(sharing) > 0, "result", "is not needed: each selected call has one"))
+	if len(sharing) == 1 { // one call's result is its own, so anything may read it
+		results := map[string]json.RawMessage{sharing[0].ID: a.Result}
+		maps.Copy(results, a.Results)
+		a.Results, a.Result = results, nil
 	}
 	return subjects, cmp.Or(err, require(len(subjects) > 0, "only", "must select something"))
 }
@@ -174,10 +218,14 @@ func (s *Service) AnswerRecovery(ctx context.Context, a RecoveryAnswer, subjects
 
 func (s *Service) answer(ctx context.Context, a RecoveryAnswer, subject dbquery.Subject) (err error) {
 	if !slices.Contains(subject.Answers, a.Answer) {
-		return fmt.Errorf("%w: its answers are: %s", protocol.ErrNotAllowed, strings.Join(subject.Answers, ", "))
+		return fmt.Errorf("%w: its answers are: %s", protocol.ErrNotAllowed, nameAnswers(subject.Answers))
 	}
-	id, result := subject.Operation(), a.Results[subject.ID]
-	if a.Answer == answerHappened && (result != nil || !subject.HasResult) {
+	id := subject.Operation()
+	result, shared := a.resultFor(subject)
+	if shared {
+		err = s.checkSharedResult(ctx, id)
+	}
+	if err == nil && a.Answer == answerHappened && (result != nil || !subject.HasResult) {
 		_, err = s.CheckResult(ctx, id, result)
 	}
 	if err == nil && result != nil {

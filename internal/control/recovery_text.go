@@ -2,6 +2,8 @@ package control
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
@@ -13,21 +15,75 @@ const (
 	answerRefused  = "refused"
 )
 
+// answerStopped is the name in the database and in JSON of the answer that operators see as answerNotMadeSend. Both are accepted.
+const (
+	answerStopped     = "stopped"
+	answerNotMadeSend = "not-made-send"
+)
+
 var answerMeanings = map[string]string{
 	answerHappened: "The service has executed the call. It is recorded, and not sent.",
 	answerRefused:  "The service had refused the call. It fails, and its workflow goes on to its fallback or its undos.",
 	"send":         "Send the call with its idempotency key, so that the service ignores a repeat. Not for a call that it had refused.",
-	"stopped":      "The task had stopped before this: the service has neither this call nor a later one. All are sent, but an agent's other calls of the same reply still need answers.",
-	"checked":      "You have done what the question says. The task or tool leaves the recovery.",
+	answerStopped: "The service has neither this call nor a later one of its task. The call is sent as a new one, once you have confirmed the inputs " +
+		"and answered for the family's other held calls. If its task has given it up, it fails instead. Later calls are sent without a question, " +
+		"unless a lookup finds one or fails, a call is rejected, an agent has more calls in the same reply, " +
+		"or another task of the family is still redoing lost steps, such as a parent whose undos wait for a child's.",
+	"checked": "You have done what the question says. The task or tool leaves the recovery.",
 	"repeated": "All of these are repeated, or there were none. Sends resume, and tasks that have only waited since the backup are released. " +
 		"If a lost input comes again later, calls and undos without a lookup can be repeated.",
 }
 
 // Meaning says what an answer states, and what follows from it.
-func (RecoveryQuestion) Meaning(answer string) string { return answerMeanings[answer] }
+func (q RecoveryQuestion) Meaning(answer string) string {
+	if answer == answerStopped && q.Subjects[0].Kind == dbquery.SubjectTask {
+		return "For a task: it had made no further call in the lost period. It leaves the recovery, and its later calls are sent without a question, " +
+			"unless a lookup finds one or fails."
+	}
+	return answerMeanings[answer]
+}
+
+// AnswerName returns the name under which operators see an answer.
+func (RecoveryQuestion) AnswerName(answer string) string { return nameAnswers([]string{answer}) }
+
+func nameAnswers(answers []string) string {
+	names := slices.Clone(answers)
+	if i := slices.Index(names, answerStopped); i >= 0 {
+		names[i] = answerNotMadeSend
+	}
+	return strings.Join(names, ", ")
+}
+
+// SharedResultNote says how one result can serve several of the described calls, or is empty if none can.
+func (q RecoveryQuestion) SharedResultNote() string {
+	sharing := slices.DeleteFunc(slices.Clone(q.Subjects), func(s dbquery.Subject) bool { return s.Reads == "" || s.NeedsOwnResult })
+	if len(sharing) < 2 {
+		return ""
+	}
+	return "One result can serve several calls that do not need their own. Each workflow then gets that result as the service's response, " +
+		"so give one only if the code discards it, or if it is true for all."
+}
+
+// ResultNote says what a described call needs as its result, or is empty.
+func (RecoveryQuestion) ResultNote(s dbquery.Subject) string {
+	switch {
+	case s.Reads == "":
+		return ""
+	case s.NeedsOwnResult && s.NeedsResult:
+		return "needs its own result: " + s.Reads
+	case s.NeedsResult:
+		return "needs a result: " + s.Reads
+	case s.NeedsOwnResult:
+		return "may need its own result: " + s.Reads
+	}
+	return "may need a result: " + s.Reads
+}
 
 // Title names the subjects and the finding.
 func (q RecoveryQuestion) Title() string {
+	if q.Subjects[0].TimingUncertain {
+		q.Finding += ", and timing may have changed the path"
+	}
 	switch {
 	case q.IsConfirmation():
 		return "Have the lost inputs been repeated?"
@@ -76,15 +132,33 @@ var findingAdvice = map[string]string{
 		"If it is an undo, cancel the task. Otherwise repeat the signal or retry that had led to it, or correct it at the service.",
 }
 
+// The advice for a subject with TimingUncertain.
+const (
+	otherPath = " A timeout or a race may have ended otherwise than in the lost period, so these tasks may now be on another path. " +
+		"Look at the services for the effects of the other path, such as a shipment if a refund comes next. If there are none, answer as usual. "
+	heldUndos = "Each further call or undo is held, and becomes a question: answer refused unless the service has it, " +
+		"and give a refused undo up in the inbox. The task's status then does not show what it had done, so do not retry it."
+)
+
 func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
-	if s.Kind != dbquery.SubjectInputs {
+	switch {
+	case s.TimingUncertain && s.Kind == dbquery.SubjectTask:
+		return findingAdvice[s.Finding] + otherPath + "If they exist, do not answer yet: cancel the task. " + heldUndos
+	case s.TimingUncertain:
+		return findingAdvice[s.Finding] + otherPath + "If they exist, answer refused, so that this call fails and is not sent. " +
+			"The workflow then goes on to its fallback or its undos. " + heldUndos
+	case s.Kind != dbquery.SubjectInputs:
 		return findingAdvice[s.Finding]
 	}
 	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
 		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
-		"Keep each task's signals in their order, and send it no new one before them. "+
+		`The console's log has a line "input accepted" for each that came through the console, the API or /mcp. `+
+		"Repeat signals as an operator, in each task's order, and with --accepted-at where you know the time. "+
+		"Clients with a submitter's credentials may keep sending: their signals wait until you confirm. "+
+		"Stop applications with an operator's credentials, because their signals count as repeats. "+
 		"Before you cancel or retry a task, answer for the calls that it had made. "+
-		"A task that waits for a read-only tool shows its later calls only after you confirm, so cancel it then.",
+		"A wait for a signal times out only after you confirm, and a read-only call is sent only then. "+
+		"So the calls that followed either come after the confirmation: repeat a cancellation that followed them then.",
 		textfmt.Timestamp(p.Since), textfmt.Timestamp(p.Until))
 }
 

@@ -389,3 +389,12 @@ CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend(
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT * FROM grant_limited_resend_v2(p_id, p_owner, p_revision, p_call, p_ttl_ms, p_slots, p_rate, p_burst, 0, 0) $$;
 GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend TO leasehold_reconciler;
+
+CREATE OR REPLACE FUNCTION leasehold.recovery_questions(p_limit integer) RETURNS TABLE (
+  kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean
+)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT q.kind, q.subject, q.version, q.task_id, q.workflow, q.tool_name, q.finding, q.answers, q.remote_id, q.has_result
+  FROM recovery_questions_v2(p_limit) q
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.recovery_questions TO leasehold_operator, leasehold_auditor;

@@ -33,6 +33,8 @@ const (
 type Contract struct {
 	State  string `json:"gate" enum:"open,no_dispatch,closed"` // open, no_dispatch or closed, as set by an operator
 	Reason string `json:"gate_reason,omitempty"`
+	// WorkRuns reports that runs can be written and calls sent. After a failover it is false, although the gate was left open.
+	WorkRuns bool `json:"work_runs"`
 	// Drained reports that the gate is closed, and that all transactions that could write before it closed have ended.
 	// If a standby shows Drained, it has replayed all their writes.
 	Drained bool `json:"drained,omitempty"`
@@ -119,6 +121,8 @@ func scanContract(row pgx.CollectableRow) (c Contract, err error) {
 		(*zeronull.Text)(&c.Beat.LSN), (*milliseconds)(&c.BeatAge), (*int64)(&c.Beat.TopEpoch), &c.At)
 	c.Beat.Incarnation, c.Beat.System, c.Beat.Timeline = c.Incarnation, c.Known.System, c.Known.Timeline
 	c.Beat.At = c.At.Add(-c.BeatAge)
+	durable := c.Durability == DurabilityAsynchronous || c.StandbyTrouble == ""
+	c.WorkRuns = c.State == "open" && c.Difference == "" && durable && !c.Stuck && !c.Standby && !c.ReadOnly
 	return c, err
 }
 

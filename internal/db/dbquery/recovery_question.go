@@ -35,6 +35,18 @@ type Subject struct {
 	RemoteID string   `json:"remote_id,omitempty"`
 	// HasResult is set if a list or a lookup supplies the call's result.
 	HasResult bool `json:"has_result,omitempty"`
+	// TimingUncertain is set if a timeout or a race may have led the family along another path than in the lost period.
+	TimingUncertain bool `json:"timing_uncertain,omitempty"`
+
+	// The other fields are about a call. Only control.Service.DescribeCalls sets them.
+	Request json.RawMessage `json:"request,omitempty" db:"-"`
+	// Found is the result that a list or a lookup has stored.
+	Found json.RawMessage `json:"found,omitempty" db:"-"`
+	// Reads says what reads which fields of a result that the operator gives.
+	Reads string `json:"reads,omitempty" db:"-"`
+	// NeedsResult is set if the answer "happened" needs a result. NeedsOwnResult is set if no other call may get the same one.
+	NeedsResult    bool `json:"needs_result,omitempty" db:"-"`
+	NeedsOwnResult bool `json:"needs_own_result,omitempty" db:"-"`
 }
 
 // Operation returns "" unless s is a call.
@@ -45,11 +57,31 @@ func (s Subject) Operation() protocol.OperationID {
 	return protocol.OperationID(s.ID)
 }
 
-const recoverySubjectsSQL = `SELECT * FROM leasehold.recovery_questions(nullif($1::integer, 0))`
+const recoverySubjectsSQL = `SELECT * FROM leasehold.recovery_questions_v2(nullif($1::integer, 0))`
 
 // RecoverySubjects returns up to limit calls, and as many tasks. Zero means all.
 func (d Recovery) RecoverySubjects(ctx context.Context, limit int) ([]Subject, error) {
 	return queryRecovery(ctx, d, dbcall.Retried("list the recovery's questions", recoverySubjectsSQL, limit), pgx.RowToStructByPos[Subject])
+}
+
+const foundResultsSQL = `SELECT operation_id, result FROM leasehold.found_results($1::text[])`
+
+// FoundResults returns the results that lists and lookups have stored for held calls. They are not masked.
+func (d Recovery) FoundResults(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]json.RawMessage, error) {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = string(id)
+	}
+	type row struct {
+		ID     string
+		Result []byte
+	}
+	rows, err := queryRecovery(ctx, d, dbcall.Retried("read the found results", foundResultsSQL, names), pgx.RowToStructByPos[row])
+	found := make(map[protocol.OperationID]json.RawMessage, len(rows))
+	for _, r := range rows {
+		found[protocol.OperationID(r.ID)] = r.Result
+	}
+	return found, err
 }
 
 const answerSubjectSQL = `SELECT leasehold.answer_question($1, $2, $3, $4, nullif($5::text, '')::jsonb, $6, $7)`

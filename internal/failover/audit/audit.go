@@ -7,6 +7,7 @@ package audit
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -99,7 +100,13 @@ type Auditor struct {
 	unanswered map[string]int
 	// failed has the errors of tools. They do not end the audit of the others.
 	failed error
+	// failedLookups has the errors of the queries for held calls.
+	failedLookups error
 }
+
+// ErrLookups is wrapped by the error of an audit in which only queries for held calls have failed. Reconcilers repeat those
+// queries, and a call becomes a question if they keep failing.
+var ErrLookups = errors.New("lookups have failed")
 
 type auditedCall struct {
 	tool string
@@ -162,5 +169,8 @@ func (a *Auditor) Run(ctx context.Context, wait time.Duration) ([]*Difference, e
 		err = a.followHeldCalls(ctx, wait)
 	}
 	found := slices.DeleteFunc(append([]*Difference{}, a.found...), func(d *Difference) bool { return d.accounted })
-	return found, errors.Join(err, a.failed)
+	if err == nil && a.failed == nil && a.failedLookups != nil {
+		return found, fmt.Errorf("%w: %w", ErrLookups, a.failedLookups)
+	}
+	return found, errors.Join(err, a.failed, a.failedLookups)
 }

@@ -3,6 +3,7 @@ package audit
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -103,7 +104,10 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitU
 		loops.Sleep(ctx, time.Until(visible))
 	}
 	settled := !time.Now().Before(visible)
-	outcome := l.ask(ctx)
+	outcome, failure := l.ask(ctx)
+	if a.failed == nil || a.unanswered[e.Subject] <= maxUnanswered {
+		a.failed = errors.Join(a.failed, failure) // no reconciler repeats this query
+	}
 	if outcome.Kind == tools.Succeeded {
 		d.Verdict = auditOrphan
 		d.Operation = e.Undo.ID

@@ -236,7 +236,10 @@ func (l *lookup) take(ctx context.Context, effect tools.Effect) error {
 }
 
 func (l *lookup) query(ctx context.Context) error {
-	outcome := l.ask(ctx)
+	outcome, failure := l.ask(ctx)
+	if l.unanswered[l.finding.Tool] <= maxUnanswered {
+		l.failedLookups = errors.Join(l.failedLookups, failure)
+	}
 	switch {
 	case outcome.Kind == tools.Succeeded:
 		effect := tools.Effect{OperationID: l.finding.Operation, RemoteID: cmp.Or(l.finding.RemoteID, outcome.RemoteID), At: time.Now()}
@@ -271,12 +274,16 @@ func (l *lookup) query(ctx context.Context) error {
 	return nil
 }
 
-// ask makes one query, at the tool's rate.
-func (l *lookup) ask(ctx context.Context) tools.Outcome {
+// ask makes one query, at the tool's rate. The error says why the outcome is unknown.
+func (l *lookup) ask(ctx context.Context) (tools.Outcome, error) {
 	name := l.finding.Tool
 	querier, ok := l.tool.Adapter.(tools.Querier)
-	if !ok || l.unanswered[name] >= maxUnanswered {
-		return tools.Outcome{Kind: tools.Unknown}
+	if !ok {
+		return tools.Outcome{Kind: tools.Unknown}, nil
+	}
+	if l.unanswered[name] >= maxUnanswered {
+		l.unanswered[name]++
+		return tools.Outcome{Kind: tools.Unknown}, fmt.Errorf("tool %s: it was not queried after %d failures", name, maxUnanswered)
 	}
 	if rate := cmp.Or(l.tool.Rate.PerSecond, l.tool.Fleet.Rate.PerSecond); rate > 0 {
 		select {
@@ -289,17 +296,16 @@ func (l *lookup) ask(ctx context.Context) tools.Outcome {
 	outcome := l.protect(usercall.Redacted(ctx, l.request, querier.Query))
 	if outcome.Kind != tools.Unknown {
 		l.unanswered[name] = 0
-		return outcome
+		return outcome, nil
 	}
 	l.unanswered[name]++
-	// An audit stores no evidence, so put the tool's own error text into l.failed, which Run returns. Omit the text if
+	// An audit stores no evidence, so return the tool's own error text. Omit the text if
 	// the tool has a data policy, because it may contain protected values.
 	var evidence struct{ Error string }
 	if l.tool.Guard == nil {
 		_ = json.Unmarshal(outcome.Answer, &evidence) // not every adapter has this member
 	}
-	l.failed = errors.Join(l.failed, fmt.Errorf("tool %s: query %s: %s", name, l.finding.Operation, cmp.Or(evidence.Error, outcome.Detail)))
-	return outcome
+	return outcome, fmt.Errorf("tool %s: query %s: %s", name, l.finding.Operation, cmp.Or(evidence.Error, outcome.Detail))
 }
 
 // absent sets the finding of a call that the service does not have. The call is not failed: it stays held, and is sent

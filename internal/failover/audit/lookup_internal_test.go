@@ -25,8 +25,7 @@ func TestFailedLookupShowsItsErrorWithoutSecrets(t *testing.T) {
 		Auditor: &Auditor{cfg: &config.Config{}, unanswered: map[string]int{}}, finding: &Difference{Tool: "charge"},
 		tool: tools.Tool{Adapter: adapter}, request: tools.Request{Body: []byte("1")}, protect: func(o tools.Outcome) tools.Outcome { return o },
 	}
-	l.ask(t.Context())
-	if l.failed == nil || !strings.HasSuffix(l.failed.Error(), "wrong key ***") {
-		t.Errorf("the audit reports %v", l.failed)
+	if _, err := l.ask(t.Context()); err == nil || !strings.HasSuffix(err.Error(), "wrong key ***") {
+		t.Errorf("the audit reports %v", err)
 	}
 }

@@ -3,7 +3,7 @@
 //
 // Every process runs a [Watcher]. About once a second, it polls the database and the witness, if
 // one is configured. It reports problems through /readyz and metrics, and makes the store reject
-// databases of an earlier incarnation.
+// databases of an earlier incarnation. It closes the gate of a new database whose witness has the heartbeats of another.
 //
 // A reconciler also runs a [Keeper]. It commits heartbeats and records each acknowledged one in the
 // witness. It reopens the gate after a plain restart, and closes the gate of an old primary that

@@ -51,7 +51,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 // runOnce reports whether it committed a heartbeat.
 func (k *Keeper) runOnce(ctx context.Context) bool {
 	r := k.poll(ctx)
-	if ctx.Err() != nil || r.Broken[BrokenUnreachable] != "" || r.Broken[BrokenReadOnly] != "" {
+	if ctx.Err() != nil || r.isNew || r.Broken[BrokenUnreachable] != "" || r.Broken[BrokenReadOnly] != "" {
 		return false
 	}
 	if k.cfg.Witness != nil {

@@ -36,7 +36,7 @@ const (
 	BrokenUnreachable = "unreachable" // the database does not respond
 	BrokenReadOnly    = "read_only"   // the server is a standby or read-only
 	BrokenUnwritable  = "unwritable"  // the server fails to store data, as on a full disk
-	BrokenIdentity    = "identity"    // the server is not the one recorded in the gate
+	BrokenIdentity    = "identity"    // the server is not the one recorded in the gate, or the witness is of another database
 	BrokenSuperseded  = "superseded"  // a later incarnation exists on another server
 	BrokenGate        = "gate"        // an operator restricted the gate
 	BrokenDurability  = "durability"  // losing this server may lose commits
@@ -59,6 +59,8 @@ type Report struct {
 	Contract store.Contract
 	// Broken maps each reason that applies to a message for the operator.
 	Broken map[string]string
+
+	isNew bool // see IsNew
 }
 
 // Hooks are callbacks for liveness and metrics. Any of them may be nil.
@@ -76,6 +78,8 @@ type Watcher struct {
 	log   *slog.Logger
 	hooks Hooks
 
+	warnedAhead bool // only poll accesses it
+
 	mu   sync.Mutex // guards last
 	last *Report
 }
@@ -88,6 +92,7 @@ type Store interface {
 	Beat(ctx context.Context, proven time.Time, d store.Durability, measure bool) (store.Beat, error)
 	ReopenAfterRestart(ctx context.Context, highWater store.Beat) (store.Reopening, error)
 	SupersedeGate(ctx context.Context, seen protocol.Incarnation) (bool, error)
+	CloseNewDatabase(ctx context.Context) error
 	AcknowledgeFailover(ctx context.Context, a store.Acknowledgement) (store.Acknowledged, error)
 }
 
@@ -133,10 +138,17 @@ func (w *Watcher) poll(ctx context.Context) Report {
 	r.Contract, err = w.store.Contract(call)
 	switch {
 	case errors.Is(err, protocol.ErrGateClosed):
-		r.Broken[BrokenSuperseded] = err.Error()
+		r.Broken[BrokenSuperseded] = err.Error() + ": see `leasehold failover status`"
 	case err != nil:
 		r.Broken[BrokenUnreachable] = err.Error()
 	default:
+		if r.isNew = IsNew(r.Contract, highWater); r.isNew {
+			w.closeNewDatabase(call, &r)
+		}
+		if ahead := WitnessIsAhead(r.Contract, highWater); ahead != "" && !w.warnedAhead {
+			w.warnedAhead = true
+			w.log.WarnContext(ctx, "witness is ahead of the database", "detail", ahead)
+		}
 		findViolations(r, w.cfg, highWater)
 		if err := w.store.CheckStorage(call); err != nil {
 			r.Broken[BrokenUnwritable] = err.Error()
@@ -157,6 +169,8 @@ func findViolations(r Report, cfg Config, highWater store.Beat) {
 		r.Broken[BrokenReadOnly] = "this server is a standby"
 	case c.ReadOnly:
 		r.Broken[BrokenReadOnly] = "this server is read-only (default_transaction_read_only)"
+	case r.isNew:
+		r.Broken[BrokenIdentity] = NewDatabase
 	case highWater.Incarnation > c.Incarnation:
 		r.Broken[BrokenSuperseded] = fmt.Sprintf("incarnation %d has been seen, but this database is at %d", highWater.Incarnation, c.Incarnation)
 	case c.Difference != "":

@@ -18,6 +18,8 @@ import (
 // NoResultWarning is the warning for a success without a result, if nothing is known to read that.
 const NoResultWarning = "result: none was given, so whatever reads it gets null"
 
+const workflowReader = "the workflow"
+
 // use is a part of an operation's result that something will read.
 type use struct {
 	// pointer is a JSON Pointer.
@@ -59,6 +61,11 @@ func (uses Uses) NeedResult() bool {
 	return slices.ContainsFunc(uses, func(u use) bool { return u.required })
 }
 
+// ReachOtherCalls reports whether an undo, a plan step or a waiting repeat reads the result.
+func (uses Uses) ReachOtherCalls() bool {
+	return slices.ContainsFunc(uses, func(u use) bool { return u.reader != workflowReader })
+}
+
 // Of returns the uses of an operation's readers.
 func Of(readers []dbquery.ResultReader) Uses {
 	var uses Uses
@@ -68,9 +75,9 @@ func Of(readers []dbquery.ResultReader) Uses {
 		found = append(found, references(r.Undo, "result", "its undo", r.Edition >= 2 || !r.Live)...)
 		for _, field := range r.Fields {
 			if field == "" {
-				found = append(found, use{reader: "the workflow", required: true})
+				found = append(found, use{reader: workflowReader, required: true})
 			} else if name, _, _ := strings.Cut(field, "."); !slices.Contains(r.Fields, name) || name == field {
-				found = append(found, use{"/" + strings.ReplaceAll(field, ".", "/"), "the workflow", r.Edition >= 2, true})
+				found = append(found, use{"/" + strings.ReplaceAll(field, ".", "/"), workflowReader, r.Edition >= 2, true})
 			}
 		}
 		for _, u := range found {

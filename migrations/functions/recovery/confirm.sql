@@ -41,7 +41,7 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
                             cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
-  -- Put every root task with an unrecorded lost effect under recovery, so that recovery_questions asks the operator
+  -- Put every root task with an unrecorded lost effect under recovery, so that recovery_questions_v2 asks the operator
   -- about it. Even a finished task can have such an effect, if it was retried in the lost history.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT t.task_id, e.incarnation FROM lost_effects e JOIN lost_history l USING (incarnation) JOIN agent_tasks t ON t.task_id = e.root_task

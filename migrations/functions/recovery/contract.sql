@@ -153,3 +153,17 @@ BEGIN
   RETURN true;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.supersede_gate TO leasehold_reconciler;
+
+-- close_new_database closes the gate of a database that has never committed a heartbeat. The caller's witness has the heartbeats
+-- of another database, whose tasks would repeat their effects if they were submitted here.
+CREATE OR REPLACE FUNCTION leasehold.close_new_database() RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '1s' AS $$
+DECLARE
+  v_reason CONSTANT text := 'this database is new, but the witness has the heartbeats of another: see leasehold failover status';
+BEGIN
+  UPDATE database_gate g SET state = 'closed', reason = v_reason, updated_at = clock_timestamp()
+  WHERE g.state <> 'closed' AND (SELECT b.beat FROM contract_beat b) = 0;
+  PERFORM write_audit('contract', 'gate', NULL, NULL, NULL, v_reason, jsonb_build_object('state', 'closed')) WHERE FOUND;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.close_new_database TO leasehold_worker, leasehold_dispatcher, leasehold_reconciler;

@@ -6,7 +6,7 @@
 --   happened  mark the call succeeded
 --   refused   mark the call failed, so that its workflow handles the rejection as it did in the lost history
 --   send      send the call with its idempotency key, and keep its family in recovery
---   stopped   the call was not made in the lost history, so release its family (family.sql)
+--   stopped   the call was not made in the lost history, so release its family (family.sql). Operators see it as not-made-send.
 
 -- key_covers_call reports whether the lost history, if it made the call p, must have used the same idempotency key as p has
 -- now.
@@ -138,10 +138,12 @@ BEGIN
     (SELECT extract(epoch FROM l.last_acknowledged_at) FROM lost_history l)), 'UTF8')), 'hex'), 16);
 END $$;
 
--- recovery_questions lists the open questions for an operator. It returns at most p_limit questions about calls, oldest
--- call first, and at most p_limit about tasks.
-CREATE OR REPLACE FUNCTION leasehold.recovery_questions(p_limit integer) RETURNS TABLE (
-  kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean
+-- recovery_questions_v2 lists the open questions for an operator. It returns at most p_limit questions about calls, oldest
+-- call first, and at most p_limit about tasks. timing_uncertain is true if the subject's family may have taken another path in the
+-- lost history (inputs.sql), and the operator has a choice that this bears on.
+CREATE OR REPLACE FUNCTION leasehold.recovery_questions_v2(p_limit integer) RETURNS TABLE (
+  kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean,
+  timing_uncertain boolean
 )
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 #variable_conflict use_column
@@ -150,11 +152,12 @@ BEGIN
     RETURN;
   END IF;
   RETURN QUERY
-    SELECT 'tool', t.name, question_version(t.name), '', '', t.name, 'forgotten intents', '{checked}'::text[], '', false
+    SELECT 'tool', t.name, question_version(t.name), '', '', t.name, 'forgotten intents', '{checked}'::text[], '', false, false
     FROM uncleared_tools() AS t(name) WHERE inputs_are_confirmed() AND NOT EXISTS (SELECT FROM failover_tasks) ORDER BY 2;
   RETURN QUERY
     SELECT 'call', o.operation_id, question_version(q.finding, o), t.task_id, CASE WHEN q.finding = 'may be a repeat' THEN '' ELSE t.workflow END,
-           o.tool_name, q.finding, q.answers, coalesce(q.remote_id, ''), q.has_result
+           o.tool_name, q.finding, q.answers, coalesce(q.remote_id, ''), q.has_result,
+           CASE WHEN 'refused' = ANY (q.answers) AND lost_in_failover(o.run_id) THEN timing_is_uncertain(t.task_id) ELSE false END
     FROM (SELECT x.created_at, x.operation_id FROM held_by_lost_history() x
           UNION SELECT k.created_at, k.operation_id FROM operation_holds x, find_operation(x.operation_id) k
                 WHERE x.reason = 'failover' AND x.starts_at > now() AND NOT inputs_are_confirmed() ORDER BY 1, 2) h,
@@ -164,14 +167,23 @@ BEGIN
   -- Until the operator has confirmed the lost inputs, ask only about families with an unrecorded effect. That effect may be an
   -- undo that followed a lost cancellation, and the operator must then cancel the task again.
   RETURN QUERY
-    SELECT 'task', t.task_id, question_version(q.finding), t.task_id, t.workflow, '', q.finding, q.answers, '', false
+    SELECT 'task', t.task_id, question_version(q.finding), t.task_id, t.workflow, '', q.finding, q.answers, '', false,
+           CASE WHEN 'stopped' = ANY (q.answers) THEN timing_is_uncertain(t.task_id) ELSE false END
     FROM (SELECT family_root(f.task_id) FROM failover_tasks f WHERE inputs_are_confirmed()
           UNION SELECT e.root_task FROM lost_effects e JOIN failover_tasks f ON f.task_id = e.root_task WHERE e.recorded_as IS NULL ORDER BY 1) r(root),
          LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = r.root OFFSET 0) t, task_question(r.root) q
     WHERE inputs_are_confirmed() OR q.finding = 'unrecorded effect' LIMIT p_limit;
-  RETURN QUERY SELECT 'inputs', '', question_version(''), '', '', '', 'lost inputs', '{repeated}'::text[], '', false WHERE NOT inputs_are_confirmed();
+  RETURN QUERY SELECT 'inputs', '', question_version(''), '', '', '', 'lost inputs', '{repeated}'::text[], '', false, false
+    WHERE NOT inputs_are_confirmed();
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.recovery_questions TO leasehold_operator, leasehold_auditor;
+GRANT EXECUTE ON FUNCTION leasehold.recovery_questions_v2 TO leasehold_operator, leasehold_auditor;
+
+-- found_results returns the results that lists and lookups have stored under the ids of held calls, except those over 32 kB.
+CREATE OR REPLACE FUNCTION leasehold.found_results(p_ids text[]) RETURNS TABLE (operation_id text, result jsonb)
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT i.id, e.result FROM unnest(p_ids) i(id), find_operation(i.id) o, found_effect(o) e WHERE octet_length(e.result::text) < 32768
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.found_results TO leasehold_operator, leasehold_auditor;
 
 -- answer_question applies an operator's answer to the question about p_subject. If the subject is a call, p_result is
 -- the result to give its workflow, or null. The function returns one of:
