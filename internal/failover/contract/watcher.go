@@ -142,7 +142,8 @@ func (w *Watcher) poll(ctx context.Context) Report {
 	case err != nil:
 		r.Broken[BrokenUnreachable] = err.Error()
 	default:
-		if r.isNew = IsNew(r.Contract, highWater); r.isNew {
+		r.isNew = IsNew(r.Contract, highWater)
+		if r.isNew {
 			w.closeNewDatabase(call, &r)
 		}
 		if ahead := WitnessIsAhead(r.Contract, highWater); ahead != "" && !w.warnedAhead {
