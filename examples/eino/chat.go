@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 
 	"github.com/cloudwego/eino-ext/components/model/openai"
 	"github.com/cloudwego/eino/components/tool"
@@ -35,14 +36,14 @@ func chat(ctx context.Context, run *workflow.Run, state Chat) (struct{}, error) 
 	answer, err := framework.Run(ctx, run, "support", func(ctx context.Context) (string, error) {
 		return ask(ctx, state)
 	})
-	if err != nil {
-		return struct{}{}, err
+	if err != nil { // returning it would end the chat for good
+		run.Logger().Warn("the agent has failed", "error", err)
+		answer, state.History = "I could not finish that. Please check your orders before you ask again.", nil
 	}
 	if err := workflow.Publish(ctx, run, "answer", request.ReplyTo, answer); err != nil {
 		return struct{}{}, err
 	}
-	state.History = append(state.History, schema.AssistantMessage(answer, nil))
-	state.History = state.History[max(len(state.History)-40, 0):]
+	state.History = newest(append(state.History, schema.AssistantMessage(answer, nil)), 100<<10)
 	return struct{}{}, workflow.ContinueAsNew(state)
 }
 
@@ -74,4 +75,14 @@ func ask(ctx context.Context, state Chat) (string, error) {
 		return "", err
 	}
 	return answer.Content, nil
+}
+
+// newest returns the last messages whose texts have at most limit bytes together.
+func newest(messages []*schema.Message, limit int) []*schema.Message {
+	for i, m := range slices.Backward(messages) {
+		if limit -= len(m.Content); limit < 0 {
+			return messages[i+1:]
+		}
+	}
+	return messages
 }

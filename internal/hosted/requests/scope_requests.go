@@ -27,9 +27,10 @@ type Owner struct {
 
 // conversation is the state of a name in one Scope.
 type conversation struct {
-	owner *Owner
-	turn  int
-	busy  bool
+	owner   *Owner
+	options relay.Options
+	turn    int
+	busy    bool
 	// previous is the digest of the latest request, and offered has the schemas of its functions.
 	previous [sha256.Size]byte
 	offered  map[string]raw
@@ -37,6 +38,16 @@ type conversation struct {
 	// strays is the owner's count at the time of that reply.
 	asked, made int
 	strays      int64
+}
+
+// DefaultName is the name of a conversation for which the code has chosen none.
+const DefaultName = "reply"
+
+// admits reports whether owner may make the next request. A function that runs a sub-agent creates a new owner at each call, so
+// another owner may take over a finished conversation. That needs a chosen name: two unrelated agents may both lack one, and if
+// a deploy removed the first, the second would get its replies.
+func (c *conversation) admits(owner *Owner, options relay.Options) bool {
+	return !c.busy && (c.owner == owner || c.asked == 0 && c.options == options && options.Name != DefaultName)
 }
 
 const strayCure = "it has got a context that does not come from framework.Run. Pass on the context that the framework gives to the function"
@@ -86,7 +97,7 @@ func (s *Scope) Ask(ctx context.Context, owner *Owner, options relay.Options, re
 	digest := sha256.Sum256(req.Body)
 	s.mu.Lock()
 	c := cmp.Or(s.conversations[options.Name], &conversation{owner: owner})
-	if c.owner != owner || c.busy {
+	if !c.admits(owner, options) {
 		s.mu.Unlock()
 		return "", s.Refuse(what, "two agents use it, so a replay could swap their replies. Give each a Conversation with its own Name")
 	}
@@ -95,7 +106,7 @@ func (s *Scope) Ask(ctx context.Context, owner *Owner, options relay.Options, re
 	}
 	r.ID = protocol.StepID(fmt.Sprint(r.Name, ".", c.turn+1))
 	r.Unread = digest == c.previous
-	*c = conversation{owner: owner, turn: c.turn + 1, busy: true, previous: digest, offered: req.Schemas}
+	*c = conversation{owner: owner, options: options, turn: c.turn + 1, busy: true, previous: digest, offered: req.Schemas}
 	s.conversations[options.Name] = c
 	s.mu.Unlock()
 

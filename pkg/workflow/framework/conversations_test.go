@@ -57,3 +57,21 @@ func TestEqualCallsOfTwoConversationsKeepTheirOutcomes(t *testing.T) {
 		t.Errorf("error %v, paid %q", err, f.effects("pay"))
 	}
 }
+
+func TestNameOfAFinishedConversationCanBeUsedAgain(t *testing.T) {
+	t.Parallel()
+	f := setup(t, payBills)
+	wf := workflow.Define("manager", func(ctx context.Context, run *workflow.Run, _ string) (string, error) {
+		return framework.Run(ctx, run, "bills", func(ctx context.Context) (string, error) {
+			first, err := newLoop("clerk", pay).ask(ctx, "a")
+			if err != nil {
+				return "", err
+			}
+			second, err := newLoop("clerk", pay).ask(ctx, "ab")
+			return first + second, err
+		})
+	})
+	if answer, err := workflowtest.Run(f.Env, wf, ""); err != nil || answer != "ab" || sorted(f.effects("pay")) != "aab" {
+		t.Errorf("answer %q, error %v, paid %q", answer, err, f.effects("pay"))
+	}
+}

@@ -67,7 +67,9 @@ type Conversation struct {
 	tools sync.Map
 }
 
-func (c *Conversation) name() string { return string(workflow.SafeID(cmp.Or(c.Name, "reply"))) }
+func (c *Conversation) name() string {
+	return string(workflow.SafeID(cmp.Or(c.Name, requests.DefaultName)))
+}
 
 // Client returns an HTTP client that opens no connection. Each request becomes a step, which the worker sends to the
 // configured model with its own key. The client speaks chat completions, the Responses API and the Messages API.
