@@ -327,3 +327,47 @@ func TestQuestionSaysThatACallWasAccepted(t *testing.T) {
 		t.Errorf("the question is %+v", s)
 	}
 }
+
+// The lost history may have sent the call with success. A service can reject the repeat before it looks up the key.
+func TestRejectionAfterALossFailsACallOnlyIfItCoversTheLostSend(t *testing.T) {
+	t.Parallel()
+	const (
+		key      = `{"class":"idempotency_key","retention_ms":3600000}`
+		keyFirst = `{"class":"idempotency_key","retention_ms":3600000,"key_checked_first":true}`
+	)
+	cases := []struct {
+		tool, capabilities, evidence, want string
+	}{
+		{"plain", key, `{}`, "unknown"},
+		{"replayed", key, `{"replayed":true}`, "failed_final"},
+		{"key-first", keyFirst, `{}`, "failed_final"},
+	}
+	b := setup(t)
+	for _, c := range cases {
+		b.running().plan("s", c.tool, c.capabilities)
+	}
+	// These were claimed before the loss, and their rejections arrive late. Only the first can have been resent automatically.
+	b.running().plan("s", "resent", keyFirst)
+	b.running().plan("s", "sent-once", classNone)
+	claims := append(b.claim("resent", 1, ttl), b.claim("sent-once", 1, ttl)...)
+	b.startRecovery()
+	b.answer(lostInputs, "repeated")
+
+	for _, c := range cases {
+		rejection := result(b.claim(c.tool, 1, ttl)[0], protocol.OperationFailedFinal)
+		rejection.Evidence = []byte(c.evidence)
+		b.noError(b.complete(rejection).Err)
+		if o := b.shown(rejection.Claim.OperationID); string(o.Status) != c.want || (o.Attention != "") != (c.want == "unknown") {
+			t.Errorf("%s: %s with the attention %q, want %s", c.tool, o.Status, o.Attention, c.want)
+		}
+	}
+	for _, c := range claims {
+		b.respondLate(c, protocol.OperationFailedFinal)
+		d := b.take(c.Tool)
+		err := b.conclude(resolutionOf(d, d.Claim, protocol.OperationFailedFinal, "late_response", "rejected"))
+		if fails := err == nil; fails != (c.Tool == "sent-once") {
+			t.Errorf("failing %s by its late rejection: %v", c.Tool, err)
+		}
+	}
+	b.requireHealthy()
+}

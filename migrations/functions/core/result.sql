@@ -149,6 +149,12 @@ BEGIN
       p_results[i].status := 'unknown';
       p_results[i].attention := 'the tool rejected it in its response and confirmed it by a callback';
       p_results[i].next_ms := 0;
+    ELSIF p_results[i].status = 'failed_final' AND has_hold(p_results[i].operation_id, 'failover') AND (
+        SELECT NOT covers_lost_send(o, p_results[i].evidence @> '{"replayed":true}', p_at, p_at)
+        FROM tool_operations o WHERE o.operation_id = p_results[i].operation_id) THEN
+      p_results[i].status := 'unknown';
+      p_results[i].attention := 'the tool rejected it, but a failover may have lost the record of an earlier send that took effect';
+      p_results[i].next_ms := 0;
     END IF;
   END LOOP;
 

@@ -86,7 +86,8 @@ BEGIN
       WHERE p_by IN ('response','retry','cancel')
     ), responses AS (
       -- What the holder of each claim or grant has recorded, under the revision of that claim or grant.
-      SELECT a.revision, a.kind, e.basis, e.replayed, deduplicates_at(p, e.created_at) AS key_retained
+      SELECT a.revision, a.kind, e.basis, e.replayed, deduplicates_at(p, e.created_at) AS key_retained,
+             a.created_at AS granted_at, e.created_at AS recorded_at
       FROM journal a JOIN journal e ON e.claim_revision = a.revision AND e.owner = a.owner
       WHERE a.kind IN ('claim','resend','ask_cancel')
     ), rejections AS (
@@ -131,7 +132,11 @@ BEGIN
                    WHERE j.operation_id = p.operation_id AND j.revision >= d.revision
                      AND j.kind = 'query' AND j.evidence @> '{"absence_proven":true}')
         THEN 'a later query has proven that there was no effect'
-    END IS NULL));
+    END IS NULL) AND CASE WHEN may_have_lost_send(p) THEN
+      -- An attempt whose record was lost needs a reason too.
+      EXISTS (SELECT FROM job_failures)
+      OR EXISTS (SELECT FROM rejections r WHERE r.kind = 'ask_cancel' OR covers_lost_send(p, r.replayed, r.granted_at, r.recorded_at))
+    ELSE true END);
 END $$;
 
 -- late_verdict returns the late response or callback that decides an operation. That is a success if there is one. Otherwise it
