@@ -201,7 +201,7 @@ slow-tools: ## Test a Python call of three minutes and an outage of two, with de
 .PHONY: spec
 spec: ## Explore the protocol's model to its deep bounds, and replay it on PostgreSQL
 	@.ci/setup.sh test
-	go test -tags ci,suite -count=1 -vet=off -parallel 2 -timeout 30m -v -run 'Leases|InDepth|SQL' ./test/property/spec -faults 6 -faults2 3
+	go test -tags ci,suite -count=1 -vet=off -parallel 2 -timeout 30m -v -run 'Leases|InDepth|SQL' ./test/property/spec -faults 6 -faults2 3 -restore-faults 2
 
 .PHONY: mutants
 mutants: ## Remove each guard in turn and check that its test fails

@@ -7,6 +7,11 @@ func restores() []mutant {
 	closed := store("TestRestoredCopyStaysClosedUntilItIsAcknowledged")
 	noTasks := store("TestCopyWithoutTasksIsClosedIfItCanGetSome")
 	derived := store("TestDerivedIDProvesAnEffectOnlyOfItsWholeRequest")
+	model := test{"./test/property/spec", "TestRestoreKeepsTheProperties"}
+	replay := test{"./test/property/spec", "TestSQLFollowsTheModelThroughARestore"}
+	inModel := func(file, old, with string) []edit {
+		return []edit{{file: "test/property/spec/" + file, old: old, new: with}}
+	}
 	return []mutant{
 		{"restore: table", "a restored dump accepts writes", sql("enter_gate", "g.table_oid = g.tableoid::bigint", "true"), changed},
 		{"restore: database", "a cloned database accepts writes", sql("enter_gate", "g.database_oid = leasehold.live_database()", "true"), changed},
@@ -39,5 +44,47 @@ func restores() []mutant {
 		{"restore: amendment", "the id of an amended call proves an effect", anyID("p.effect_version = 1"), derived},
 		{"restore: hidden argument", "an id without a hidden argument proves an effect", anyID("p.capabilities #> '{hidden,request}' IS NULL"), derived},
 		{"restore: encrypted argument", "an id without an encrypted argument proves an effect", sql("id_names_request", `"request"`, `"none"`), derived},
+
+		// The model of a restore must find these faults, in itself or in the SQL that it replays.
+		{
+			"restore model: key's expiry", "a call is sent after its lost key has expired",
+			inModel("hold.go", "earliest := row{keyLeft: loss.lostKeyLeft}", "earliest := row{keyLeft: s.retention}"), model,
+		},
+		{
+			"restore model: early lookup", "a lookup ends before it can see the lost request",
+			inModel("hold.go", "reply == absent && w.lostSendsLeft > 0", "false"), model,
+		},
+		{
+			"restore model: busy family", "the confirmation releases a task that is not idle",
+			inModel("task.go", "w.inRecovery = !w.task.isIdle()", "w.inRecovery = false"), model,
+		},
+		{
+			"restore model: early timeout", "a wait times out before its signal is repeated",
+			inModel("task.go", " && w.stage != awaitingInputs\n", "\n"), model,
+		},
+		{
+			"restore model: endless recovery", "a finished task stays in the recovery",
+			inModel("task.go", "w.inRecovery = w.inRecovery && w.task.phase != ended", "_ = w"), model,
+		},
+		{
+			"restore model: key's expiry in SQL", "the retention of a lost key counts from now",
+			sql("key_protects_until", "greatest(p_loss.since, v_run.created_at)", "now()"), replay,
+		},
+		{
+			"restore model: early lookup in SQL", "an inconclusive lookup lifts its hold",
+			sql("record_lookup", "NOT p_conclusive", "false"), replay,
+		},
+		{
+			"restore model: overdue wait", "a task whose timeout may have fired counts as idle",
+			sql("run_lag", "wait_timeout(p.run_id) <= upper(lost_period())", "false"), replay,
+		},
+		{
+			"restore model: expired key offered", "send is offered after the lost key has expired",
+			sql("call_question", "lost_key_expiry(p) > now()", "lost_key_expiry(p) IS NOT NULL"), replay,
+		},
+		{
+			"restore model: rejected repeat", "a rejection fails a call whose lost send took effect",
+			sql("write_results", "has_hold(p_results[i].operation_id, 'failover')", "false"), replay,
+		},
 	}
 }

@@ -16,7 +16,11 @@ type situation struct {
 	claimed, proven, covered, cancelling, withGrant bool
 }
 
-func (s *scenario) situationOf(w *world, by step) situation {
+// situationOf returns false for a step that does not call the database.
+func (s *scenario) situationOf(w *world, by step) (situation, bool) {
+	if _, reachesDatabase := statements[by.name]; !reachesDatabase || by.outcome == beyondBounds {
+		return situation{}, false
+	}
 	c := &w.calls[by.call]
 	p := c.senders[by.actor]
 	by.call = 0
@@ -33,40 +37,42 @@ func (s *scenario) situationOf(w *world, by step) situation {
 	case "resend":
 		x.claimed, x.skipsRule = c.claimLeft > 0, c.skipsRule(w.ruleInForce)
 	}
-	return x
+	return x, true
 }
 
 // cover returns behaviours that together have every situation which that many faults can reach, and the number of those.
-func (s *scenario) cover(faults int) (behaviours [][]move[world], situations int) {
+// It leaves out the situations in known, and adds the others to it.
+func cover[S, Situation comparable](
+	m machine[S], faults int, situationOf func(*S, step) (Situation, bool), known map[Situation]bool,
+) (behaviours [][]move[S], situations int) {
 	type edge struct {
 		from int32
 		by   step
 	}
 	var firstOfEach []edge
-	uncovered := map[situation]bool{}
-	g := explore(s, faults, func(from int32, w *world, by step) {
-		if _, reachesDatabase := statements[by.name]; !reachesDatabase || by.outcome == beyondBounds {
-			return
-		}
-		if x := s.situationOf(w, by); !uncovered[x] {
-			uncovered[x] = true
+	uncovered := map[Situation]bool{}
+	g := explore(m, faults, func(from int32, s *S, by step) {
+		if x, counts := situationOf(s, by); counts && !known[x] {
+			known[x], uncovered[x] = true, true
 			firstOfEach = append(firstOfEach, edge{from, by})
 		}
 	})
 	// The deepest come first, because they pass through many of the others.
 	for _, e := range slices.Backward(firstOfEach) {
-		last := move[world]{step: e.by, from: g.states[e.from]}
-		if !uncovered[s.situationOf(&last.from, e.by)] {
+		last := move[S]{step: e.by, from: g.states[e.from]}
+		if x, _ := situationOf(&last.from, e.by); !uncovered[x] {
 			continue
 		}
-		s.next(last.from, e.by.fault, func(by step, to world) {
+		m.next(last.from, e.by.fault, func(by step, to S) {
 			if by == e.by {
 				last.to = to
 			}
 		})
 		moves := append(g.trace(e.from), last)
-		for _, m := range moves {
-			delete(uncovered, s.situationOf(&m.from, m.step))
+		for _, made := range moves {
+			if x, counts := situationOf(&made.from, made.step); counts {
+				delete(uncovered, x)
+			}
 		}
 		behaviours = append(behaviours, moves)
 	}

@@ -16,12 +16,13 @@ type reservation struct {
 	late                                      status
 	delivered                                 int8
 	cancelling, authorized, runLive, accepted bool
+	noneExecuted                              bool
 	resendAfter, settleLeft                   timer
 }
 
 func (s *scenario) reserve(r *row) reservation {
 	return reservation{
-		basis: r.basis, late: s.lateVerdict(r), delivered: r.deliveredAttempts(),
+		basis: r.basis, late: s.lateVerdict(r), delivered: r.deliveredAttempts(), noneExecuted: r.noneExecuted(),
 		cancelling: r.cancelRequested(), authorized: r.consent != noConsent, runLive: !r.runEnded, accepted: r.seenAccepted,
 		resendAfter: s.inFlightUntil(r), settleLeft: r.windowLeft,
 	}
@@ -40,7 +41,7 @@ func (s *scenario) reliableCapabilities(seen reservation) tools.Capabilities {
 func (s *scenario) weigh(c *call, seen reservation) (tools.Facts, resolution.Decision, bool) {
 	basis, delivered := kinds[seen.basis], int(seen.delivered)
 	return resolution.WeighLate(s.reliableCapabilities(seen), tools.Facts{
-		Basis: basis, CoversAll: resolution.CoversAll(basis, delivered, delivered == 0), Delivered: delivered,
+		Basis: basis, CoversAll: resolution.CoversAll(basis, delivered, seen.noneExecuted), Delivered: delivered,
 		Cancelling: seen.cancelling, Authorized: seen.authorized, RunLive: seen.runLive, Rounds: rounds,
 		ResendAfter: seen.resendAfter.duration(), SettleLeft: seen.settleLeft.duration(), RetentionLeft: s.resendUntil(&c.row),
 	}, statuses[seen.late])

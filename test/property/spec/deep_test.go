@@ -9,3 +9,8 @@ func TestLedgerKeepsItsPropertiesInDepth(t *testing.T) {
 	t.Parallel()
 	checkLedger(t, bounds{oneTask: 6, twoTasks: 3})
 }
+
+func TestRestoreKeepsThePropertiesInDepth(t *testing.T) {
+	t.Parallel()
+	checkRestore(t, bounds{oneTask: 4, twoTasks: 2})
+}

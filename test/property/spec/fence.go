@@ -7,7 +7,7 @@ func (s *scenario) sendFence(r *row, ruleInForce bool) string {
 	switch {
 	case r.status != prepared && r.status != unknown:
 		return "it is being sent, or is final"
-	case r.held:
+	case r.held, r.isHeldWithin(s.claim):
 		return "it is held"
 	case r.runEnded && r.consent == noConsent && s.OnCancel != tools.OnCancelComplete:
 		return "the run has ended"

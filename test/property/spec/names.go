@@ -82,4 +82,5 @@ const (
 	ok         = "ok"
 	notAllowed = "not_allowed"
 	claimLost  = "claim_lost"
+	gateClosed = "gate_closed"
 )

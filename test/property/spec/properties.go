@@ -17,7 +17,7 @@ type history struct {
 
 // violation has the safety properties. The checker tests them in every state, so "with an effect" includes one that comes later.
 func (s *scenario) violation(w world) string {
-	for i := range s.tasks() {
+	for i := range s.callCount() {
 		if what := s.violationOf(&w.calls[i]); what != "" {
 			return what
 		}
@@ -52,7 +52,7 @@ func (s *scenario) violationOf(c *call) string {
 // mayRest is the progress property. Once the faults stop, each call ends or waits for an operator, and each due undo is made.
 // A read needs no operator.
 func (s *scenario) mayRest(w world) bool {
-	for i := range s.tasks() {
+	for i := range s.callCount() {
 		c, other := &w.calls[i], &w.calls[1-i]
 		needsOperator := c.inInbox && !s.ReadOnly || c.held && other.inInbox
 		if open := !c.status.isFinal() && !c.settled; open && !needsOperator || s.undoIsDue(&c.row) {

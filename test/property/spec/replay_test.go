@@ -27,16 +27,21 @@ func TestSQLFollowsTheModel(t *testing.T) {
 	db := openDatabase(t)
 	for _, s := range scenarios() { //nolint:paralleltest // they share the server's clock
 		t.Run(s.name, func(t *testing.T) {
-			behaviours, situations := s.cover(bounds{oneTask: 4, twoTasks: 2}.withFlags().of(s))
+			behaviours, situations := cover(s, bounds{oneTask: 4, twoTasks: 2}.withFlags().of(s), s.situationOf, map[situation]bool{})
 			for _, moves := range behaviours {
 				db.replay(t, s, moves)
 			}
 			t.Logf("%d situations in %d behaviours", situations, len(behaviours))
 		})
 	}
-	// No legal history may look like a broken one.
+	db.checkHealth(t)
+}
+
+// checkHealth runs the doctor. No legal history may look like a broken one.
+func (d *database) checkHealth(t *testing.T) {
+	t.Helper()
 	const century = 100 * 365 * 24 * time.Hour
-	for _, f := range must(db.operator.Doctor(t.Context(), store.DoctorOptions{Grace: century, DoubtAge: century})) {
+	for _, f := range must(d.operator.Doctor(t.Context(), store.DoctorOptions{Grace: century, DoubtAge: century})) {
 		if f.Severity == store.SeverityError && len(f.Rows) > 0 {
 			t.Errorf("doctor: %s: %v", f.Code, f.Rows)
 		}
@@ -51,7 +56,8 @@ type database struct {
 	ahead  time.Duration
 	trials int
 	// compared has the changes whose views have agreed. Behaviours share their beginnings, and a view costs more than a step.
-	compared map[rowChange]bool
+	compared           map[rowChange]bool
+	comparedRecoveries map[recoveryChange]bool
 }
 
 type rowChange struct {
@@ -63,7 +69,7 @@ type rowChange struct {
 
 func openDatabase(t *testing.T) *database {
 	t.Helper()
-	d := &database{clock: lab.NewServerClock(t, lab.SharedDir(t)), compared: map[rowChange]bool{}}
+	d := &database{clock: lab.NewServerClock(t, lab.SharedDir(t)), compared: map[rowChange]bool{}, comparedRecoveries: map[recoveryChange]bool{}}
 	db := pgtest.NewPrivate(t, map[string]string{"autovacuum": "off", "checkpoint_timeout": "1d"}, d.clock.Env()...)
 	open := func(role string) *store.Store {
 		s := must(store.Open(t.Context(), store.Config{DSN: db.DSN(role), MaxConns: 1, Logger: slog.New(slog.DiscardHandler)}))
@@ -85,15 +91,19 @@ func (d *database) replay(t *testing.T, s *scenario, moves []move[world]) {
 			continue
 		}
 		x.move, x.isLast = m, i == len(moves)-1
-		want := ok
-		if m.outcome == claimLost || m.outcome == notAllowed {
-			want = m.outcome
-		}
-		if diff := cmp.Diff(want, outcomeOf(statement(x))) + x.compareRows(); diff != "" {
+		if diff := cmp.Diff(m.databaseOutcome(), outcomeOf(statement(x))) + x.compareRows(); diff != "" {
 			t.Fatalf("(-model +database):\n%s\nafter:%s", diff, describe(moves[:i+1]))
 		}
 	}
 	x.dropWaitingRepeats()
+}
+
+// databaseOutcome returns what the step's statement must answer.
+func (s step) databaseOutcome() string {
+	if s.outcome == claimLost || s.outcome == notAllowed || s.outcome == gateClosed {
+		return s.outcome
+	}
+	return ok
 }
 
 func outcomeOf(err error) string {
@@ -104,6 +114,8 @@ func outcomeOf(err error) string {
 		return claimLost
 	case errors.Is(err, protocol.ErrNotAllowed):
 		return notAllowed
+	case errors.Is(err, protocol.ErrGateClosed):
+		return gateClosed
 	}
 	return err.Error()
 }
@@ -135,7 +147,7 @@ type unknownView struct {
 }
 
 func (s *scenario) view(r *row, ruleInForce bool) view {
-	v := view{Status: statuses[r.status], Held: r.held, MaySend: s.sendFence(r, ruleInForce) == ""}
+	v := view{Status: statuses[r.status], Held: r.showsHold(), MaySend: s.sendFence(r, ruleInForce) == ""}
 	if r.status == unknown {
 		v.Unknown = unknownView{
 			Basis: string(kinds[r.basis]), Late: string(statuses[s.lateVerdict(r)]), InInbox: r.inInbox, Due: r.due == 0,
@@ -147,7 +159,8 @@ func (s *scenario) view(r *row, ruleInForce bool) view {
 }
 
 const viewSQL = `SELECT o.status, o.hold IS NOT NULL,
-    leasehold.send_fence(o, leasehold.run_wants(r, o), NULL, leasehold.required_of(o.tool_name), now(), now() + $2::interval) IS NULL,
+    leasehold.send_fence(o, leasehold.run_wants(r, o), (SELECT min(starts_at) FROM leasehold.operation_holds WHERE operation_id = $1),
+      leasehold.required_of(o.tool_name), now(), now() + $2::interval) IS NULL,
     coalesce(leasehold.last_basis($1), ''), coalesce((SELECT l.to_status FROM leasehold.late_verdict(o) l), ''),
     o.attention IS NOT NULL, (o.next_attempt_at <= now()) IS TRUE, leasehold.none_executed($1), leasehold.has_no_effect($1),
     leasehold.rejection_covers_all(o, NULL, NULL, now()), leasehold.absence_is_proven(o, now()), leasehold.has_absence_proof(o),

@@ -51,6 +51,9 @@ type row struct {
 	// hasTurn is set once it has taken its intent. After a success, it keeps that for intentLeft.
 	hasTurn    bool
 	intentLeft timer
+
+	// holds is zero unless the database was restored.
+	holds
 }
 
 // grant is a journaled claim, resend or cancellation.
@@ -62,6 +65,8 @@ type grant struct {
 	replayed, keyRetained bool
 	// provenAbsent is set if a later query has proven that the call has no effect.
 	provenAbsent bool
+	// coversLostSend is set if its rejection also rules out an effect of the requests that a restore has lost.
+	coversLostSend bool
 }
 
 // mayHaveArrived reports whether the service may have executed the grant's request.
@@ -76,7 +81,7 @@ const (
 )
 
 func (r *row) elapse() {
-	elapse(&r.claimLeft, &r.due, &r.windowLeft, &r.keyLeft, &r.approvalLeft, &r.intentLeft)
+	elapse(&r.claimLeft, &r.due, &r.windowLeft, &r.keyLeft, &r.approvalLeft, &r.intentLeft, &r.startsIn)
 }
 
 func (r *row) countGrants(match func(grant) bool) (n int8) {
@@ -92,11 +97,11 @@ func (r *row) attempts() int8 { return r.countGrants(func(g grant) bool { return
 
 func (r *row) deliveredAttempts() int8 { return r.countGrants(grant.mayHaveArrived) }
 
-func (r *row) noneExecuted() bool { return r.deliveredAttempts() == 0 }
+func (r *row) noneExecuted() bool { return r.deliveredAttempts() == 0 && r.failover == noHold }
 
 // hasNoEffect reports whether each attempt was not executed, or was proven absent.
 func (r *row) hasNoEffect() bool {
-	return r.countGrants(func(g grant) bool { return g.mayHaveArrived() && !g.provenAbsent }) == 0
+	return r.countGrants(func(g grant) bool { return g.mayHaveArrived() && !g.provenAbsent }) == 0 && r.failover == noHold
 }
 
 func (r *row) cancelRequested() bool { return r.attempts() < r.granted }
@@ -129,7 +134,7 @@ func (s *scenario) deduplicatesAt(r *row, ahead timer) bool {
 }
 
 func (s *scenario) absenceIsProven(r *row) bool {
-	return s.AbsenceIsProof && r.windowLeft == 0 && !r.lateSuccess && !r.seenAccepted
+	return s.AbsenceIsProof && r.windowLeft == 0 && !r.lateSuccess && !r.seenAccepted && r.failover == noHold
 }
 
 // rejectionCoversAll reports whether no attempt can have had an effect. A service can reject a resend before it
@@ -146,7 +151,7 @@ func (s *scenario) rejectionCoversAll(r *row) bool {
 			return s.ReadOnly
 		}
 	}
-	return true
+	return !s.mayHaveLostSend(r) || r.countGrants(func(g grant) bool { return g.coversLostSend }) > 0
 }
 
 // lateVerdict returns the status that late responses prove, or unplanned for none.

@@ -55,19 +55,23 @@ func scenarios() []*scenario {
 		{name: "once-undo", Capabilities: query, rule: onceWithinRule, onceWithin: never, hasUndo: true},
 	}
 	for _, s := range list {
-		s.claim, s.maxRequest = max(s.claim, 1), max(s.maxRequest, 1)
-		s.MaxRequestMS = s.maxRequest.duration().Milliseconds()
-		s.SettleMS = s.settle.duration().Milliseconds()
-		s.RetentionMS = s.retention.duration().Milliseconds()
+		s.fillTimes()
 	}
 	return list
+}
+
+func (s *scenario) fillTimes() {
+	s.claim, s.maxRequest = max(s.claim, 1), max(s.maxRequest, 1)
+	s.MaxRequestMS = s.maxRequest.duration().Milliseconds()
+	s.SettleMS = s.settle.duration().Milliseconds()
+	s.RetentionMS = s.retention.duration().Milliseconds()
 }
 
 // bounds is the largest number of faults in one behaviour.
 type bounds struct{ oneTask, twoTasks int }
 
 func (b bounds) of(s *scenario) int {
-	if s.tasks() > 1 {
+	if s.callCount() > 1 {
 		return b.twoTasks
 	}
 	return b.oneTask

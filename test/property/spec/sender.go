@@ -29,7 +29,11 @@ const (
 
 // ofPollers has the three statements that give a row a new owner, or take it from one.
 func (s *steps) ofPollers(c *call) {
-	s.healthy("claim", c.status == prepared && !c.held && !s.needsApproval(&c.row), func(c *call) string {
+	s.healthy("claim", c.status == prepared && !c.showsHold() && !s.needsApproval(&c.row) && !s.from.noDispatch, func(c *call) string {
+		if c.isHeldWithin(s.claim) {
+			c.startHold()
+			return notAllowed
+		}
 		if s.sendFence(&c.row, s.from.ruleInForce) != "" {
 			s.bindRule(&c.row, &s.from.calls[1-s.call].row)
 			return notAllowed
@@ -111,6 +115,9 @@ func (s *steps) proveAbsence(c *call) string {
 
 func (s *steps) askForGrant(c *call) string {
 	switch p := &c.senders[s.actor]; {
+	case s.from.noDispatch:
+		*p = sender{}
+		return gateClosed
 	case !s.holdsReservation(c):
 		*p = sender{}
 		return claimLost

@@ -119,6 +119,12 @@ func (s *steps) ofService(c *call) {
 	s.fault("job fails", c.jobs > 0, func(c *call) string { return s.endJob(c, rejected) })
 }
 
+// The steps in which the service refuses a request.
+const (
+	declines     = "service declines"
+	rejectsEarly = "service rejects before it reads the key"
+)
+
 func (s *steps) ofRequest(c *call, number int8) {
 	isRepeat := c.stored != noResponse && (c.keyKept > 0 || s.Class == tools.ClassDeterministicID)
 	executes := func(outcome kind) change {
@@ -130,8 +136,8 @@ func (s *steps) ofRequest(c *call, number int8) {
 	s.healthy("service executes", !isRepeat && !s.hasJobs, executes(confirmed))
 	s.healthy("service accepts", !isRepeat && s.hasJobs, executes(inProgress))
 	s.healthy("service replays", isRepeat, func(c *call) string { return s.respond(c, number, c.stored, true) })
-	s.fault("service declines", !isRepeat, executes(rejected))
-	s.fault("service rejects before it reads the key", !isRepeat || !s.KeyCheckedFirst, func(c *call) string {
+	s.fault(declines, !isRepeat, executes(rejected))
+	s.fault(rejectsEarly, !isRepeat || !s.KeyCheckedFirst, func(c *call) string {
 		return s.respond(c, number, rejected, false)
 	})
 	s.fault("service throttles", true, func(c *call) string { return s.respond(c, number, notExecuted, false) })

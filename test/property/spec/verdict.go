@@ -39,6 +39,7 @@ func (s *scenario) journal(r *row, number int8, c conclusion) {
 		g := &r.grants[number-1]
 		g.response, g.replayed = c.basis, c.replayed
 		g.keyRetained = c.basis == rejected && s.deduplicatesAt(r, 0)
+		g.coversLostSend = c.basis == rejected && s.coversLostSend(r, c.replayed)
 	}
 }
 
@@ -49,6 +50,9 @@ func (s *scenario) storeResult(r *row, number int8, c conclusion, ruleInForce bo
 		return claimLost
 	case c.status == unknown:
 		s.leaveUnknown(r, number, c, ruleInForce)
+	case r.status == dispatching && c.status == failed && r.failover != noHold && !s.coversLostSend(r, c.replayed):
+		s.leaveUnknown(r, number, conclusion{basis: rejected, replayed: c.replayed, inInbox: true}, ruleInForce)
+		r.due = never
 	case r.status == unknown && !s.verdictIsProven(*r, number, c):
 		return notAllowed
 	default:

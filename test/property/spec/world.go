@@ -17,6 +17,8 @@ type scenario struct {
 	hasUndo bool
 	// hasJobs makes the service accept a request and finish it later. saysAccepted is tools.Outcome.Accepted.
 	hasJobs, saysAccepted bool
+	// hasSecondCall gives one task two calls. Only the scenarios with a restore set it.
+	hasSecondCall bool
 }
 
 type rule uint8
@@ -27,9 +29,9 @@ const (
 	onceWithinRule
 )
 
-// tasks returns how many tasks make a call. They all have the same intent.
-func (s *scenario) tasks() int8 {
-	if s.rule == onceWithinRule {
+// callCount returns the number of calls. Under once_within, two tasks make a call with the same intent.
+func (s *scenario) callCount() int8 {
+	if s.rule == onceWithinRule || s.hasSecondCall {
 		return 2
 	}
 	return 1
@@ -39,6 +41,8 @@ func (s *scenario) tasks() int8 {
 type world struct {
 	calls       [2]call
 	ruleInForce bool
+	// noDispatch is the state of the gate in which the database allows everything but sends.
+	noDispatch bool
 	// beyondBounds is the one state of all behaviours in which a call needs more than maxGrants.
 	beyondBounds bool
 }
@@ -79,7 +83,7 @@ func (s *steps) healthy(name string, enabled bool, do change) { s.offer(name, fa
 
 // fault offers a fault to the first task. The second one suffers only delays, because the states of two calls multiply.
 func (s *steps) fault(name string, enabled bool, do change) {
-	s.offer(name, true, enabled && s.call == 0, do)
+	s.offer(name, true, enabled && (s.call == 0 || s.hasSecondCall), do)
 }
 
 func (s *steps) offer(name string, isFault, enabled bool, do change) {
@@ -96,7 +100,7 @@ func (s *scenario) next(w world, faults bool, emit func(step, world)) {
 		return
 	}
 	st := &steps{scenario: s, from: w, faults: faults, emit: emit}
-	for st.call = range s.tasks() {
+	for st.call = range s.callCount() {
 		c := &st.from.calls[st.call]
 		st.ofService(c)
 		for st.actor = range int8(len(c.senders)) {
@@ -119,7 +123,7 @@ func (s *scenario) next(w world, faults bool, emit func(step, world)) {
 // would then outlast max_request.
 func (s *steps) ofTime() {
 	delays, overdue := false, false
-	for i := range s.tasks() {
+	for i := range s.callCount() {
 		c := &s.from.calls[i]
 		delays = delays || c.senders[owner].phase != idle || c.senders[stale].phase != idle
 		for _, f := range c.flights {
@@ -128,7 +132,7 @@ func (s *steps) ofTime() {
 		}
 	}
 	s.offer("tick", delays, !overdue, func(*call) string {
-		for i := range s.tasks() {
+		for i := range s.callCount() {
 			c := &s.to.calls[i]
 			c.row.elapse()
 			c.service.elapse()
