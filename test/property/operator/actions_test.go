@@ -62,6 +62,8 @@ var jobActions = map[string]jobAction{
 	"approve-listed":   {0, (*activeJob).approveListed},
 	"submit-again":     {0, (*activeJob).submitAgain},
 	"retry-as-advised": {0, (*activeJob).retryAsAdvised},
+	"send":             {0, (*activeJob).send},
+	"send-again":       {0, (*activeJob).sendAgain},
 
 	"erase": {1, (*activeJob).erase},
 	// A fixed case puts this after an action that Leasehold must refuse.
@@ -75,7 +77,8 @@ var siteActions = map[string]func(*trial, string){
 	"pause":      func(t *trial, target string) { t.setPaused(target, true) },
 	"resume":     func(t *trial, target string) { t.setPaused(target, false) },
 	"backup":     func(t *trial, _ string) { t.takeBackup() },
-	"restore":    func(t *trial, when string) { t.restore(when == "late") },
+	"restore":    (*trial).restore,
+	"after":      (*trial).letPass,
 	"promote":    func(t *trial, _ string) { t.promote() },
 	"hurry":      func(t *trial, _ string) { t.hurry() },
 	"roll":       (*trial).roll,

@@ -30,8 +30,9 @@ func (t *trial) questions() control.RecoveryState {
 }
 
 // recoverAsAdvised runs the command that is printed, repeats the lost inputs, and answers each question truthfully.
-func (t *trial) recoverAsAdvised() {
-	t.startRecovery()
+func (t *trial) recoverAsAdvised(delay string) {
+	t.whileClientsRetry(t.startRecovery)
+	t.letPass(delay)
 	t.finishRecovery()
 }
 
@@ -42,7 +43,7 @@ func (t *trial) startRecovery() {
 }
 
 func (t *trial) finishRecovery() {
-	const stepsBeforeRolloutEnds = 5
+	const stepsBeforeRolloutEnds, stepsPerSignal = 5, 6
 	t.recovering = true
 	defer func() { t.recovering = false }()
 	step, progressed := 0, time.Now()
@@ -54,7 +55,11 @@ func (t *trial) finishRecovery() {
 		t.rest()
 		state := t.questions()
 		t.read()
-		if t.answerQuestions(state) || len(filter(t.jobs, (*activeJob).repeatInputs)) > 0 || state.Pending == 0 && t.confirmInputs(state) {
+		if step%stepsPerSignal == 0 {
+			filter(t.jobs, (*activeJob).disturb)
+		}
+		repeated := !slices.ContainsFunc(t.jobs, func(j *activeJob) bool { return len(j.unrepeated()) > 0 })
+		if t.answerQuestions(state) || len(filter(t.jobs, (*activeJob).repeatInputs)) > 0 || repeated && state.Pending == 0 && t.confirmInputs(state) {
 			progressed = time.Now()
 		} else if time.Since(progressed) > 2*patience {
 			for _, j := range filter(t.jobs, func(j *activeJob) bool { return !j.ended() }) {
@@ -84,7 +89,7 @@ func (j *activeJob) repeatInputs() bool {
 		return true
 	}
 	signalled := slices.ContainsFunc(j.events(), func(e event) bool { return e.is("signal") && e.lostAt > 0 })
-	return signalled && j.signal() || j.attend() || j.cancelBlocked()
+	return signalled && j.signal() || j.repeatSignal() || j.attend() || j.cancelBlocked()
 }
 
 // answerQuestions gives one answer to each question, for all subjects to which it applies.
@@ -130,6 +135,7 @@ func (t *trial) truthAbout(q control.RecoveryQuestion, s dbquery.Subject) string
 	failed := slices.ContainsFunc(j.events(), func(e event) bool {
 		return e.lostAt > 0 && (e.kind == rejected || e.is("deny")) && e.request == o.Request && e.tool == o.Tool
 	})
+	_, replaced := j.otherPath(o.Request)
 	switch {
 	case !o.open(), q.Finding == "has a key" && (happened || !failed):
 		return ""
@@ -139,7 +145,7 @@ func (t *trial) truthAbout(q control.RecoveryQuestion, s dbquery.Subject) string
 		return "send"
 	case happened:
 		return "happened"
-	case failed && slices.Contains(s.Answers, "refused"), j.idIsTaken(o) && tools[o.Tool].retention > 0:
+	case (failed || replaced) && slices.Contains(s.Answers, "refused"), j.idIsTaken(o) && tools[o.Tool].retention > 0:
 		return "refused"
 	case unsent == "happened":
 		return ""

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
 
-var advisedVerbs = []string{"attend", "approve-listed", "retry-as-advised", "submit-again"}
+var advisedVerbs = []string{"attend", "approve-listed", "retry-as-advised", "submit-again", "send", "send-again"}
 
 // generateAdvised returns a scenario for an operator who only follows advice.
 func generateAdvised(seed uint64) scenario {
@@ -80,7 +80,8 @@ func (g *generator) adaptSteps(kind string, steps []script.Step) {
 func (j *activeJob) judgeAdvice(found []violation) []violation {
 	failures := filter(j.events(), func(e event) bool { return e.kind == rejected || e.is("deny", "cancel") })
 	undo, undone := find(j.events(), func(e event) bool { return e.kind == executed && e.ofCompensation() })
-	if undone && (len(failures) == 0 || undo.index < failures[0].index) {
+	timed, _ := j.path(undo.request)
+	if undone && timed == "" && (len(failures) == 0 || undo.index < failures[0].index) {
 		found = append(found, violation{rule: undoHasCause, event: undo})
 	}
 	return filter(found, func(v violation) bool {

@@ -20,6 +20,7 @@ type planStep struct {
 	planCall
 	ID         string    `json:"id"`
 	Signal     string    `json:"signal,omitempty"`
+	Timeout    string    `json:"timeout,omitempty"`
 	Needs      []string  `json:"needs,omitempty"`
 	Approval   bool      `json:"approval,omitempty"`
 	OnRepeat   string    `json:"on_repeat,omitempty"`
@@ -30,9 +31,17 @@ func planOf(steps []script.Step, chained bool) string {
 	var plan []planStep
 	for i, s := range steps {
 		p := planStep{ID: s.ID, Approval: s.Approval}
-		if s.Kind == script.Wait {
+		switch s.Kind {
+		case script.Loop:
+			return unroll(s)
+		case script.Wait:
 			p.Signal = script.Signal
-		} else {
+		case script.Expect:
+			p.Signal = s.ID
+			if s.TimeoutSeconds > 0 {
+				p.Timeout = fmt.Sprint(s.TimeoutSeconds, "s")
+			}
+		default:
 			p.Tool, p.OnRepeat = s.Tool, "reuse"
 			p.Request = json.RawMessage(toJSON(script.Request{Step: s.ID, Amount: script.Amount}))
 		}
@@ -56,6 +65,21 @@ func planOf(steps []script.Step, chained bool) string {
 	return toJSON(map[string][]planStep{"steps": plan})
 }
 
+// unroll returns the plan of a job whose only step is a loop.
+func unroll(loop script.Step) string {
+	var (
+		plan  []planStep
+		needs []string
+	)
+	for i := range loop.Times {
+		signal, call := fmt.Sprint("signal", i), fmt.Sprint("call", i)
+		request := fmt.Appendf(nil, `{"step": {"$ref": "steps.%[1]s#/step"}, "amount": {"$ref": "steps.%[1]s#/amount"}}`, signal)
+		plan = append(plan, planStep{ID: signal, Signal: loop.ID, Needs: needs}, planStep{ID: call, planCall: planCall{loop.Tool, request}})
+		needs = []string{call}
+	}
+	return toJSON(map[string][]planStep{"steps": plan})
+}
+
 // submit makes the client's request.
 func (j *activeJob) submit() bool {
 	task, workflow, input := j.name, "plan", planOf(j.Steps, j.Chained)
@@ -67,6 +91,10 @@ func (j *activeJob) submit() bool {
 		task = fmt.Sprint(j.name, "-", len(j.events()))
 	case familyJob:
 		workflow, input = script.Name, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
+	case timedJob:
+		workflow, input = script.TimedName, toJSON(script.Input{Steps: j.Steps})
+	case scheduleJob:
+		return j.createSchedule()
 	case chainJob:
 		workflow, input = script.ChainName, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
 	case agentJob:

@@ -12,6 +12,8 @@
 //   - "advice" does only what refusals, forms and the recovery's questions say. These seeds have no
 //     timeouts, cancellations or amendments.
 //   - "idle" only acknowledges a restore. "paste" runs each command that the guide or the product shows.
+//   - "inputs" has the operator of "advice", with waits that time out, schedules, and clients that never stop
+//     sending signals.
 //   - "changes" rolls out changes of the tools' settings, while the service rejects nothing.
 //
 // JOB=job7 runs one of the seed's jobs. SHRINK=2m says how long to shrink a seed's first failure; with 0s,

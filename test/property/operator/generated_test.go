@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	fixedSeeds  = 9
+	fixedSeeds  = 10
 	parallelism = 2
 )
 
@@ -106,17 +106,19 @@ func TestGeneratedOperators(t *testing.T) {
 // runSeed reports the first violation of each job, and shrinks that of the first.
 func runSeed(t *testing.T, seed uint64, shrinkLimit time.Duration, total *tally) {
 	var s scenario
-	switch only := cmp.Or(os.Getenv("ONLY"), map[uint64]string{6: "advice", 7: "changes", 8: idleOperator, 0: pastingOperator}[seed%fixedSeeds]); only {
+	switch only := cmp.Or(os.Getenv("ONLY"), map[uint64]string{6: "advice", 7: "changes", 8: idleOperator, 9: pastingOperator, 0: "inputs"}[seed%fixedSeeds]); only {
 	case "":
 		s = generate(seed)
 	case "advice":
 		s = generateAdvised(seed)
 	case "changes":
 		s = generateChanges(seed)
+	case "inputs":
+		s = generateInputs(seed)
 	case idleOperator, pastingOperator:
 		s = generateCareless(seed, only)
 	default:
-		t.Fatalf("ONLY must be advice, changes, idle or paste, not %q", only)
+		t.Fatalf("ONLY must be advice, changes, idle, inputs or paste, not %q", only)
 	}
 	if os.Getenv("JOB") != "" {
 		s = s.only(os.Getenv("JOB"))

@@ -25,6 +25,9 @@ const (
 	undoHasCause        = "nothing is undone without a failure"
 	changeFailsNothing  = "a change of settings fails no run"
 	changeNeedsNoReview = "a more careful duration needs no review"
+	onePath             = "only one path after a wait has effects"
+	samePath            = "a wait that is in the backup ends as it did in the lost period"
+	signalHasEffect     = "an accepted signal has its effect"
 	tasksEnd            = "every task ends"
 	erasureWorks        = "an ended task can be erased"
 )

@@ -54,7 +54,7 @@ func TestSecondRestoreMidwayRepeatsNothing(t *testing.T) {
 				tr.answerQuestions(tr.questions())
 				return slices.ContainsFunc(tr.history.where(event.isEffect), func(e event) bool { return e.tool == "order" })
 			})
-			tr.restore(false)
+			tr.restore("")
 			tr.awaitSuccess(9)
 		})
 	}

@@ -28,12 +28,14 @@ type release struct {
 	hasEditions  bool
 	// recovers is set if it has "failover recover" and its questions.
 	recovers bool
+	// datesSignals is set if it has "run signal --accepted-at".
+	datesSignals bool
 }
 
 var buildRelease = sync.OnceValues(func() (release, error) {
 	source := os.Getenv(lab.SourceVariable)
 	if source == "" {
-		return release{programs, true, true, true}, nil
+		return release{programs, true, true, true, true}, nil
 	}
 	built, err := programs.BuildIn(context.Background(), source, packageDir+"/internal", programs.Extra...)
 	if err != nil {
@@ -48,8 +50,15 @@ var buildRelease = sync.OnceValues(func() (release, error) {
 	if err != nil {
 		return release{}, err
 	}
+	signal, err := exec.Command(node, "run", "signal", "--help").Output()
+	if err != nil {
+		return release{}, err
+	}
 	keys, err := exec.Command(node, "config", "print").Output()
-	return release{built, bytes.Contains(help, []byte("--apply")), bytes.Contains(keys, []byte("edition")), bytes.Contains(commands, []byte("questions"))}, err
+	return release{
+		built, bytes.Contains(help, []byte("--apply")), bytes.Contains(keys, []byte("edition")),
+		bytes.Contains(commands, []byte("questions")), bytes.Contains(signal, []byte("--accepted-at")),
+	}, err
 })
 
 // newWorld returns a database with the release's schema.

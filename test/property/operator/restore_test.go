@@ -77,7 +77,7 @@ func TestCallsWithDerivedIDsAreRestoredWithoutADecision(t *testing.T) {
 	tr.play([]string{"pause queue", "family submit", "backup", "resume queue"})
 	tr.Until("the calls are made", func() bool { return tr.countEffects() == 3 })
 	tr.loseHistory(false)
-	tr.recoverAsAdvised()
+	tr.recoverAsAdvised("0s")
 	tr.awaitSuccess(3)
 	if decisions := tr.history.where(func(e event) bool { return e.is("confirm", "approve", "deny") }); len(decisions) > 0 {
 		t.Errorf("decisions: %v", decisions)

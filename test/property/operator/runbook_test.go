@@ -3,8 +3,10 @@
 package operator_test
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -18,6 +20,9 @@ type restorePoint struct {
 func (t *trial) note(verb string) event { return t.history.add(event{kind: acted, verb: verb}) }
 
 func (t *trial) takeBackup() {
+	for _, j := range t.jobs {
+		j.noteWait()
+	}
 	index := t.note("backup").index
 	t.point = &restorePoint{t.dump(), index, maps.Clone(t.recorded)}
 }
@@ -35,20 +40,21 @@ func (t *trial) switchover() {
 func (t *trial) promote() {
 	t.killRoles()
 	t.takeBackup()
-	t.restore(false)
+	t.restore("")
 }
 
-// restore returns to the latest backup. A late one outlasts the shortest retention of keys.
-func (t *trial) restore(late bool) {
+// restore returns to the latest backup. With "late", it outlasts the shortest retention of keys. With a duration,
+// an advised operator repeats no input until that has passed since the backup.
+func (t *trial) restore(when string) {
 	if t.point == nil {
 		return
 	}
-	t.loseHistory(late)
+	t.loseHistory(when == "late")
 	switch {
 	case t.taken.Careless != "":
 		t.recoverCarelessly()
 	case t.taken.Advised && t.recovers:
-		t.recoverAsAdvised()
+		t.recoverAsAdvised(cmp.Or(strings.TrimPrefix(when, "late"), "0s"))
 	default:
 		t.followRunbook()
 	}

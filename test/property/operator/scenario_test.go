@@ -23,6 +23,9 @@ const (
 	// The client of an invoiceJob submits a new one-step plan for each attempt, and relies on once_within.
 	invoiceJob = "invoice"
 	chainJob   = "chain"
+	// A timedJob is a family whose timers take their real time. A scheduleJob has such a task for each tick.
+	timedJob    = "timed"
+	scheduleJob = "schedule"
 )
 
 // job is what one client wants done. Its name is its tenant, so every run and operation names its job.
@@ -33,6 +36,11 @@ type job struct {
 	Slow bool `json:"slow,omitempty"`
 	// Chained makes each call of a plan read the result of the one before.
 	Chained bool `json:"chained,omitempty"`
+	// Eager means that the client sends new signals during a recovery, and Resends that it retries its last one.
+	Eager   bool `json:"eager,omitempty"`
+	Resends bool `json:"resends,omitempty"`
+	// Dated means that the operator repeats each signal with its time, without being asked for that.
+	Dated bool `json:"dated,omitempty"`
 }
 
 func (j job) call(id string) script.Step {

@@ -51,7 +51,8 @@ func (s scenario) smaller() (all []scenario) {
 	}
 	for name, j := range s.Jobs {
 		for _, steps := range simplerSteps(j.Steps) {
-			all = append(all, scenario{Jobs: map[string]job{name: {j.Kind, steps, j.Slow, j.Chained}}, Rounds: s.Rounds, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless})
+			j.Steps = steps
+			all = append(all, scenario{Jobs: map[string]job{name: j}, Rounds: s.Rounds, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless})
 		}
 	}
 	return filter(all, func(c scenario) bool { return strings.Contains(toJSON(c.Rounds), " submit") })

@@ -147,7 +147,9 @@ func (s *site) command(name string, args ...string) (result lab.CommandResult) {
 		s.accepted[name]++
 	case notFound, conflict:
 	default:
-		s.T.Fatalf("%q: exit code %d\n%s", args, result.Code, result.Errors)
+		if !strings.Contains(result.Errors, asksForTime) {
+			s.T.Fatalf("%q: exit code %d\n%s", args, result.Code, result.Errors)
+		}
 	}
 	return result
 }

@@ -60,7 +60,9 @@ type activeJob struct {
 	// signalled and outcomeRead are the latest runs that the client has signalled and read.
 	signalled, outcomeRead string
 	reply                  mcpReply
-	repeatAfter            string
+	// acceptedAt has the times of the client's signals since the backup, by their data.
+	acceptedAt  map[script.Request]time.Time
+	repeatAfter string
 }
 
 func (t *trial) job(name string) *activeJob {
@@ -82,7 +84,7 @@ func newTrial(t *testing.T, s scenario) *trial {
 	}
 	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h), s)
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
-		tr.jobs = append(tr.jobs, &activeJob{trial: tr, job: s.Jobs[name], name: name, withoutResult: map[string]bool{}})
+		tr.jobs = append(tr.jobs, &activeJob{trial: tr, job: s.Jobs[name], name: name, withoutResult: map[string]bool{}, acceptedAt: map[script.Request]time.Time{}})
 	}
 	return tr
 }
@@ -168,7 +170,7 @@ func (t *trial) finish() {
 
 func (j *activeJob) followAdvice(inbox []operation) bool {
 	if j.taken.Advised {
-		return j.signal() || j.attend() || j.cancelBlocked()
+		return j.signal() || j.send() || j.endSchedule() || j.attend() || j.cancelBlocked()
 	}
 	listed := func(o operation) bool {
 		return slices.ContainsFunc(inbox, func(entry operation) bool { return entry.ID == o.ID && entry.Revision == o.Revision })
@@ -189,7 +191,7 @@ func (t *trial) violations() (all []violation) {
 	for _, j := range t.jobs {
 		found := judge(j.job, j.events())
 		if t.taken.Advised {
-			found = j.judgeAdvice(found)
+			found = append(j.judgeAdvice(found), j.judgeInputs()...)
 		}
 		if t.strayConfig != "" {
 			found = append(found, j.judgeChanges()...)

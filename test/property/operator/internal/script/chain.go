@@ -37,7 +37,7 @@ func NewChain(second bool) workflow.Workflow {
 }
 
 func link(ctx context.Context, run *workflow.Run, quoteStep string, in Input, position int, next func(Input) error) (Receipts, error) {
-	e := execution{run, in.ReportURL, map[string]Receipt{}}
+	e := execution{run: run, reportURL: in.ReportURL, receipts: map[string]Receipt{}}
 	maps.Copy(e.receipts, in.Earlier)
 	if err := e.report(ctx, quoteStep, []Report{{Step: quoteStep, Outcome: Quoted, Effect: run.RunID().String()}}); err != nil {
 		return Receipts{}, err

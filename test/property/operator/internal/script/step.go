@@ -12,9 +12,17 @@ const (
 	Abandon = "abandon"
 	// Continue runs the remaining steps after a continue-as-new.
 	Continue = "continue"
+	// Expect receives the signal that has the step's id as its name.
+	Expect = "expect"
+	// Delegate runs Steps in a child, and cancels it at a timeout.
+	Delegate = "delegate"
+	// Loop receives Times signals, named as for Expect. It calls Tool with the data of each.
+	Loop = "loop"
+	// Tick calls Tool with a request that names the tick of a scheduled task.
+	Tick = "tick"
 )
 
-// Signal is the name of the only signal.
+// Signal is the name of the signal without data.
 const Signal = "go"
 
 // Amount is the amount of every request that has not been amended.
@@ -39,7 +47,12 @@ type Step struct {
 	// Timeout lets the workflow go on if the call takes long.
 	Timeout bool `json:"timeout,omitempty"`
 	// TimeoutSeconds lengthens that timeout, for a case in which the response must come first even on a slow machine.
+	// It is also the timeout of an Expect or a Delegate.
 	TimeoutSeconds int `json:"timeout_seconds,omitempty"`
+	// After is the id of an Expect or a Delegate. The call is made only if that has ended in time, or with Late only if it has not.
+	After string `json:"after,omitempty"`
+	Late  bool   `json:"late,omitempty"`
+	Times int    `json:"times,omitempty"`
 	// Revert compensates the call as soon as it has succeeded.
 	Revert bool `json:"revert,omitempty"`
 	// Rollback makes the workflow compensate its previous call when this one fails, and return an error of its own with the failure.

@@ -45,18 +45,29 @@ func (s Step) stepID() workflow.StepID {
 }
 
 // New returns the workflow.
-func New() workflow.Workflow { return workflow.Define(Name, execute) }
+func New() workflow.Workflow { return define(Name) }
+
+func define(name string) workflow.Workflow {
+	return workflow.Define(name, func(ctx context.Context, run *workflow.Run, in Input) (Receipts, error) {
+		return execution{run, in.ReportURL, map[string]Receipt{}, name, map[string]bool{}}.execute(ctx, in)
+	})
+}
 
 type execution struct {
 	run       *workflow.Run
 	reportURL string
 	receipts  map[string]Receipt
+	workflow  string
+	// late holds the ids of the waits that have timed out.
+	late map[string]bool
 }
 
-func execute(ctx context.Context, run *workflow.Run, in Input) (Receipts, error) {
-	e := execution{run, in.ReportURL, map[string]Receipt{}}
+func (e execution) execute(ctx context.Context, in Input) (Receipts, error) {
 	maps.Copy(e.receipts, in.Earlier)
 	for i, s := range in.Steps {
+		if s.Late != e.late[s.After] {
+			continue
+		}
 		var err error
 		switch s.Kind {
 		case Wait:
@@ -65,6 +76,12 @@ func execute(ctx context.Context, run *workflow.Run, in Input) (Receipts, error)
 			err = e.child(ctx, s)
 		case Abandon:
 			err = e.abandon(ctx, s)
+		case Expect, Delegate:
+			err = e.await(ctx, s)
+		case Loop:
+			err = e.loop(ctx, s)
+		case Tick:
+			err = e.tick(ctx, s)
 		case Continue:
 			err = workflow.ContinueAsNew(Input{in.ReportURL, in.Steps[i+1:], e.receipts})
 		default:
@@ -73,7 +90,7 @@ func execute(ctx context.Context, run *workflow.Run, in Input) (Receipts, error)
 		if _, refused := errors.AsType[*workflow.CallError](err); refused && s.Rollback {
 			err = errors.Join(errRolledBack, err)
 			if i > 0 && in.Steps[i-1].Undo != "" && e.receipts[in.Steps[i-1].ID].ID != "" {
-				err = errors.Join(err, run.Compensate(ctx, in.Steps[i-1].stepID()))
+				err = errors.Join(err, e.run.Compensate(ctx, in.Steps[i-1].stepID()))
 			}
 		}
 		if err != nil {
@@ -129,7 +146,7 @@ func (e execution) send(ctx context.Context, s Step) (Receipt, error) {
 }
 
 func (e execution) start(ctx context.Context, s Step) workflow.Future[Receipts] {
-	return workflow.Child[Input, Receipts](Name).Start(ctx, e.run, workflow.StepID(s.ID), Input{ReportURL: e.reportURL, Steps: s.Steps})
+	return workflow.Child[Input, Receipts](e.workflow).Start(ctx, e.run, workflow.StepID(s.ID), Input{ReportURL: e.reportURL, Steps: s.Steps})
 }
 
 func (e execution) child(ctx context.Context, s Step) error {
