@@ -55,6 +55,9 @@ func (t *trial) finishRecovery() {
 		t.rest()
 		state := t.questions()
 		t.read()
+		if step == 1 {
+			t.noteDroppedTicks(state)
+		}
 		if step%stepsPerSignal == 0 {
 			filter(t.jobs, (*activeJob).disturb)
 		}

@@ -28,6 +28,7 @@ const (
 	onePath             = "only one path after a wait has effects"
 	samePath            = "a wait that is in the backup ends as it did in the lost period"
 	signalHasEffect     = "an accepted signal has its effect"
+	tickIsNamed         = "a tick has its effect, or the recovery names it"
 	tasksEnd            = "every task ends"
 	erasureWorks        = "an ended task can be erased"
 )

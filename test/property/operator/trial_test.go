@@ -193,6 +193,9 @@ func (t *trial) violations() (all []violation) {
 		if t.taken.Advised {
 			found = append(j.judgeAdvice(found), j.judgeInputs()...)
 		}
+		if j.Kind == scheduleJob {
+			found = append(found, j.judgeTicks()...)
+		}
 		if t.strayConfig != "" {
 			found = append(found, j.judgeChanges()...)
 		}
