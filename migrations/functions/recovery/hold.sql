@@ -105,8 +105,10 @@ BEGIN
     v_same_request := NOT v_once_within OR had_turn(p.operation_id);
   ELSE
     -- p was registered after the loss. Its request is sure to equal the one in the lost history only if its run uses
-    -- the built-in workflow 'plan', and was created before the loss.
-    v_same_request := v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p) AND NOT v_once_within;
+    -- the built-in workflow 'plan', and was created before the loss. Even such a plan may not have made the call at all, if a
+    -- wait that has now got its signal had timed out in the lost history. It has then run its undos instead.
+    v_same_request := v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p) AND NOT v_once_within
+                      AND NOT timing_is_uncertain(root_task(p.run_id));
   END IF;
   IF v_same_request IS NOT TRUE THEN
     RETURN '-infinity';
