@@ -185,13 +185,14 @@ func TestRepeatedSignalHasTheTimeOfItsFirstAcceptance(t *testing.T) {
 		stored         time.Time
 		refusal        string
 	}{
-		"timeout after the heartbeat":  {heartbeat: heartbeat, timeout: minutesAgo(10), stored: heartbeat.At},
-		"timeout before the heartbeat": {heartbeat: heartbeat, timeout: minutesAgo(30), refusal: "is needed"},
-		"given time":                   {heartbeat: heartbeat, timeout: minutesAgo(30), given: given, stored: given},
-		"lagging witness":              {heartbeat: store.Beat{At: heartbeat.At, Lagging: true}, timeout: minutesAgo(10), refusal: "is needed"},
-		"no witness":                   {timeout: minutesAgo(10), refusal: "is needed"},
-		"time before the backup":       {timeout: minutesAgo(10), given: minutesAgo(61), refusal: "must be in the lost period"},
-		"time after the restore":       {timeout: minutesAgo(10), given: minutesAgo(-30), refusal: "must be in the lost period"},
+		"timeout after the heartbeat":       {heartbeat: heartbeat, timeout: minutesAgo(10), stored: heartbeat.At},
+		"timeout before the heartbeat":      {heartbeat: heartbeat, timeout: minutesAgo(30), refusal: "is needed"},
+		"timeout before the next heartbeat": {heartbeat: heartbeat, timeout: heartbeat.At.Add(time.Second), refusal: "is needed"},
+		"given time":                        {heartbeat: heartbeat, timeout: minutesAgo(30), given: given, stored: given},
+		"lagging witness":                   {heartbeat: store.Beat{At: heartbeat.At, Lagging: true}, timeout: minutesAgo(10), refusal: "is needed"},
+		"no witness":                        {timeout: minutesAgo(10), refusal: "is needed"},
+		"time before the backup":            {timeout: minutesAgo(10), given: minutesAgo(61), refusal: "must be in the lost period"},
+		"time after the restore":            {timeout: minutesAgo(10), given: minutesAgo(-30), refusal: "must be in the lost period"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

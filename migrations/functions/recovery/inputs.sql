@@ -48,10 +48,11 @@ BEGIN
 END $$;
 
 -- needs_signal_time reports whether p_run is parked on the signal p_name, and that wait timed out before p_latest. Only the
--- operator can then tell whether the lost signal came in time.
+-- operator can then tell whether the lost signal came in time. p_latest is normally the time of a heartbeat. The old database
+-- went on until the next one was due, so a timeout shortly after p_latest counts too.
 CREATE OR REPLACE FUNCTION leasehold.needs_signal_time(p_run uuid, p_name text, p_latest timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
-$$ BEGIN RETURN (p_name IN (SELECT awaited_signals(p_run)) AND wait_timeout(p_run) < p_latest) IS TRUE; END $$;
+$$ BEGIN RETURN (p_name IN (SELECT awaited_signals(p_run)) AND wait_timeout(p_run) < p_latest + interval '5 seconds') IS TRUE; END $$;
 
 -- postponed_timeout returns until when a run stays parked although its timer is due, or null if the timer may fire. A timer is
 -- postponed if the run or one of its descendants is parked on a signal, which the operator may yet repeat. The task's deadline
