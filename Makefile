@@ -92,8 +92,9 @@ test-python: ## Test Python workflows and tools with real processes (ONLY=regexp
 	SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -parallel 6 -vet=off -timeout 0 -v -run '$(ONLY)' -skip '$(SKIP)' ./test/python
 
 .PHONY: test-frameworks
-test-frameworks: ## Test Python agent frameworks through faults (ONLY=regexp: some of them)
+test-frameworks: ## Test Go and Python agent frameworks through faults (ONLY=regexp: some of them, such as go-eino)
 	@.ci/setup.sh clients
+	go test -tags suite,frameworks -count=1 -parallel 6 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/frameworks
 	go test -tags suite,frameworks -count=1 -parallel 2 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/python
 
 .PHONY: compat

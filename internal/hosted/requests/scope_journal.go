@@ -10,8 +10,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// maxScopeID leaves room for a tool's name and a digest in the id of a call.
-const maxScopeID = 48
+// maxScopeID leaves room in the id of a call for a conversation's short name, a tool's name of 64 characters, and a digest.
+const maxScopeID = 38
 
 // shortScopeID returns the id under which a Scope is journaled. The result must be the same in every release.
 // It has no colon, so that the prefix of one scope never begins that of another.
@@ -29,6 +29,17 @@ type scopedEngine struct {
 
 	// prefix begins the ids of the scope's steps.
 	prefix string
+}
+
+// callPrefix begins the ids of a conversation's calls. The result must be the same in every release.
+// Suppose that two agents make equal calls, and a replay gets them in another order. With a common prefix, each agent would get
+// the other's outcome, and the replay would wait for a recorded request of the agent that has yet to be served.
+func (e scopedEngine) callPrefix(conversation string) string {
+	const hashLength = 8
+	if len(conversation) > max(hashLength, maxScopeID-len(e.prefix)) || strings.Contains(conversation, ":") {
+		conversation = string(workflow.SafeID("/" + conversation))[:hashLength]
+	}
+	return e.prefix + conversation + ":"
 }
 
 // turnID matches the id of a model request, and of the steps that retry it.
