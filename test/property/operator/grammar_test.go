@@ -58,7 +58,7 @@ var changes = []change{
 	{command: "failover acknowledge", methods: "AcknowledgeFailover"},
 	{command: "failover audit", methods: "AuditEffect"},
 	{command: "failover release", methods: "ReleaseCaughtUp"},
-	{command: "failover recover"},
+	{command: "failover recover", methods: "CountLostTicks"},
 	{command: "failover answer", methods: "AnswerRecovery"},
 	{methods: "StartCall CancelCall"}, // at /mcp
 
