@@ -47,6 +47,8 @@ var changes = []change{
 	{command: "operation allow-repeat", methods: "AllowRepeat"},
 	{command: "queue pause", methods: "PauseQueue"},
 	{command: "queue resume", methods: "ResumeQueue"},
+	{command: "schedule create", methods: "CreateSchedule"},
+	{command: "schedule pause", methods: "PauseSchedule"},
 	{command: "tool pause", methods: "HoldTool"},
 	{command: "tool resume", methods: "ReleaseTool"},
 	{command: "tool dismiss", methods: "DismissReports"},
@@ -56,7 +58,7 @@ var changes = []change{
 	{command: "failover acknowledge", methods: "AcknowledgeFailover"},
 	{command: "failover audit", methods: "AuditEffect"},
 	{command: "failover release", methods: "ReleaseCaughtUp"},
-	{command: "failover recover"},
+	{command: "failover recover", methods: "CountLostTicks"},
 	{command: "failover answer", methods: "AnswerRecovery"},
 	{methods: "StartCall CancelCall"}, // at /mcp
 
@@ -66,10 +68,8 @@ var changes = []change{
 	{"", "RevealQuestion", "it writes only an audit entry"},
 	{"task say", "", "it sends a signal, as run signal does"},
 	{"run continue", "ContinueRun ContinueRunWithRepeat", "it follows a change of the code, which make deploys generates"},
-	{"schedule create", "CreateSchedule", onlyCreates},
 	{"schedule update", "UpdateSchedule", onlyCreates},
 	{"schedule trigger", "TriggerSchedule", onlyCreates},
-	{"schedule pause", "PauseSchedule", onlyCreates},
 	{"schedule resume", "ResumeSchedule", onlyCreates},
 	{"schedule delete", "DeleteSchedule", onlyCreates},
 	{"archive run", "", needsAnHour},
