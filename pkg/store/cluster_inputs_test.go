@@ -261,3 +261,19 @@ func TestSendIsNotOfferedIfTimingMayHaveChangedThePath(t *testing.T) {
 		b.wantQuestion(string(h.plan("refund", "pay", `{"class":"idempotency_key","retention_ms":86400000}`).ID), want)
 	}
 }
+
+func TestTimingIsUncertainIfOnlyTheHeartbeatPutsASignalInTime(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("default").parkUntil("go", minutesAgo(10))
+	b.runningAs("given").parkUntil("go", minutesAgo(10))
+	b.runningAs("later").parkUntil("go", minutesAgo(-10))
+	b.recoverFromAnHourAgo(store.Beat{At: minutesAgo(20)})
+	for task, at := range map[protocol.TaskID]time.Time{"default": {}, "given": minutesAgo(30), "later": {}} {
+		_, err := b.operator.SendSignal(b.ctx, store.Signal{TaskID: task, Name: "go", AcceptedAt: at}, sender)
+		b.noError(err)
+	}
+	if got := b.text(`SELECT coalesce(string_agg(task_id, ' '), '') FROM leasehold.failover_tasks WHERE leasehold.timing_is_uncertain(task_id)`); got != "default" {
+		t.Errorf("the timing is uncertain for %q", got)
+	}
+}

@@ -54,6 +54,15 @@ CREATE OR REPLACE FUNCTION leasehold.needs_signal_time(p_run uuid, p_name text, 
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN (p_name IN (SELECT awaited_signals(p_run)) AND wait_timeout(p_run) < p_latest + interval '5 seconds') IS TRUE; END $$;
 
+-- note_default_time is called when p_run gets the repeated signal p_name with the default time. If the wait timed out before the
+-- loss was acknowledged, the signal is in time only if the old database stopped with its last heartbeat. But heartbeats also
+-- stop when all reconcilers are down. So the task's timing then counts as uncertain.
+CREATE OR REPLACE FUNCTION leasehold.note_default_time(p_task text, p_run uuid, p_name text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET enable_seqscan = off AS $$
+BEGIN
+  UPDATE failover_tasks f SET timed_by_heartbeat = true WHERE f.task_id = p_task AND needs_signal_time(p_run, p_name, upper(lost_period()));
+END $$;
+
 -- postponed_timeout returns until when a run stays parked although its timer is due, or null if the timer may fire. A timer is
 -- postponed if the run or one of its descendants is parked on a signal, which the operator may yet repeat. The task's deadline
 -- still applies. wake_deferred_successes ends the delay, so its length matters only if the gate opens at this very moment.
@@ -78,13 +87,13 @@ END $$;
 
 -- timing_is_uncertain reports whether timing may have led a family along another path than in the lost history. That is so if it
 -- has decided a step since the loss. It is also so if a timeout has begun since the loss, and a signal was then received. That
--- timeout began earlier in the lost history, so the signal may have been late there.
+-- timeout began earlier in the lost history, so the signal may have been late there. note_default_time adds a third case.
 CREATE OR REPLACE FUNCTION leasehold.timing_is_uncertain(p_root text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_since timestamptz := (SELECT l.acknowledged_at FROM lost_history l);
 BEGIN
-  RETURN raced_since_loss(p_root) OR (
+  RETURN raced_since_loss(p_root) OR EXISTS (SELECT FROM family_runs(p_root) r JOIN failover_tasks f USING (task_id) WHERE f.timed_by_heartbeat) OR (
     SELECT bool_or(j.payload -> 'note' ? 'timeout_ms') AND bool_or(strpos(j.payload #>> '{received,name}', '/') = 0)
     FROM family_runs(p_root) f, LATERAL (SELECT x.payload, x.created_at FROM all_run_journal x WHERE x.run_id = f.run_id OFFSET 0) j
     WHERE j.created_at >= v_since) IS TRUE;

@@ -23,6 +23,10 @@ func inputs() []mutant {
 		{"inputs: time", "a repeated signal is late", sql("send_signal_v3", "coalesce(v_at, clock_timestamp())", "clock_timestamp()"), accepted},
 		{"inputs: guess", "the time of a signal is guessed where it decides", sql("send_signal_v3", "needs_signal_time(v_id, p_name, v_at)", "false"), accepted},
 		{
+			"inputs: heartbeat", "a signal counts as in time because the heartbeats had stopped",
+			sql("note_default_time", "timed_by_heartbeat = true", "timed_by_heartbeat = false"), store("TestTimingIsUncertainIfOnlyTheHeartbeatPutsASignalInTime"),
+		},
+		{
 			"inputs: send", "a call of another path may be sent on its key",
 			sql("call_question", "timing_is_uncertain(root_task(p.run_id))", "false"), store("TestSendIsNotOfferedIfTimingMayHaveChangedThePath"),
 		},

@@ -59,3 +59,24 @@ func TestSecondRestoreMidwayRepeatsNothing(t *testing.T) {
 		})
 	}
 }
+
+// Only reconcilers write heartbeats. Without them, the default time of a repeated signal is too early, and a late signal seems to be in time.
+func TestLateSignalAfterTheLastHeartbeatDoesNotTakeBothPaths(t *testing.T) {
+	t.Parallel()
+	tr := newTrial(t, scenario{Advised: true, fixed: true, Jobs: map[string]job{"job": {Kind: timedJob, Slow: true, Steps: []script.Step{
+		{ID: "s1", Kind: script.Expect, TimeoutSeconds: 10},
+		{ID: "s2", Tool: "label", After: "s1"},
+		{ID: "s3", Tool: "label", After: "s1", Late: true},
+		{ID: "s4", Kind: script.Wait},
+	}}}})
+	tr.play([]string{"job submit"})
+	tr.observe()
+	tr.play([]string{"backup"})
+	tr.roles["reconciler"].Kill()
+	tr.Until("the wait has timed out", func() bool { return tr.countEffects() == 1 })
+	tr.play([]string{"job send", "restore"})
+	tr.finish()
+	if tr.countEffects() != 1 {
+		t.Errorf("%d effects: %v", tr.countEffects(), tr.violations())
+	}
+}
