@@ -137,6 +137,8 @@ CREATE OR REPLACE TRIGGER lost_history_untruncated BEFORE TRUNCATE ON leasehold.
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER lost_effects_untruncated BEFORE TRUNCATE ON leasehold.lost_effects
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER lost_ticks_untruncated BEFORE TRUNCATE ON leasehold.lost_ticks
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER process_reports_untruncated BEFORE TRUNCATE ON leasehold.process_reports
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER reported_schemas_untruncated BEFORE TRUNCATE ON leasehold.reported_schemas

@@ -89,6 +89,7 @@ const Triggers = `
     ('run_queue','run_queue_untruncated'), ('run_waits','run_waits_untruncated'), ('tool_state','tool_state_untruncated'),
     ('queue_canaries','queue_canaries_untruncated'), ('worker_reports','worker_reports_untruncated'),
     ('operation_holds','operation_holds_untruncated'), ('lost_history','lost_history_untruncated'), ('lost_effects','lost_effects_untruncated'),
+    ('lost_ticks','lost_ticks_untruncated'),
     ('reported_schemas','reported_schemas_untruncated'),
     ('process_reports','process_reports_untruncated'), ('rule_reports','rule_reports_untruncated'), ('tool_rules','tool_rules_untruncated'),
     ('stopped_compensations','stopped_compensations_untruncated'), ('retry_choices','retry_choices_untruncated'),
