@@ -135,6 +135,7 @@ var findingAdvice = map[string]string{
 // The advice for a subject with TimingUncertain.
 const (
 	otherPath = " A timeout or a race may have ended otherwise than in the lost period, so these tasks may now be on another path. " +
+		"One cause is a lost signal that was not repeated. " +
 		"Look at the services for the effects of the other path, such as a shipment if a refund comes next. If there are none, answer as usual. "
 	heldUndos = "Each further call or undo is held, and becomes a question: answer refused unless the service has it, " +
 		"and give a refused undo up in the inbox. The task's status then does not show what it had done, so do not retry it."

@@ -277,3 +277,72 @@ func TestTimingIsUncertainIfOnlyTheHeartbeatPutsASignalInTime(t *testing.T) {
 		t.Errorf("the timing is uncertain for %q", got)
 	}
 }
+
+func TestParentWaitsForAChildThatGotItsSignalInTime(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		timeoutIsLost, signalIsLate bool
+	}{"timeout in the lost period": {true, false}, "late signal": {true, true}, "timeout during the recovery": {}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			parent := b.runningAs("parent")
+			task, child := b.child(parent, "child")
+			child.parkForGo()
+			parent.parkUntil(string(task), minutesAgo(30))
+			b.recoverFromAnHourAgo(store.Beat{At: minutesAgo(20)})
+			paid := store.Signal{TaskID: task, Name: "go", FromSubmitter: !c.timeoutIsLost}
+			_, err := b.operator.SendSignal(b.ctx, paid, sender)
+			if c.timeoutIsLost {
+				if err == nil || !strings.Contains(err.Error(), "is needed") {
+					t.Fatalf("a signal without its time: %v", err)
+				}
+				paid.AcceptedAt = map[bool]time.Time{false: minutesAgo(40), true: minutesAgo(25)}[c.signalIsLate]
+				_, err = b.operator.SendSignal(b.ctx, paid, sender)
+			} else {
+				b.asSuperuser(`UPDATE leasehold.run_waits SET created_at = clock_timestamp() - interval '1 hour' WHERE run_id = $1`, parent.lease.RunID.String())
+			}
+			b.noError(err)
+			b.answer(lostInputs, "repeated")
+			if c.signalIsLate {
+				b.wantReady("child parent")
+				return
+			}
+			b.wantReady("child")
+
+			child = b.acquire(child.lease.RunID, ttl)
+			ship := child.plan("ship", "post", classNone)
+			if got := b.subject(string(ship.ID)).TimingUncertain; got != c.timeoutIsLost {
+				t.Errorf("that the timing is uncertain is %t", got)
+			}
+			b.answer(string(ship.ID), "stopped")
+			b.wantInRecovery("parent")
+			b.wantReady("")
+			b.finishNext("post", protocol.OperationSucceeded)
+			child.must(store.WriteComplete, nil)
+			timeout := b.text(`SELECT leasehold.wait_timeout($1)::text`, parent.lease.RunID.String())
+			b.relay()
+			b.wantReady("parent")
+			if got := b.text(`SELECT (created_at < $1::text::timestamptz)::text FROM leasehold.run_events WHERE child_run_id IS NOT NULL`, timeout); got != "true" {
+				t.Error("the child's end is late for its parent")
+			}
+		})
+	}
+}
+
+func TestQuestionShowsAnUnprovenFindUnlessItsToolHasDataRules(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.runningAs("t")
+	b.startRecovery()
+	b.asSuperuser(`UPDATE leasehold.lost_history SET since = now() - interval '1 minute'`)
+	plain := h.plan("plain", "ship", withLookup)
+	hidden := h.plan("hidden", "vault", strings.Replace(withLookup, "{", `{"hidden":{"request":["/card"]},`, 1))
+	b.lookUp("ship", "succeeded")
+	b.lookUp("vault", "succeeded")
+	b.wantQuestion(string(hidden.ID), "id found: happened refused stopped")
+	found, err := b.recovery().FoundResults(b.ctx, []protocol.OperationID{plain.ID, hidden.ID})
+	if err != nil || len(found) != 1 || found[plain.ID] == nil {
+		t.Errorf("found %s, error %v", found, err)
+	}
+}

@@ -28,7 +28,7 @@ var mutableColumns = map[string]map[string]string{
 	"contract_beat": {"beat": "forward"},
 	"failover_tasks": {
 		"incarnation": "forward", "created_at": "a timestamp", "left_out": "no history: the releases that do not apply now",
-		"timed_by_heartbeat": "no history: a warning that ends with the recovery",
+		"assumed_in_time": "no history: a warning that ends with the recovery",
 	},
 	"run_events":            {"run_id": "continue-as-new", "key": "a fresh retry", "received": "once"},
 	"child_tasks":           {"parent_run_id": "the parent's next run"},

@@ -121,7 +121,8 @@ BEGIN
     x.root_task = ANY (p_tasks) OR x.run_id = ANY (p_runs)
     OR NOT EXISTS (SELECT FROM agent_runs r WHERE r.run_id BETWEEN x.lineage AND lineage_of(x.run_id, 'f')));
   -- An effect whose family is unknown may belong to a purged task, so its result is erased.
-  UPDATE lost_effects x SET result = NULL WHERE x.lineage = ANY (ARRAY(SELECT lineage_of(unnest(p_runs)))) AND x.root_task IS NULL;
+  UPDATE lost_effects x SET result = NULL, unproven_result = NULL
+  WHERE x.lineage = ANY (ARRAY(SELECT lineage_of(unnest(p_runs)))) AND x.root_task IS NULL;
   DELETE FROM child_tasks x WHERE x.task_id = ANY (p_tasks);
   -- Replace the rows of p_records with reduced ones. A concurrent submission of the same id waits for the commit, and finds the
   -- new row.

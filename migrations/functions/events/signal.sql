@@ -111,8 +111,8 @@ BEGIN
     INSERT INTO pending_signals (task_id, run_id, name, key, data, sender, from_submitter)
     VALUES (v_run.task_id, v_id, p_name, p_key, p_data, sender_label(p_actor, true), true);
   ELSIF outcome = 'ok' THEN
-    IF v_at IS NOT NULL AND p_accepted_at IS NULL THEN
-      PERFORM note_default_time(v_run.task_id, v_id, p_name);
+    IF v_at IS NOT NULL THEN
+      PERFORM note_repeated_signal(v_run.task_id, v_id, p_name, p_accepted_at IS NULL);
     END IF;
     INSERT INTO run_events (run_id, task_id, name, key, data, sender, from_submitter, to_task, created_at)
     VALUES (v_id, v_run.task_id, p_name, p_key, p_data, sender_label(p_actor, p_submitter), p_submitter, p_run IS NULL, coalesce(v_at, clock_timestamp()));

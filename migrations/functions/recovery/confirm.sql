@@ -86,7 +86,7 @@ BEGIN
     WHERE q.run_id = ANY (ARRAY(SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = ANY (p_tasks)))
       AND q.available_at > now() AND (
         (SELECT success_delay_ms(q.run_id) IS NULL FROM last_entry(q.run_id) e WHERE e.payload ? 'deferred_success')
-        OR (wait_timeout(q.run_id) <= now() AND NOT awaits_inputs()))
+        OR (wait_timeout(q.run_id) <= now() AND postponed_timeout(q.run_id) IS NULL))
     ORDER BY q.run_id FOR UPDATE), clock_timestamp());
 END $$;
 

@@ -208,8 +208,12 @@ BEGIN
     PERFORM store_effect(v_entry || jsonb_build_object('request', p.request_body, 'digest', p.request_digest),
                          coalesce(p_result, v_known.result), 'reconciler', 'found by its lookup');
   ELSIF v_known.operation_id IS NULL THEN
-    -- Store no result. The effect may belong to another request, and its result may contain that request's protected values.
+    -- The effect may belong to another request, so its result is only shown to the operator. If the tool has data rules, it is
+    -- not stored at all, because it may contain that request's protected values.
     PERFORM store_effect(v_entry, NULL, 'reconciler', 'its id was found by a lookup');
+    UPDATE lost_effects e SET unproven_result = p_result
+    WHERE (e.operation_id, e.tool_name) = (p.operation_id, p.tool_name) AND NOT p.capabilities ? 'hidden'
+      AND NOT EXISTS (SELECT FROM rules_of(p.tool_name) r WHERE r.rules -> 'protected' @> '[{}]');
   END IF;
   RETURN NULL;
 END $$;

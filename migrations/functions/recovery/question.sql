@@ -181,7 +181,8 @@ GRANT EXECUTE ON FUNCTION leasehold.recovery_questions_v2 TO leasehold_operator,
 -- found_results returns the results that lists and lookups have stored under the ids of held calls, except those over 32 kB.
 CREATE OR REPLACE FUNCTION leasehold.found_results(p_ids text[]) RETURNS TABLE (operation_id text, result jsonb)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-  SELECT i.id, e.result FROM unnest(p_ids) i(id), find_operation(i.id) o, found_effect(o) e WHERE octet_length(e.result::text) < 32768
+  SELECT i.id, f.result FROM unnest(p_ids) i(id), find_operation(i.id) o, found_effect(o) e, coalesce(e.result, e.unproven_result) f(result)
+  WHERE octet_length(f.result::text) < 32768
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.found_results TO leasehold_operator, leasehold_auditor;
 

@@ -5,6 +5,7 @@ func inputs() []mutant {
 	follow := store("TestSubmittersSignalsFollowTheRepeatedOnes")
 	postponed := store("TestTimeoutOfAWaitForASignalIsPostponedUntilTheConfirmation")
 	accepted := store("TestRepeatedSignalHasTheTimeOfItsFirstAcceptance")
+	parent := store("TestParentWaitsForAChildThatGotItsSignalInTime")
 	const waits = "EXISTS (SELECT FROM failover_tasks) AND signal_must_wait"
 	return []mutant{
 		{"inputs: token", "a submitter's signal overtakes a lost one", sql("send_signal_v3", "v_waits := p_submitter;", ""), follow},
@@ -24,8 +25,10 @@ func inputs() []mutant {
 		{"inputs: guess", "the time of a signal is guessed where it decides", sql("send_signal_v3", "needs_signal_time(v_id, p_name, v_at)", "false"), accepted},
 		{
 			"inputs: heartbeat", "a signal counts as in time because the heartbeats had stopped",
-			sql("note_default_time", "timed_by_heartbeat = true", "timed_by_heartbeat = false"), store("TestTimingIsUncertainIfOnlyTheHeartbeatPutsASignalInTime"),
+			sql("note_repeated_signal", "assumed_in_time = true", "assumed_in_time = false"), store("TestTimingIsUncertainIfOnlyTheHeartbeatPutsASignalInTime"),
 		},
+		{"inputs: parent", "a parent times out while the recovery holds its child", sql("postponed_timeout", "'{moving,asked,stopped}'", "'{}'"), parent},
+		{"inputs: child's end", "a child that the recovery has held is late", sql("relay_child_updates_v2", "timely_signal_below(a.target)", "NULL::timestamptz"), parent},
 		{
 			"inputs: send", "a call of another path may be sent on its key",
 			sql("call_question", "timing_is_uncertain(root_task(p.run_id))", "false"), store("TestSendIsNotOfferedIfTimingMayHaveChangedThePath"),
