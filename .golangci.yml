@@ -115,6 +115,7 @@ linters:
             - "${base-path}/pkg/{protocol,store,worker,workflow}/**"
             - "${base-path}/internal/db/{dbcall,dbquery}/**"
             - "!${base-path}/pkg/workflow/agent/internal/wire/**"
+            - "!${base-path}/pkg/workflow/framework/**" # its client opens no connection
             - "!$test"
           deny: [{pkg: net/http$, desc: "a worker's effects go through the ledger, and a transaction never waits for HTTP"}]
         pgx:

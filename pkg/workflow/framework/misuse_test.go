@@ -176,7 +176,7 @@ func TestCancelledCallIsNotMade(t *testing.T) {
 
 func TestWorkflowWithoutStrictReplayIsRefused(t *testing.T) {
 	t.Parallel()
-	wf := workflow.New("clerk", func(ctx context.Context, run *workflow.Run) (any, error) { //nolint:staticcheck // the released form is the subject
+	wf := workflow.New("clerk", func(ctx context.Context, run *workflow.Run) (any, error) {
 		return framework.Run(ctx, run, "bills", func(context.Context) (string, error) { return "", nil })
 	})
 	if _, err := replay.Verify(t.Context(), wf, workflow.State{}); err == nil || !strings.Contains(err.Error(), "workflow.Define") {

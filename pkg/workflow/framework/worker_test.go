@@ -162,6 +162,7 @@ func (plainSource) ProtectedFields(context.Context, string) ([]string, error) { 
 func (plainSource) WriterShape(context.Context, protocol.RunID, int) ([]string, error) {
 	return nil, nil
 }
+
 func (plainSource) Request(context.Context, protocol.OperationID) (json.RawMessage, error) {
 	return nil, nil
 }

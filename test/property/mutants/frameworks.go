@@ -29,7 +29,8 @@ func frameworks() []mutant {
 		},
 		{
 			"framework: takeover", "an agent's timeout blocks a run that has only waited",
-			[]edit{{file: "pkg/workflow/hosted_scope.go", old: "!read.Status.Final()", new: "false"}}, agent("TestAgentsOwnTimeoutAfterATakeoverDoesNotBlockTheRun"),
+			[]edit{{file: "pkg/workflow/hosted_scope.go", old: "!read.Status.Final()", new: "false"}},
+			agent("TestAgentsOwnTimeoutAfterATakeoverDoesNotBlockTheRun"),
 		},
 	}
 }
