@@ -37,7 +37,7 @@ func chat(ctx context.Context, run *workflow.Run, state Chat) (struct{}, error) 
 		return ask(ctx, state)
 	})
 	if err != nil { // returning it would end the chat for good
-		run.Logger().Warn("the agent has failed", "error", err)
+		run.Logger().WarnContext(ctx, "the agent has failed", "error", err)
 		answer, state.History = "I could not finish that. Please check your orders before you ask again.", nil
 	}
 	if err := workflow.Publish(ctx, run, "answer", request.ReplyTo, answer); err != nil {
