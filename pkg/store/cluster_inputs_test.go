@@ -330,6 +330,22 @@ func TestParentWaitsForAChildThatGotItsSignalInTime(t *testing.T) {
 	}
 }
 
+func TestChildTimesOutBeforeItsParent(t *testing.T) {
+	t.Parallel()
+	for childsTimeout, want := range map[int]string{40: "child", 20: "child parent"} {
+		b := setup(t)
+		parent := b.runningAs("parent")
+		task, child := b.child(parent, "child")
+		child.parkUntil("go", minutesAgo(childsTimeout))
+		b.plant(spot{}, `UPDATE leasehold.run_journal j SET created_at = w.created_at FROM leasehold.run_waits w WHERE w.run_id = j.run_id AND j.kind = 'park'`)
+		parent.parkUntil(string(task), minutesAgo(30))
+		b.recoverFromAnHourAgo(store.Beat{})
+		b.wantReady("")
+		b.answer(lostInputs, "repeated")
+		b.wantReady(want)
+	}
+}
+
 func TestQuestionShowsAnUnprovenFindUnlessItsToolHasDataRules(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

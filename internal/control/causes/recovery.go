@@ -19,7 +19,7 @@ func recoveryCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CausePaused, since, "gets a submitter's signal once the inputs of the lost period are confirmed",
 			"First repeat the signals that it got in the lost period. "+seeQuestions)
 	case f.Recovery.TimeoutPostponed:
-		return newCause(store.CausePaused, since, "its timeout is postponed until the inputs of the lost period are confirmed", repeat)
+		return newCause(store.CausePaused, since, "its timeout is postponed until the recovery has caught up with the lost period", repeat)
 	case f.Recovery.Signal != "":
 		return newCause(store.CausePaused, since, "waits for signal "+f.Recovery.Signal+", which a restore or failover may have lost", repeat)
 	}

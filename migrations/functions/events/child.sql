@@ -112,7 +112,7 @@ BEGIN
     INSERT INTO run_events (run_id, task_id, name, child_run_id, created_at)
     SELECT a.target, (SELECT r.task_id FROM agent_runs r WHERE r.run_id = a.target), a.task_id, a.child_run_id,
            -- A recovery may have delayed the child beyond its parent's timeout.
-           least(a.created_at, CASE WHEN EXISTS (SELECT FROM failover_tasks) THEN timely_signal_below(a.target) END)
+           least(a.created_at, CASE WHEN EXISTS (SELECT FROM failover_tasks) THEN timely_event_below(a.target) END)
     FROM applied a WHERE a.kind = 'ended' AND a.target IS NOT NULL
     RETURNING name
   )

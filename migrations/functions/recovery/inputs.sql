@@ -75,12 +75,13 @@ CREATE OR REPLACE FUNCTION leasehold.descendants(p_task text) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN ARRAY(SELECT DISTINCT f.task_id FROM family_runs(p_task) f WHERE f.task_id <> p_task); END $$;
 
--- timely_signal_below applies to a run in recovery whose wait has timed out. It returns the time of the last signal that one of
--- its descendants got since the backup and before that timeout. Otherwise it returns null.
+-- timely_event_below applies to a run in recovery whose wait has timed out. It looks at what has let one of its descendants
+-- go on since the backup: a signal, or the timeout of a wait that the backup has. It returns the time of the last such event before
+-- the run's own timeout, or null.
 --
 -- Suppose that a parent gives its child an hour to be paid and to ship. The payment comes in time, but the recovery holds the
 -- shipment until the hour is over. The parent then waits for the child, whose end counts as having come at this time.
-CREATE OR REPLACE FUNCTION leasehold.timely_signal_below(p_run uuid) RETURNS timestamptz
+CREATE OR REPLACE FUNCTION leasehold.timely_event_below(p_run uuid) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_timeout timestamptz := CASE WHEN lost_in_failover(p_run) THEN wait_timeout(p_run) END;
@@ -89,10 +90,14 @@ BEGIN
     RETURN NULL;
   END IF;
   RETURN (
-    SELECT max(s.created_at) FROM unnest(descendants(run_task(p_run))) AS d(task), LATERAL (
+    SELECT max(s.at) FROM unnest(descendants(run_task(p_run))) AS d(task), LATERAL (
       SELECT e.created_at FROM run_events e WHERE e.task_id = d.task AND e.child_run_id IS NULL
-      UNION ALL SELECT p.created_at FROM pending_signals p WHERE p.task_id = d.task) s
-    WHERE s.created_at >= lower(lost_period()) AND s.created_at < v_timeout);
+      UNION ALL SELECT p.created_at FROM pending_signals p WHERE p.task_id = d.task
+      UNION ALL SELECT j.created_at + (j.payload ->> 'pause_ms')::bigint * interval '1 millisecond' FROM agent_runs r, LATERAL (
+        SELECT x.kind, x.payload, x.created_at FROM run_journal x
+        WHERE x.run_id = r.run_id AND x.created_at < upper(lost_period()) ORDER BY x.revision DESC LIMIT 1) j
+      WHERE r.task_id = d.task AND j.kind = 'park' AND j.payload ? 'events') s(at)
+    WHERE s.at >= lower(lost_period()) AND s.at < v_timeout);
 END $$;
 
 -- postponed_timeout returns until when a run stays parked although its timer is due, or null if the timer may fire. The task's
@@ -105,8 +110,9 @@ BEGIN
       WHEN r.deadline <= now() OR NOT lost_in_failover(p_run) OR wait_timeout(p_run) IS NULL THEN false
       -- The run or a descendant is parked on a signal, which the operator may yet repeat.
       WHEN awaits_inputs() AND EXISTS (SELECT FROM family_runs(r.task_id) f, awaited_signals(f.run_id)) THEN true
-      -- A descendant has got its signal in time, and is still acting on it.
-      WHEN timely_signal_below(p_run) IS NOT NULL THEN family_states(descendants(r.task_id)) && '{moving,asked,stopped}' END);
+      -- A descendant could go on in time. It is still acting on that, or its own timeout has yet to fire.
+      WHEN timely_event_below(p_run) IS NOT NULL THEN family_states(descendants(r.task_id)) && '{moving,asked,stopped}'
+        OR EXISTS (SELECT FROM family_runs(r.task_id) f WHERE f.run_id <> p_run AND wait_timeout(f.run_id) <= now()) END);
 END $$;
 
 -- recall_timeouts takes back the timers of tasks in recovery that have fired since the backup, unless a worker has taken their

@@ -133,7 +133,7 @@ BEGIN
     WHEN (SELECT e.payload ? 'blocked' FROM last_entry(p.run_id) e) THEN 'stuck'
     WHEN v_due <= now() THEN CASE WHEN EXISTS (SELECT FROM queue_pauses q WHERE q.queue = p.queue) THEN 'stuck' ELSE 'runnable' END
     -- The run's timeout was postponed (inputs.sql). It may have fired in the lost history, or it waits for a descendant.
-    WHEN wait_timeout(p.run_id) <= upper(lost_period()) OR timely_signal_below(p.run_id) IS NOT NULL THEN 'timer'
+    WHEN wait_timeout(p.run_id) <= upper(lost_period()) OR timely_event_below(p.run_id) IS NOT NULL THEN 'timer'
     -- A run can keep its lease while it waits for a call. So if it has an open call, only a running step shows that it
     -- is executing.
     WHEN p_has_open_call THEN (SELECT 'runnable' FROM running_steps s WHERE s.run_id = p.run_id AND s.revision = p.revision AND s.expires_at > now())
