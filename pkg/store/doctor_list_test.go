@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store/internal/doctor"
 )
 
-var update = flag.Bool("update", false, "regenerate docs/reference/doctor.md")
+var update = flag.Bool("update", false, "regenerate docs/reference/doctor.md and testdata/cost.json")
 
 func TestDoctorReferenceListsEveryCheck(t *testing.T) {
 	t.Parallel()
