@@ -166,25 +166,27 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.status = 'unknown' AND p.settled_at IS NULL AND last_basis(p.operation_id) IN ('not_sent','not_executed') $$;
 
 -- hold_new_operations adds the holds that new operations need after lost commits, or after an operator has amended their step.
--- It runs for every insert, so it must be cheap. Outside a recovery it makes four reads for each statement, and one for each
--- operation if amended_steps has rows.
+-- It runs for every insert, so it must be cheap. Without a lost history or an amended step, it makes one statement.
 CREATE OR REPLACE FUNCTION leasehold.hold_new_operations() RETURNS trigger LANGUAGE plpgsql AS $$
 DECLARE
-  v_released      boolean;
+  v_may_repeat    boolean;  -- the lost history may have sent one of these operations
   v_last_survivor pg_catalog.uuid;
+  v_amended       boolean;
 BEGIN
-  SELECT l.released, l.last_survivor INTO v_released, v_last_survivor FROM leasehold.lost_history l;
-  IF NOT v_released
-     OR EXISTS (SELECT FROM leasehold.failover_tasks)
-     OR (EXISTS (SELECT FROM leasehold.lost_effects) AND EXISTS (
-       SELECT FROM added a WHERE EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.lineage = leasehold.lineage_of(a.run_id) OFFSET 0))) THEN
+  SELECT NOT l.released
+           OR EXISTS (SELECT FROM leasehold.failover_tasks)
+           OR (EXISTS (SELECT FROM leasehold.lost_effects) AND EXISTS (
+             SELECT FROM added a WHERE EXISTS (SELECT FROM leasehold.lost_effects e WHERE e.lineage = leasehold.lineage_of(a.run_id) OFFSET 0))),
+         l.last_survivor, EXISTS (SELECT FROM leasehold.amended_steps)
+  INTO v_may_repeat, v_last_survivor, v_amended FROM (SELECT) one LEFT JOIN leasehold.lost_history l ON true;
+  IF v_may_repeat THEN
     PERFORM leasehold.record_own_effect(a.operation_id) FROM added a;
     PERFORM leasehold.hold_possible_sends(ARRAY(SELECT a.operation_id FROM added a), clock_timestamp());
   END IF;
   IF v_last_survivor IS NOT NULL THEN
     PERFORM leasehold.require_lookups(ARRAY[a.operation_id]) FROM added a WHERE a.run_id <= v_last_survivor;
   END IF;
-  IF EXISTS (SELECT FROM leasehold.amended_steps) THEN
+  IF v_amended THEN
     PERFORM leasehold.hold_outdated_request(a.operation_id) FROM added a WHERE EXISTS (
       SELECT FROM leasehold.amended_steps s WHERE s.run_id BETWEEN leasehold.lineage_of(a.run_id) AND leasehold.lineage_of(a.run_id, 'f') OFFSET 0);
   END IF;
