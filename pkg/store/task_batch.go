@@ -41,6 +41,7 @@ func (s *Store) newCreationBatcher(overlap time.Duration) *batch.Batcher[*creati
 		Size:      func(c *creation) (items, bytes int) { return len(c.tasks), c.size },
 		Partition: func(c *creation) string { return c.actor },
 		Overlap:   overlap,
+		Linger:    true,
 	})
 }
 
