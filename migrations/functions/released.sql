@@ -115,9 +115,15 @@ GRANT EXECUTE ON FUNCTION leasehold.read_events TO leasehold_worker;
 
 CREATE OR REPLACE FUNCTION leasehold.relay_child_updates(p_after bigint) RETURNS TABLE (last bigint, skipped integer)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT v.last, v.skipped FROM relay_child_updates_v2(p_after) v
+  SELECT v.last, v.skipped FROM relay_child_updates_v3(p_after) v
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates TO leasehold_worker, leasehold_reconciler, leasehold_operator;
+
+CREATE OR REPLACE FUNCTION leasehold.relay_child_updates_v2(p_after bigint) RETURNS TABLE (last bigint, skipped integer, parents uuid[])
+LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT v.last, v.skipped, v.parents FROM relay_child_updates_v3(p_after) v
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates_v2 TO leasehold_worker, leasehold_reconciler, leasehold_operator;
 
 CREATE OR REPLACE FUNCTION leasehold.read_runs_operations_v2(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid,

@@ -119,6 +119,7 @@ var withoutLease = map[string]string{
 	"awaited_failed_undo":       "reads what holds up one run",
 	"cancel_task":               "as cancel_run",
 	"relay_child_updates_v2":    "as relay_child_updates",
+	"relay_child_updates_v3":    "as relay_child_updates",
 	"uncompensated_effects":     "reads the effects below one run",
 	"cancel_run":                "operator; only a run that is not final, audited",
 	"acknowledge_contradiction": "operator; writes the audit log only, where a contradiction is",

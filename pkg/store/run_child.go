@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[] FROM leasehold.relay_child_updates_v2($1)`
+const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[], queued, more FROM leasehold.relay_child_updates_v3($1)`
 
 // relayPasses limits how often RelayChildUpdates retries skipped updates.
 const relayPasses = 6
@@ -34,19 +34,23 @@ func (s *Store) RelayChildUpdates(ctx context.Context) error {
 // cancelling a child appends.
 func (s *Store) relayOnce(ctx context.Context) (skipped int, err error) {
 	type row struct {
-		Last    *int64
-		Skipped int
-		Parents []string // run ids
+		Last         *int64
+		Skipped      int
+		Parents      []string // run ids
+		Queued, More bool
 	}
 	for after := int64(0); ; {
-		rows, err := query(ctx, s, s.shrinking(retried("relay child updates", relayChildUpdatesSQL, after)), pgx.RowToStructByPos[row])
-		if err != nil || rows[0].Last == nil {
+		r, err := queryRow(ctx, s, s.shrinking(retried("relay child updates", relayChildUpdatesSQL, after)), pgx.RowToStructByPos[row])
+		if r.Queued {
+			s.notifier.send(ChannelRuns)
+		}
+		if len(r.Parents) > 0 {
+			s.notifier.sendEvents(r.Parents...)
+		}
+		skipped += r.Skipped
+		if err != nil || !r.More {
 			return skipped, err
 		}
-		s.notifier.send(ChannelRuns)
-		if len(rows[0].Parents) > 0 {
-			s.notifier.sendEvents(rows[0].Parents...)
-		}
-		after, skipped = *rows[0].Last, skipped+rows[0].Skipped
+		after = *r.Last
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -136,6 +137,12 @@ func (w *Write) repeatsCheckpoint() bool {
 	return w.Kind == WriteCheckpoint && w.StepID == RepeatedCheckpoint
 }
 
+// mayQueueRun reports whether an accepted write may have made another run ready: a child, a compensation, or the next run
+// after continue-as-new.
+func (w *Write) mayQueueRun() bool {
+	return w.Kind == WriteFail || w.continues() || w.Kind == WriteEvent && dbquery.ActionOfEvent(w.Payload) != dbquery.EventQueuesNothing
+}
+
 type writeRow struct {
 	Item       int
 	Outcome    string
@@ -169,8 +176,8 @@ func (s *Store) notifyWrites(list []*Write, rows []writeRow) {
 				tools = append(tools, op.Tool)
 			}
 		}
-		if w.Kind == WriteEvent || w.continues() {
-			s.notifier.send(ChannelRuns) // the write may have created a child's run, or the next run after continue-as-new
+		if w.mayQueueRun() {
+			s.notifier.send(ChannelRuns)
 		}
 		if w.Kind == WriteComplete || w.Kind == WriteFail || w.Kind == WritePark && len(w.Wait.Operations) == 0 {
 			progressed = append(progressed, w.Lease.RunID)

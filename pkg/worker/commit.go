@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tracing"
@@ -124,18 +125,17 @@ func (s *session) recordAccepted(w store.Write, began protocol.Instant, res stor
 	kind := w.Kind
 	s.journal.setRevision(res.Revision)
 	s.journal.progressed = s.journal.progressed || isProgress(kind, w.StepID) && !keepsAttempts(w)
-	first, hasEvent := res.Revision-protocol.Revision(len(w.Following)), kind == store.WriteEvent
+	first := res.Revision - protocol.Revision(len(w.Following))
 	s.span.Wrote(string(kind), w.StepID, first)
 	for i, next := range w.Following {
 		s.span.Wrote(string(next.Kind), next.StepID, first+protocol.Revision(i+1))
-		hasEvent = hasEvent || next.Kind == store.WriteEvent
 	}
 	if kind == store.WriteComplete {
 		s.span.RunEnded(protocol.RunSucceeded, time.Since(s.clock.createdAt))
 	} else if kind == store.WriteFail {
 		s.span.RunEnded(protocol.RunFailed, time.Since(s.clock.createdAt))
 	}
-	if hasEvent || kind == store.WriteFail || kind == store.WriteComplete && s.acquired.TaskID.IsChild() {
+	if s.mayQueueChildUpdate(w) {
 		signal(s.worker.childUpdates)
 	}
 	if !w.KeepExpiry {
@@ -192,4 +192,12 @@ func reasonOf(err error) string {
 		}
 	}
 	return "unknown"
+}
+
+// mayQueueChildUpdate reports whether an accepted write may have left news for the run's parent or children. The entries
+// in w.Following never do.
+func (s *session) mayQueueChildUpdate(w store.Write) bool {
+	return w.Kind == store.WriteFail ||
+		w.Kind == store.WriteComplete && s.acquired.TaskID.IsChild() ||
+		w.Kind == store.WriteEvent && dbquery.ActionOfEvent(w.Payload) == dbquery.EventUpdatesChild
 }

@@ -74,10 +74,11 @@ BEGIN
   RETURN cancel_pending(p_task);
 END $$;
 
--- relay_child_updates_v2 applies up to 100 updates after p_after. It skips an update whose target is locked, or for
+-- relay_child_updates_v3 applies up to 100 updates after p_after. It skips an update whose target is locked, or for
 -- which holds_back is true. last is the id of the last update that it read, or null if there were none. parents are the
--- runs that have a new event to read.
-CREATE OR REPLACE FUNCTION leasehold.relay_child_updates_v2(p_after bigint) RETURNS TABLE (last bigint, skipped integer, parents uuid[])
+-- runs that have a new event to read. queued says that a run may have become ready, and more that updates follow last.
+CREATE OR REPLACE FUNCTION leasehold.relay_child_updates_v3(p_after bigint)
+RETURNS TABLE (last bigint, skipped integer, parents uuid[], queued boolean, more boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$
 DECLARE
@@ -92,7 +93,7 @@ BEGIN
                    AND in_batch((SELECT t.tenant_id FROM agent_tasks t WHERE t.task_id = u.task_id))
                  ORDER BY u.update_id LIMIT batch_size(100) FOR UPDATE SKIP LOCKED);
   IF v_ids = '{}' THEN
-    RETURN QUERY SELECT NULL::bigint, 0, NULL::uuid[];
+    RETURN QUERY SELECT NULL::bigint, 0, NULL::uuid[], false, false;
     RETURN;
   END IF;
   v_locked := ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.run_id = ANY (ARRAY(SELECT t.target FROM child_update_targets(v_ids) t))
@@ -128,9 +129,12 @@ BEGIN
   -- Lock operations first, then run_queue and run_waits in run order. Every other function does so too, which prevents
   -- deadlocks.
   PERFORM cancel_prepared(v_cancelled, clock_timestamp());
-  PERFORM wake_runs(v_locked, v_ended || v_compensated);
+  queued := wake_runs(v_locked, v_ended || v_compensated);
   PERFORM apply_cancel(c.id, gen_random_uuid(), 'parent run', 'cancelled with or by its parent', true) FROM unnest(v_cancelled) AS c(id);
+  -- A cancellation can start undos, and free a concurrency key.
+  queued := queued OR v_late > 0 OR v_cancelled IS NOT NULL;
   last := v_ids[cardinality(v_ids)];
+  more := EXISTS (SELECT FROM child_updates u WHERE u.update_id > last);
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates_v2 TO leasehold_worker, leasehold_reconciler, leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates_v3 TO leasehold_worker, leasehold_reconciler, leasehold_operator;

@@ -2,7 +2,7 @@
 --
 -- When a parent fails or is cancelled, its compensation includes the undos that its succeeded children have marked inherited. A
 -- child that is still live gets a cancellation in child_updates instead. If the child succeeds before that arrives,
--- relay_child_updates_v2 starts those undos. Until then the cancellation is pending, so the parent's undos wait, and the parent
+-- relay_child_updates_v3 starts those undos. Until then the cancellation is pending, so the parent's undos wait, and the parent
 -- cannot be retried.
 
 -- has_inherited_undos reports whether a task has succeeded, and has undos that an ancestor's failure must start (inherited
@@ -47,7 +47,7 @@ END $$;
 -- deletes those cancellations from among the rows p_ids of child_updates, and returns how many it has deleted.
 --
 -- It locks the parent's task, so that the grandparent's retry cannot resume the parent meanwhile. It must not wait for
--- that lock: its caller, relay_child_updates_v2, already holds leases, and other calls lock tasks before leases.
+-- that lock: its caller, relay_child_updates_v3, already holds leases, and other calls lock tasks before leases.
 CREATE OR REPLACE FUNCTION leasehold.undo_late_children(p_ids bigint[]) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

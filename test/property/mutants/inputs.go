@@ -28,7 +28,7 @@ func inputs() []mutant {
 			sql("note_repeated_signal", "assumed_in_time = true", "assumed_in_time = false"), store("TestTimingIsUncertainIfOnlyTheHeartbeatPutsASignalInTime"),
 		},
 		{"inputs: parent", "a parent times out while the recovery holds its child", sql("postponed_timeout", "'{moving,asked,stopped}'", "'{}'"), parent},
-		{"inputs: child's end", "a child that the recovery has held is late", sql("relay_child_updates_v2", "timely_event_below(a.target)", "NULL::timestamptz"), parent},
+		{"inputs: child's end", "a child that the recovery has held is late", sql("relay_child_updates_v3", "timely_event_below(a.target)", "NULL::timestamptz"), parent},
 		{
 			"inputs: send", "a call of another path may be sent on its key",
 			sql("call_question", "timing_is_uncertain(root_task(p.run_id))", "false"), store("TestSendIsNotOfferedIfTimingMayHaveChangedThePath"),
