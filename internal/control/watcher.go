@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbconn"
@@ -19,7 +20,7 @@ const (
 	// pollGap follows a poll in which nothing has ended, so idle clients cost at most 40 polls a second.
 	pollGap = 25 * time.Millisecond
 	// A stream is polled every busyPoll while a worker has its run, and otherwise every idlePoll. Other
-	// subjects back off from pollGap to idlePoll.
+	// subjects back off to idlePoll: from busyPoll if a notification will announce the result, and otherwise from pollGap.
 	busyPoll = 200 * time.Millisecond
 	idlePoll = 500 * time.Millisecond
 )
@@ -34,13 +35,15 @@ type watcher struct {
 	// readCauses may be nil.
 	readCauses func(context.Context, []protocol.RunID) (map[protocol.RunID]store.CauseKind, error)
 	wake       chan struct{}
+	// listening is set while the process receives the notifications of ended runs.
+	listening atomic.Bool
 
 	mu      sync.Mutex // guards the fields below
 	watches map[*watch]bool
 	running bool
 	// notified has the names from notifications that are not yet matched with a watch. Matching waits until the current
 	// poll ends, for two reasons. The poll may have read the database before the notified change. And a new watch
-	// learns the names of its subject only from a poll.
+	// learns the names of its subject only from a poll. The value is true if the run may have ended.
 	notified map[string]bool
 }
 
@@ -115,14 +118,14 @@ func (w *watcher) remove(client *watch) {
 	}
 }
 
-func (w *watcher) notify(names iter.Seq[string]) {
+func (w *watcher) notify(channel string, names iter.Seq[string]) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !w.running {
 		return
 	}
 	for name := range names {
-		w.notified[name] = true
+		w.notified[name] = w.notified[name] || channel == dbconn.ChannelProgress
 	}
 	w.signal()
 }
@@ -168,7 +171,7 @@ func (w *watcher) collect(notBefore time.Time) (due []*watch, pause time.Duratio
 	pause = idlePoll
 	for client := range w.watches {
 		switch {
-		case slices.ContainsFunc(client.names, func(name string) bool { return w.notified[name] }):
+		case w.isNotified(client):
 			due, gap = append(due, client), 0
 		case client.due.After(now):
 			pause = min(pause, client.due.Sub(now))
@@ -180,6 +183,14 @@ func (w *watcher) collect(notBefore time.Time) (due []*watch, pause time.Duratio
 		return nil, gap, w.running
 	}
 	return due, pause, w.running
+}
+
+// isNotified reports whether a notification concerns the client. The caller holds w.mu.
+func (w *watcher) isNotified(client *watch) bool {
+	return slices.ContainsFunc(client.names, func(name string) bool {
+		mayHaveEnded, named := w.notified[name]
+		return mayHaveEnded || named && client.kind != watchResult
+	})
 }
 
 // poll updates the watches, and reports whether it has found the end of one.
@@ -196,18 +207,18 @@ func (w *watcher) poll(due []*watch) (ended bool) {
 	w.updateCauses(due, states, began)
 	for i, client := range due {
 		ended = ended || states[i] != client.state && !client.isOpen(states[i])
-		client.deliver(update{states[i], began, client.cause})
+		client.deliver(update{states[i], began, client.cause}, w.listening.Load())
 	}
 	return ended && err == nil
 }
 
 // deliver passes u to the client and schedules the next poll.
-func (c *watch) deliver(u update) {
+func (c *watch) deliver(u update, listening bool) {
 	if c.names == nil || u.Run != c.state.Run {
 		c.names = c.notifiedAs(u.watchState)
 	}
 	c.state = u.watchState
-	c.due = u.at.Add(c.interval())
+	c.due = u.at.Add(c.interval(listening))
 	if u.at.Before(c.until) && c.until.Before(c.due) {
 		c.due = c.until
 	}
@@ -221,8 +232,10 @@ func (c *watch) deliver(u update) {
 
 // interval returns the time until the watch's next poll. It has jitter, so that clients that connected together are
 // not all read in one slow query, which would delay the poll that a notification triggers.
-func (c *watch) interval() time.Duration {
+func (c *watch) interval(listening bool) time.Duration {
 	switch {
+	case c.kind == watchResult && listening:
+		return backoff.Delay(busyPoll, idlePoll, c.polls)
 	case c.kind != watchStream && c.kind != watchProgress:
 		return backoff.Delay(pollGap, idlePoll, c.polls)
 	case c.state.Executing:
@@ -245,8 +258,12 @@ func (s *Service) Run(ctx context.Context) error {
 
 func (s *Service) listen(ctx context.Context, channel string) {
 	loops.Listen(ctx, slog.New(slog.DiscardHandler), store.ErrNoHints, func() error {
-		// A notification that names no run or operation has no effect here, because the only alternative is to make
-		// every client due at once. Regular polls find that change.
-		return s.store.Listen(ctx, channel, func(h store.Hint) { s.watcher.notify(h.Names()) })
+		defer s.watcher.listening.Store(false)
+		return s.store.Listen(ctx, channel, func(h store.Hint) {
+			s.watcher.listening.Store(true) // the channels share one connection
+			// A notification that names no run or operation has no effect here, because the only alternative is to make
+			// every client due at once. Regular polls find that change.
+			s.watcher.notify(channel, h.Names())
+		})
 	})
 }

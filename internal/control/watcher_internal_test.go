@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -53,7 +54,7 @@ func TestWatcherKeepsANotificationThatArrivesDuringTheFirstPoll(t *testing.T) {
 			found := state
 			if task.isOpen(state) {
 				state.Status = "succeeded"
-				w.notify(slices.Values(task.notifiedAs(state)))
+				w.notify(dbconn.ChannelProgress, slices.Values(task.notifiedAs(state)))
 			}
 			return []watchState{found}, nil
 		})
@@ -182,4 +183,32 @@ func TestWatchedStateDoesNotReturnWhenTextIsOutdated(t *testing.T) {
 	if after := s.state(watchStream); after == before || after == during {
 		t.Errorf("%+v, %+v, %+v", before, during, after)
 	}
+}
+
+func TestListeningWatcherPollsAResultLessOften(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var polls atomic.Int64
+		task, state := subject{watchResult, "t"}, watchState{Run: protocol.RunID{1}, Status: "running"}
+		w := newWatcher(func(context.Context, []subject) ([]watchState, error) {
+			polls.Add(1)
+			return []watchState{state}, nil
+		})
+		w.listening.Store(true)
+		client := &watch{subject: task, updates: make(chan update, 1)}
+		w.add(client)
+		defer w.remove(client)
+		wantPolls := func(after string, want int64) {
+			synctest.Wait()
+			if got := polls.Load(); got != want {
+				t.Errorf("%d polls after %s, want %d", got, after, want)
+			}
+		}
+		<-time.After(busyPoll / 2)
+		wantPolls("a short wait", 1)
+		w.notify(store.ChannelResults, slices.Values(task.notifiedAs(state)))
+		wantPolls("a signal to the run", 1)
+		w.notify(dbconn.ChannelProgress, slices.Values(task.notifiedAs(state)))
+		wantPolls("the run's progress", 2)
+	})
 }
