@@ -27,6 +27,26 @@ func TestFleetShowsWhatEachWorkerServes(t *testing.T) {
 	s.expect("vera", "/fleet", "Other workers may be running")
 }
 
+func TestOverviewSaysWhenWorkerSlotsLimitAQueue(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	report := func(name, queue string) {
+		r := store.WorkerReport{ID: uuid.New(), Name: name, Workflows: []string{"order"}, Queues: []string{queue}, Slots: 1}
+		if err := s.Worker.ReportWorker(t.Context(), r, time.Hour); err != nil {
+			t.Fatal(err)
+		}
+	}
+	tasks := []store.NewTask{{TaskID: "1", Workflow: "order"}, {TaskID: "2", Workflow: "order"}}
+	if _, err := s.Operator.CreateTasks(t.Context(), store.Actor{Name: "test"}, tasks); err != nil {
+		t.Fatal(err)
+	}
+	report("first", "default")
+	report("other", "bulk")
+	s.expect("vera", "/overview", "default full limited by worker.slots")
+	report("second", "default")
+	s.expect("vera", "/overview", "default active", "!worker.slots")
+}
+
 func TestFleetShowsTheRulesInForceAndWhoDiffers(t *testing.T) {
 	t.Parallel()
 	s := setup(t)

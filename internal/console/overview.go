@@ -19,7 +19,7 @@ type overviewPage struct {
 	Taken     bars
 	Samples   int
 	Gates     []string
-	Queues    []store.QueueView
+	Queues    []queueRow
 	Pauses    []store.ToolPause
 }
 
@@ -34,7 +34,7 @@ func (c *Console) overview(q *request) error {
 	if err != nil {
 		return err
 	}
-	queues, err := c.Control.ListQueues(q.Context())
+	queues, err := c.queueRows(q.Context())
 	if err != nil {
 		return err
 	}
