@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"os"
 	"path/filepath"
@@ -186,6 +187,19 @@ func TestDocsListEveryFigure(t *testing.T) {
 	for _, mark := range []string{fleetBegin, fleetEnd, reportBegin, reportEnd, pythonBegin, pythonEnd} {
 		if strings.Count(string(doc), mark) != 1 {
 			t.Errorf("bench/RESULTS.md must have %q once", mark)
+		}
+	}
+}
+
+func TestGuideFigureUsesTheSlotsOfTheGuide(t *testing.T) {
+	t.Parallel()
+	guide, err := os.ReadFile("../docs/operations/scaling.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{fmt.Sprintf("worker: {slots: %d}\n", guideWorkerSlots), fmt.Sprintf("    slots: %d\n", guideToolSlots)} {
+		if !strings.Contains(string(guide), line) {
+			t.Errorf("the guide lacks %q", line)
 		}
 	}
 }

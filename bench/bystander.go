@@ -36,7 +36,7 @@ func measureBystander(ctx context.Context, f *fleet) (measures, error) {
 // rateLimitExperiment has its own fleet, because a worker learns from the waits that it has seen.
 func rateLimitExperiment() experiment {
 	return withPrograms(experiment{
-		Name: "rate_limit", Row: "a plan behind calls that wait for a rate limit", Once: true,
+		Name: "rate_limit", Row: "a plan behind calls that wait for a rate limit", Turns: 9,
 		Configure: func(_ context.Context, f *fleet) (string, error) {
 			return `  - {name: limited, kind: http, rate: {per_second: 1}, config: {url: "` + f.remote.URL + `/tool"}}`, nil
 		},

@@ -76,7 +76,7 @@ func clientExperiment() experiment {
 				What: "shared buffers per call",
 			},
 			{
-				Name: "step_statements", Unit: "statements", Baseline: previousName,
+				Name: "step_statements", Unit: "statements", Baseline: previousName, Goal: valueAtMost(11),
 				What: "statements per call",
 			},
 		},

@@ -69,6 +69,8 @@ type experiment struct {
 	Loops bool
 	// Once is set if the figures are counts, sizes or waits for timers, for which one repetition is enough.
 	Once bool
+	// Turns, if not 0, replaces the usual number of repetitions.
+	Turns int
 	// Programs is set if it runs the built programs.
 	Programs bool
 	// Configure, if not nil, adds to the settings of those programs.

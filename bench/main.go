@@ -142,7 +142,7 @@ func run(ctx context.Context, opts options, stdout, stderr io.Writer) error {
 
 // build builds the programs that the experiments need. A failure loses only their figures.
 func (b *bench) build(ctx context.Context, chosen []experiment) {
-	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.has(temporalFigure) }) {
+	if slices.ContainsFunc(chosen, experiment.needsTemporal) {
 		b.note("building Temporal; the first build takes many minutes")
 		b.temporal, b.temporalErr = buildTemporal(ctx)
 	}
@@ -170,7 +170,7 @@ func (b *bench) experiment(ctx context.Context, e *experiment) ([]result, error)
 	defer cancel()
 	r := newRecorder(e)
 	b.faults = nil
-	b.opts.loops, b.opts.once = e.Loops, e.Once
+	b.opts.loops, b.opts.once, b.opts.turns = e.Loops, e.Once, e.Turns
 	ev, err := b.observed(ctx, func() error { return e.runRecovering(ctx, b, r) })
 	defer ev.close()
 	err = errors.Join(append([]error{err}, b.faults...)...)

@@ -14,8 +14,9 @@ import (
 type options struct {
 	short bool
 	all   bool
-	// loops and once are the current experiment's Loops and Once.
+	// loops, once and turns are the current experiment's Loops, Once and Turns.
 	loops, once bool
+	turns       int
 	// repeats, the flag -turns, replaces the number of repetitions, unless it is 0.
 	repeats uint
 	only    string
@@ -37,7 +38,7 @@ func parseOptions(args []string, stderr io.Writer) (options, error) {
 	flags.BoolVar(&o.short, "short", false, "use small loads: a smoke test that measures nothing")
 	flags.BoolVar(&o.all, "all", false, "also build and measure Temporal")
 	flags.StringVar(&o.only, "only", "", "comma-separated names or regular expressions that select experiments or figures")
-	flags.UintVar(&o.repeats, "turns", 0, "turns of each comparison that has several; use more on a noisy machine (default 3 or 5)")
+	flags.UintVar(&o.repeats, "turns", 0, "turns of each comparison that has several; use more on a noisy machine (default 3 to 9)")
 	flags.StringVar(&o.report, "report", "", "markdown file whose marked block is replaced by the results; implies -all")
 	flags.StringVar(&o.explain, "explain", "", "folder for NAME.txt, where the time went, of each experiment with a missed goal; none if empty")
 	flags.StringVar(&o.json, "json", "", "file that gets what standard output gets; none if empty")
@@ -57,6 +58,8 @@ func (o options) repetitions() int {
 		return 1
 	case o.repeats > 0:
 		return int(o.repeats)
+	case o.turns > 0:
+		return o.turns
 	case o.loops:
 		return 5
 	}
@@ -90,8 +93,8 @@ func (o options) time(full, small time.Duration) time.Duration {
 	return full
 }
 
-// selected returns the experiments to run, each with only its selected figures. The Temporal figure
-// needs -all, -report or a pattern that contains "temporal", because of its long build.
+// selected returns the experiments to run, each with only its selected figures. The Temporal figures
+// need -all, -report or a pattern that contains "temporal", because of its long build.
 func (o options) selected() ([]experiment, error) {
 	table := experiments()
 	names := []string{fleetName}
@@ -124,7 +127,7 @@ func (o options) selected() ([]experiment, error) {
 	for i, e := range table {
 		whole := matches(e.Name) || isFleetExperiment(e.Name) && matches(fleetName)
 		table[i].Figures = slices.DeleteFunc(e.Figures, func(f figure) bool {
-			return f.Name == temporalFigure && !temporal || !whole && !matches(f.Name)
+			return isTemporalFigure(f.Name) && !temporal || !whole && !matches(f.Name)
 		})
 	}
 	table = slices.DeleteFunc(table, func(e experiment) bool { return len(e.Figures) == 0 })

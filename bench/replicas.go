@@ -14,18 +14,34 @@ func binariesExperiment() experiment {
 		Name: "binaries", Row: "one worker, dispatcher and reconciler against Temporal", Programs: true,
 		Figures: []figure{
 			{
-				Name: temporalFigure, Unit: "calls/s", Baseline: "Temporal, fastest of three settings", Goal: ratioAtLeast(12),
+				Name: temporalFigure, Unit: "calls/s", Baseline: "Temporal, fastest of three settings", Goal: ratioAtLeast(15),
 				What: "256 clients that each submit a Go workflow of 5 HTTP calls and wait for it, with 256 worker and tool slots, against activities that make the same request",
 			},
-			{Name: "http_calls_vs_pgbench", Unit: "calls/s", Baseline: "pgbench, 32 clients", What: "the same calls, against single-row updates"},
+			{
+				Name: guideFigure, Unit: "calls/s", Baseline: "Temporal, fastest of three settings", Goal: ratioAtLeast(12),
+				What: "the same with the slots of the scaling guide's example",
+			},
+			{Name: "http_calls_vs_pgbench", Unit: "calls/s", Baseline: "pgbench, 32 clients", What: "the calls with 256 slots, against single-row updates"},
 		},
 		Run: runBinaries,
 	}
 }
 
-// withSlotForEachClient raises the slots of the worker and of the tool that fleetSettings ends with. Temporal's worker has 1,000.
-func withSlotForEachClient(context.Context, *fleet) (string, error) {
-	return fmt.Sprintf("    slots: %[1]d\nworker: {slots: %[1]d}\n", stepClients), nil
+// The slots of the example in docs/operations/scaling.md.
+const (
+	guideWorkerSlots = 300
+	guideToolSlots   = 100
+)
+
+// slotsSide saturates a fleet with the given slots for the worker, and for the tool that fleetSettings ends with.
+func (b *bench) slotsSide(worker, tool int) side {
+	settings := func(context.Context, *fleet) (string, error) {
+		return fmt.Sprintf("    slots: %d\nworker: {slots: %d}\n", tool, worker), nil
+	}
+	return b.programSide("current", settings, func(ctx context.Context, f *fleet) (measures, error) {
+		rate, err := f.callRate(ctx)
+		return measures{"calls": rate}, err
+	})
 }
 
 func runBinaries(ctx context.Context, b *bench, r *recorder) error {
@@ -34,19 +50,21 @@ func runBinaries(ctx context.Context, b *bench, r *recorder) error {
 		return err
 	}
 	defer limit.close()
-	var temporal side
-	if r.exp.has(temporalFigure) {
+	var temporal, guide side
+	if r.exp.needsTemporal() {
 		temporal = b.fastest(ctx, b.temporalSides())
 	}
-	got, err := b.compare(ctx, b.programSide("current", withSlotForEachClient, func(ctx context.Context, f *fleet) (measures, error) {
-		rate, err := f.callRate(ctx)
-		return measures{"calls": rate}, err
-	}), temporal, limit.side(b, b.opts.size(32, 4)))
+	if r.exp.has(guideFigure) {
+		guide = b.slotsSide(guideWorkerSlots, guideToolSlots)
+	}
+	// Each client has a slot. Temporal's worker has 1,000.
+	got, err := b.compare(ctx, b.slotsSide(stepClients, stepClients), temporal, guide, limit.side(b, b.opts.size(32, 4)))
 	if err != nil {
 		return err
 	}
 	r.ratioWithSetting(temporalFigure, got[0].extra("calls"), got[1].rates(), temporal.name)
-	r.ratio("http_calls_vs_pgbench", got[0].extra("calls"), got[2].rates())
+	r.ratioWithSetting(guideFigure, got[2].extra("calls"), got[1].rates(), temporal.name)
+	r.ratio("http_calls_vs_pgbench", got[0].extra("calls"), got[3].rates())
 	return nil
 }
 
@@ -75,6 +93,9 @@ func replicaExperiment() experiment {
 		})
 	}
 	e.Figures = append(e.Figures, figure{
+		Name: "large_fleet_calls", Unit: "x calls", Baseline: previousName, Goal: valueAtLeast(0.6),
+		What: "`calls_20_10` against `calls_1_1`; all replicas share one machine",
+	}, figure{
 		Name: "session_memory", Unit: "MiB", Baseline: previousName, Goal: valueAtMost(12),
 		What: "mean private memory of a PostgreSQL session after that load on 20+10",
 	})
@@ -100,6 +121,7 @@ func measureReplicas(ctx context.Context, f *fleet) (measures, error) {
 			}
 		}
 	}
+	m["large_fleet_calls"] = m["calls_"+largeFleet.suffix()] / m["calls_"+smallFleet.suffix()]
 	sessions, mib, err := f.sessions(ctx)
 	m["session_memory"], m["sessions"] = mib/sessions, sessions
 	return m, err

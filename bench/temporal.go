@@ -10,7 +10,14 @@ import (
 	"time"
 )
 
-const temporalFigure = "http_calls_vs_temporal"
+const (
+	temporalFigure = "http_calls_vs_temporal"
+	guideFigure    = "guide_calls_vs_temporal"
+)
+
+func isTemporalFigure(name string) bool { return name == temporalFigure || name == guideFigure }
+
+func (e experiment) needsTemporal() bool { return e.has(temporalFigure) || e.has(guideFigure) }
 
 // buildTemporal builds the program in bench/temporal into the repository's bin folder, and returns
 // its path.
