@@ -28,7 +28,7 @@ import (
 )
 
 // Kind identifies a function tool in the configuration file. The tool needs an entry there only to set slots, rate,
-// fleet, data, card, callback, description, input_schema, expose or repeat.
+// fleet, data, card, callback, description, input_schema, expose, repeat, formerly or pause_by_tenant.
 const Kind = "func"
 
 // Func is a tool's call or query. In and Out are converted with encoding/json. The text of its
@@ -149,8 +149,8 @@ func Busy(reason string, retryAfter time.Duration) error {
 // remoteID is the service's id for the job or resource, and may be empty. Later queries get it as the RemoteID of
 // [Request]. A query must also work without it, because the call's response can be lost.
 //
-// Once InProgress has been returned, [ErrAbsent] proves nothing. Return [Reject] only if the job has failed and left
-// nothing behind, because a rejected call is not undone.
+// Once InProgress has been returned, [ErrAbsent] proves nothing, though a tool that deduplicates can be resent.
+// Return [Reject] only if the job has failed and left nothing behind, because a rejected call is not undone.
 func InProgress(remoteID string, retryAfter time.Duration) error {
 	return rejection.InProgress{RemoteID: remoteID, After: retryAfter}
 }
