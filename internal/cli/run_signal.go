@@ -58,7 +58,7 @@ is safe to repeat.`,
 
 func addAcceptedAt(cmd *cobra.Command, at *time.Time) {
 	cmd.Flags().TimeVar(at, "accepted-at", time.Time{}, []string{time.RFC3339Nano},
-		"after a restore: when the lost input was first accepted, in RFC 3339 (default: the end of the lost period)")
+		"after a restore: when the lost input was first accepted, in RFC 3339 (default: the old database's last known heartbeat, or else the end of the lost period)")
 }
 
 // taskToStart reads the file of --start. It returns nil if there is none.

@@ -346,6 +346,24 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, 
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.send_signal TO leasehold_operator;
 
+CREATE OR REPLACE FUNCTION leasehold.signal_with_start_v2(
+  p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
+  p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_labels jsonb,
+  p_concurrency_key text, p_concurrency_limit integer, p_name text, p_data jsonb, p_key text, p_actor text, p_reason text,
+  p_submitter boolean
+) RETURNS TABLE (outcome text, run_id uuid)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  SELECT * INTO outcome, run_id
+  FROM signal_with_start_v3(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority, p_max_attempts, p_deadline, p_available_at,
+    p_traceparent, p_labels, p_concurrency_key, p_concurrency_limit, p_name, p_data, p_key, p_actor, p_reason, p_submitter);
+  IF outcome = 'needs_time' THEN
+    SELECT * INTO outcome, run_id FROM send_signal_v2(NULL, p_task, p_name, p_data, p_key, NULL, p_actor, p_reason, p_submitter);
+  END IF;
+  RETURN NEXT;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.signal_with_start_v2 TO leasehold_operator;
+
 CREATE OR REPLACE FUNCTION leasehold.signal_with_start(
   p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
   p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_labels jsonb,

@@ -148,6 +148,7 @@ var withoutLease = map[string]string{
 	"send_signal_v2":            "as send_signal",
 	"send_signal_v3":            "as send_signal",
 	"signal_with_start_v2":      "as signal_with_start",
+	"signal_with_start_v3":      "as signal_with_start",
 	"entry_role":                "reads only its arguments",
 	"session_component":         "reads only its argument",
 	"send_signal":               "operator; adds to the mailbox of a live run, audited",

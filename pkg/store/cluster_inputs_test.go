@@ -235,13 +235,19 @@ func TestRepeatedSignalsKeepTheirOrderInTime(t *testing.T) {
 
 func TestReleasedProgramCanRepeatASignalWithoutItsTime(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.runningAs("t").parkUntil("go", minutesAgo(30))
-	b.recoverFromAnHourAgo(store.Beat{})
-	if got := b.text(`SELECT outcome FROM leasehold.send_signal_v2(NULL, 't', 'go', '1', 'a', NULL, 'ann', '', false)`); got != "ok" {
-		t.Errorf("the outcome is %s", got)
+	for _, call := range []string{
+		`send_signal_v2(NULL, 't', 'go', '1', 'a', NULL, 'ann', '', false)`,
+		`signal_with_start_v2('t', 'default', 'wf', 'default', NULL, (SELECT definition_digest FROM leasehold.agent_tasks WHERE task_id = 't'), 0, 10,
+		   NULL, NULL, NULL, NULL, NULL, NULL, 'go', '1', 'a', 'ann', '', false)`,
+	} {
+		b := setup(t)
+		b.runningAs("t").parkUntil("go", minutesAgo(30))
+		b.recoverFromAnHourAgo(store.Beat{})
+		if got := b.text(`SELECT outcome FROM leasehold.` + call); got != "ok" {
+			t.Errorf("the outcome of %s is %s", call, got)
+		}
+		b.wantReady("t")
 	}
-	b.wantReady("t")
 }
 
 func TestSendIsNotOfferedIfTimingMayHaveChangedThePath(t *testing.T) {
@@ -360,5 +366,10 @@ func TestQuestionShowsAnUnprovenFindUnlessItsToolHasDataRules(t *testing.T) {
 	found, err := b.recovery().FoundResults(b.ctx, []protocol.OperationID{plain.ID, hidden.ID})
 	if err != nil || len(found) != 1 || found[plain.ID] == nil {
 		t.Errorf("found %s, error %v", found, err)
+	}
+	b.asSuperuser(`UPDATE leasehold.lost_effects SET unproven_result = '"a\u001a0000b"' WHERE operation_id = $1`, plain.ID)
+	found, err = b.recovery().FoundResults(b.ctx, []protocol.OperationID{plain.ID})
+	if err != nil || string(found[plain.ID]) != `"a\u0000b"` {
+		t.Errorf("a result with NUL is shown as %s, error %v", found[plain.ID], err)
 	}
 }

@@ -34,7 +34,8 @@ type Signal struct {
 	// this field. For a signal that is sent in another way, the role of the sender's login or token decides that.
 	FromSubmitter bool
 	// AcceptedAt is for an operator who repeats a signal that a restore has lost. It is when the signal was first accepted,
-	// and decides whether the signal came before a wait's timeout. The default is the end of the lost period.
+	// and decides whether the signal came before a wait's timeout. The default is the old database's last heartbeat,
+	// or the end of the lost period if that is not known.
 	AcceptedAt time.Time
 }
 
@@ -59,7 +60,7 @@ func (g *Signal) check() ([]byte, error) {
 		case !g.RunID.IsZero() || g.Question != "":
 			return nil, &protocol.FieldError{Field: "start", Err: errors.New("cannot be combined with a run id or a question")}
 		case !g.AcceptedAt.IsZero():
-			return nil, &protocol.FieldError{Field: "start", Err: errors.New("cannot be combined with accepted_at")}
+			return nil, &protocol.FieldError{Field: "start", Err: errors.New("cannot be combined with accepted_at: repeat the signal without start")}
 		case g.TaskID != g.Start.TaskID:
 			return nil, &protocol.FieldError{Field: "start.task_id", Err: fmt.Errorf("must be %q, the task that is signalled", g.TaskID)}
 		}
@@ -86,7 +87,7 @@ func (g *Signal) check() ([]byte, error) {
 const sendSignalSQL = `SELECT outcome, run_id FROM leasehold.send_signal_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 const signalWithStartSQL = `SELECT outcome, run_id
-  FROM leasehold.signal_with_start_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
+  FROM leasehold.signal_with_start_v3($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
 
 const isSignalPurgedSQL = `SELECT EXISTS (SELECT FROM leasehold.purged_signal_keys k WHERE k.task_id = $1 AND k.key = $2 AND k.name = $3)`
 

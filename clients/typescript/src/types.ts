@@ -151,7 +151,7 @@ export interface components {
         NewSignal: {
             /**
              * Format: date-time
-             * @description For an operator who repeats a signal after a restore: when it was first accepted. The default is the end of the lost period.
+             * @description For an operator who repeats a signal after a restore: when it was first accepted. The default is the old database's last known heartbeat, or else the end of the lost period.
              */
             accepted_at?: string;
             /** @description any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage. */

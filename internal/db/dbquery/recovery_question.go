@@ -68,10 +68,7 @@ const foundResultsSQL = `SELECT operation_id, result FROM leasehold.found_result
 
 // FoundResults returns the results that lists and lookups have stored for held calls. They are not masked.
 func (d Recovery) FoundResults(ctx context.Context, ids []protocol.OperationID) (map[protocol.OperationID]json.RawMessage, error) {
-	names := make([]string, len(ids))
-	for i, id := range ids {
-		names[i] = string(id)
-	}
+	names := mapSlice(ids, func(id protocol.OperationID) string { return string(id) })
 	type row struct {
 		ID     string
 		Result []byte
@@ -79,7 +76,9 @@ func (d Recovery) FoundResults(ctx context.Context, ids []protocol.OperationID) 
 	rows, err := queryRecovery(ctx, d, dbcall.Retried("read the found results", foundResultsSQL, names), pgx.RowToStructByPos[row])
 	found := make(map[protocol.OperationID]json.RawMessage, len(rows))
 	for _, r := range rows {
-		found[protocol.OperationID(r.ID)] = r.Result
+		result := json.RawMessage(r.Result)
+		Decode(&result)
+		found[protocol.OperationID(r.ID)] = result
 	}
 	return found, err
 }

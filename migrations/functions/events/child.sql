@@ -1,5 +1,5 @@
 -- Child workflows. A run that ends holds its own locks, so it must not wait for those of its parent
--- or its children. It adds rows to child_updates instead, which relay_child_updates applies later.
+-- or its children. It adds rows to child_updates instead, which relay_child_updates_v3 applies later.
 
 -- start_children creates the child p_children[i] of the run p_parents[i], at p_times[i].
 CREATE OR REPLACE FUNCTION leasehold.start_children(p_parents uuid[], p_children jsonb[], p_times timestamptz[]) RETURNS void

@@ -1,9 +1,9 @@
 -- Creating a task and signalling it in one transaction.
 
--- signal_with_start_v2 creates a task unless it exists, and sends it a signal. A newly created task never refuses the
+-- signal_with_start_v3 creates a task unless it exists, and sends it a signal. A newly created task never refuses the
 -- signal, because it is live and has no unreceived signals.
 -- outcome: task_conflict, or that of send_signal_v3.
-CREATE OR REPLACE FUNCTION leasehold.signal_with_start_v2(
+CREATE OR REPLACE FUNCTION leasehold.signal_with_start_v3(
   p_task text, p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_digest text, p_priority integer,
   p_max_attempts integer, p_deadline timestamptz, p_available_at timestamptz, p_traceparent text, p_labels jsonb,
   p_concurrency_key text, p_concurrency_limit integer, p_name text, p_data jsonb, p_key text, p_actor text, p_reason text,
@@ -22,4 +22,4 @@ BEGIN
     RETURN QUERY SELECT * FROM send_signal_v3(NULL, p_task, p_name, p_data, p_key, NULL, p_actor, p_reason, p_submitter, NULL);
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.signal_with_start_v2 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.signal_with_start_v3 TO leasehold_operator;

@@ -159,7 +159,7 @@ class NewSignal(TypedDict):
     """A signal to send."""
 
     accepted_at: NotRequired[str]
-    """For an operator who repeats a signal after a restore: when it was first accepted. The default is the end of the lost period."""
+    """For an operator who repeats a signal after a restore: when it was first accepted. The default is the old database's last known heartbeat, or else the end of the lost period."""
     data: NotRequired[Any]
     """any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage."""
     key: NotRequired[str]
