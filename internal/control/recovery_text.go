@@ -154,6 +154,7 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
 		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
 		`The console's log has a line "input accepted" for each that came through the console, the API or /mcp. `+
+		"Do not repeat a resend or an allow-repeat, which could cause its effect again. "+
 		"Repeat signals as an operator, in each task's order, and with --accepted-at where you know the time. "+
 		"Clients with a submitter's credentials may keep sending: their signals wait until you confirm. "+
 		"Stop applications with an operator's credentials, because their signals count as repeats. "+
