@@ -81,7 +81,7 @@ func (rd round) clockWait() time.Duration {
 func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) {
 	var err error
 	if rd.delivered, err = r.countDelivered(ctx, rd); err != nil {
-		return rd.notGranted("another attempt", err, r.backoff(rd)), true
+		return rd.unresolved().asUnknown("the earlier attempts could not be read", err, "", r.backoff(rd)), true
 	}
 	late := cmp.Or(rd.op.Late, &store.LateAnswer{})
 	facts, decision, decides := resolution.WeighLate(rd.capabilities, rd.facts(), late.Status)

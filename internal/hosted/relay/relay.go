@@ -43,7 +43,7 @@ type Request struct {
 	Schemas map[string]json.RawMessage `json:"-"`
 }
 
-// Conversation handles the requests that a framework sends to one URL from run.model_url.
+// Conversation handles the model requests of one of a framework's conversations.
 type Conversation interface {
 	// Send calls the model, journals the checked reply and returns its body. It retries during an outage of the model. At the
 	// limit on turns or tokens, it waits until the limit is raised. After a provider's safety stop, or three replies that
@@ -57,7 +57,7 @@ type Conversation interface {
 	Prefetch(ctx context.Context, id workflow.StepID, req Request) func() (final, callsTool bool)
 }
 
-// Agent is the part of package agent that the agent frameworks of a Python app use.
+// Agent is the part of package agent that agent frameworks use, in Go and in Python.
 type Agent interface {
 	// Open begins a conversation. The conversation calls refuse if a request cannot succeed until the code or the configuration
 	// changes. refuse must end the execution.

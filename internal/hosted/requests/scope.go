@@ -45,8 +45,8 @@ type Scope struct {
 type scopeKey struct{}
 
 var (
-	// ErrNoScope is the error of a request whose context belongs to no workflow.
-	ErrNoScope    = errors.New("the context does not come from framework.Run")
+	// errNoScope is the error of a request whose context belongs to no workflow.
+	errNoScope    = errors.New("the context does not come from framework.Run")
 	errScopeEnded = errors.New("framework.Run has ended")
 )
 
@@ -102,7 +102,7 @@ func (s *Scope) lastMessage(succeeded bool, err error) message {
 	for _, c := range s.conversations {
 		s.checkStrayCalls(c)
 	}
-	if errors.Is(err, ErrNoScope) {
+	if errors.Is(err, errNoScope) {
 		s.block("a request of an agent", strayCure)
 	}
 	// The framework may have returned before the goroutine of a request has noticed that its context has ended.

@@ -78,7 +78,7 @@ func (o *Owner) ScopeOf(ctx context.Context) (*Scope, error) {
 		})
 	}
 	o.strays.Add(1)
-	return nil, ErrNoScope
+	return nil, errNoScope
 }
 
 // Refuse blocks the run, because its code has broken a rule. It returns once the scope has ended.

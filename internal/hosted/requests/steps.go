@@ -17,15 +17,11 @@ type timeout struct {
 	cancel context.CancelFunc
 }
 
-// future is a workflow.Future of any type.
+// future is a step that has started.
 type future struct {
 	workflow.Future[raw]
 
 	isTimer bool
-}
-
-func futureOf(f workflow.Future[raw]) future {
-	return future{Future: f}
 }
 
 // serve makes the call of package workflow that a request stands for.
@@ -60,11 +56,11 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 	case *childRequest:
 		e.engine.Declare(r.ID, hosting.Step{Input: r.Input, Result: r.Result, History: r.History})
 		options := workflow.ChildOptions{Queue: r.Queue, ConcurrencyKey: r.ConcurrencyKey, ConcurrencyLimit: r.ConcurrencyLimit}
-		return e.keepOrAwait(ctx, r, futureOf(workflow.Child[raw, raw](r.Name).StartWith(ctx, e.run, r.ID, r.Value, options)))
+		return e.keepOrAwait(ctx, r, future{Future: workflow.Child[raw, raw](r.Name).StartWith(ctx, e.run, r.ID, r.Value, options)})
 	case *signalRequest:
 		// A signal that came in time is validated even after the timeout.
 		e.engine.Declare(r.ID, hosting.Step{Result: r.Result, Example: r.Example, Validate: func(data raw) error { return e.validate(root, r, data) }})
-		return e.keepOrAwait(ctx, r, futureOf(workflow.Signal[raw](r.Name).Ask(ctx, e.run, r.ID, r.Question)))
+		return e.keepOrAwait(ctx, r, future{Future: workflow.Signal[raw](r.Name).Ask(ctx, e.run, r.ID, r.Question)})
 	case *sleepRequest:
 		return e.sleep(ctx, r)
 	case *timeoutRequest:
@@ -173,7 +169,7 @@ func (e *execution) call(ctx context.Context, r *callRequest) (raw, error) {
 	}
 	e.engine.Declare(r.ID, declared)
 	if r.Start {
-		return e.keepOrAwait(ctx, r, futureOf(tool.Start(ctx, e.run, r.ID, r.Value)))
+		return e.keepOrAwait(ctx, r, future{Future: tool.Start(ctx, e.run, r.ID, r.Value)})
 	}
 	value, err := tool.Call(ctx, e.run, r.ID, r.Value)
 	e.timedOut.noteOutcome(r.ID, err)
