@@ -2,6 +2,7 @@
 
 import asyncio
 import contextlib
+import signal
 import socket
 import sys
 from collections.abc import AsyncIterator
@@ -22,6 +23,12 @@ async def lifespan(role: str) -> AsyncIterator[None]:
     port = next(int(flag.rpartition(":")[2]) for flag in sys.argv if flag.startswith("--listen"))
     with socket.socket() as probe:
         note(f"open {role}" if probe.connect_ex(("127.0.0.1", port)) else "the port is open too early")
+
+    def check_bind(event: str, args: tuple[object, ...]) -> None:
+        if event == "socket.bind" and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+            note("SIGTERM would kill a process whose port is open")
+
+    sys.addaudithook(check_bind)
     pool["loop"] = asyncio.get_running_loop()
     yield
     note(f"close {role}")

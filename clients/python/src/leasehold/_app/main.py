@@ -4,6 +4,7 @@ import functools
 import importlib
 import logging
 import os
+import signal
 import socket
 import sys
 from collections.abc import Callable
@@ -108,12 +109,14 @@ async def _live(
     if role == "workflows":
         bypass_proxies()  # again, because the module may have loaded a .env file
     async with app._lifespan(role):
-        # The port opens only now. A call that waited on it while the lifespan failed would have an unknown outcome.
-        await _serve(role, app, tokens, open_port(), loops, stop_pipe)
+        signals = stop_on_signals(loops, stop_pipe)
+        # The port opens only now. A call that waited on it would have an unknown outcome if the lifespan failed, or if
+        # a signal killed the process.
+        await _serve(role, app, tokens, open_port(), loops, signals)
 
 
 async def _serve(
-    role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops, stop_pipe: int | None
+    role: Role, app: App, tokens: Tokens, listener: socket.socket, loops: Loops, signals: list[signal.Signals]
 ) -> None:
     ports = [listener.getsockname()[1]]
     server: WorkflowServer | ToolServer
@@ -122,7 +125,7 @@ async def _serve(
         ports.append(server.relay.port)
     else:
         server = ToolServer(functools.partial(bind, app._tools), tokens, loops)
-    detach_children(stop_on_signals(loops, stop_pipe), ports)
+    detach_children(signals, ports)
 
     async def serve() -> None:
         try:
