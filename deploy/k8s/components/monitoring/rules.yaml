@@ -37,7 +37,7 @@ spec:
           for: 5m
           labels: {severity: page}
           annotations:
-            summary: '{{ $value }} runs are blocked because their code has a bug or does not match their journal.'
+            summary: '{{ $value }} runs are blocked because their code does not match their journal.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunsblocked
         - alert: LeaseholdRunsStuck
           expr: >-
