@@ -147,6 +147,16 @@ func (q RecoveryQuestion) AnswerList() string {
 	return cmp.Or(nameAnswers(q.Answers), "none until the lost inputs are confirmed")
 }
 
+// Calls returns the ids of the subjects that are calls.
+func (q RecoveryQuestion) Calls() (ids []protocol.OperationID) {
+	for _, s := range q.Subjects {
+		if s.Kind == dbquery.SubjectCall {
+			ids = append(ids, s.Operation())
+		}
+	}
+	return ids
+}
+
 // RecoveryAnswer is one answer for some subjects of a question.
 type RecoveryAnswer struct {
 	Answer string

@@ -14,12 +14,7 @@ import (
 // DescribeCalls fills in what an operator needs to answer for the calls among subjects: their requests, what a lookup has found,
 // and what reads their results. Requests and found results over 32 kB are left out.
 func (s *Service) DescribeCalls(ctx context.Context, subjects []dbquery.Subject) error {
-	var ids []protocol.OperationID
-	for _, subject := range subjects {
-		if subject.Kind == dbquery.SubjectCall {
-			ids = append(ids, subject.Operation())
-		}
-	}
+	ids := RecoveryQuestion{Subjects: subjects}.Calls()
 	if len(ids) == 0 {
 		return nil
 	}
