@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/config"
-	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -51,7 +50,7 @@ func TestDatabaseWithHeartbeatsOnlyWarnsOfAWitnessThatIsAhead(t *testing.T) {
 	s := ledgertest.New(t)
 	s.Exec(`UPDATE leasehold.contract_beat SET beat = 1`)
 	runUnderOldWitness(t, s, config.RoleReconciler, "witness is ahead of the database")
-	if err := dbquery.CloseNewDatabase(t.Context(), s.Dispatcher); err != nil || s.Text(`SELECT state FROM leasehold.database_gate`) != "open" {
+	if err := s.Dispatcher.CloseNewDatabase(t.Context()); err != nil || s.Text(`SELECT state FROM leasehold.database_gate`) != "open" {
 		t.Errorf("the gate is not open: %v", err)
 	}
 }

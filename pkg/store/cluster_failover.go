@@ -18,6 +18,14 @@ func (s *Store) SetGate(ctx context.Context, state string, by Actor) error {
 	return s.exec(ctx, retried("set the gate", setGateSQL, state, by.Name, by.Reason))
 }
 
+const closeNewDatabaseSQL = `SELECT leasehold.close_new_database()`
+
+// CloseNewDatabase closes the gate, unless the database has ever committed a heartbeat. It is for a process whose witness has the
+// heartbeats of another database.
+func (s *Store) CloseNewDatabase(ctx context.Context) error {
+	return s.exec(ctx, retried("close the gate of a new database", closeNewDatabaseSQL))
+}
+
 const setDurabilitySQL = `SELECT leasehold.set_durability($1, $2, $3)`
 
 // SetDurability sets the required durability level. Raising it fails with ErrGateClosed while the

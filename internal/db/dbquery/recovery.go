@@ -194,12 +194,3 @@ func (d Recovery) ReleaseCaughtUp(ctx context.Context, tool string, despiteAudit
 	release.Idempotent = false // a retry could release calls that the operator has not seen
 	return first(queryRecovery(ctx, d, release, pgx.RowToStructByPos[Release]))
 }
-
-const closeNewDatabaseSQL = `SELECT leasehold.close_new_database()::text`
-
-// CloseNewDatabase closes the gate, unless the database has ever committed a heartbeat. It is for a process of any role whose
-// witness has the heartbeats of another database.
-func CloseNewDatabase(ctx context.Context, db Database) error {
-	_, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("close the gate of a new database", closeNewDatabaseSQL), pgx.RowTo[string])
-	return err
-}

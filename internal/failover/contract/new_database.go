@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -36,7 +35,7 @@ func (w *Watcher) closeNewDatabase(ctx context.Context, r *Report) {
 	if r.Contract.State == "closed" {
 		return
 	}
-	if err := dbquery.CloseNewDatabase(ctx, w.store); err != nil {
+	if err := w.store.CloseNewDatabase(ctx); err != nil {
 		w.log.WarnContext(ctx, "failed to close the gate of a new database", "error", err)
 		return
 	}
