@@ -38,6 +38,8 @@ const (
 // CreateTasks creates tasks in as many requests as their size needs. It is
 // idempotent and retries by itself. On an error it returns the outcomes of the
 // tasks before the failed request.
+//
+// Check the Err of each outcome too. A task that is invalid, or whose id belongs to a different task, is reported only there.
 func (c *Client) CreateTasks(ctx context.Context, _ Actor, tasks []NewTask) ([]CreatedTask, error) {
 	out := make([]store.CreatedTask, 0, len(tasks))
 	for len(out) < len(tasks) {
