@@ -157,6 +157,7 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 		"Do not repeat a resend or an allow-repeat, which could cause its effect again. "+
 		"Repeat signals as an operator, in each task's order, and with --accepted-at where you know the time. "+
 		"Clients with a submitter's credentials may keep sending: their signals wait until you confirm. "+
+		"They must not submit a lost task again, or signal it with start, because that repeats its effects. "+
 		"Stop applications with an operator's credentials, because their signals count as repeats. "+
 		"Before you cancel or retry a task, answer for the calls that it had made. "+
 		"A wait for a signal times out only after you confirm, and a read-only call is sent only then. "+
