@@ -24,7 +24,7 @@ type newSignal struct {
 	Data       json.RawMessage `json:"data,omitempty" doc:"any JSON value up to 1 MiB; null by default. The signal message of an agent's conversation takes a UserMessage."`
 	Key        string          `json:"key,omitempty" doc:"signals with the same name and key are delivered once"`
 	Question   string          `json:"question,omitempty" doc:"step id of a question; the signal is refused unless that question is open"`
-	Start      json.RawMessage `json:"start,omitempty" doc:"A task as for create-task, with the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run."`
+	Start      json.RawMessage `json:"start,omitempty" doc:"A task as for create-task. Its task_id must equal the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run."`
 	AcceptedAt time.Time       `json:"accepted_at,omitzero" required:"false" doc:"For an operator who repeats a signal after a restore: when it was first accepted. The default is the old database's last known heartbeat, or else the end of the lost period."`
 	Reason     string          `json:"reason,omitempty" maxLength:"2000" doc:"Recorded in the audit log with your name."`
 }

@@ -163,7 +163,7 @@ export interface components {
             question?: string;
             /** @description Recorded in the audit log with your name. */
             reason?: string;
-            /** @description A task as for create-task, with the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run. */
+            /** @description A task as for create-task. Its task_id must equal the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run. */
             start?: unknown;
         };
         /** @description A task to create. */

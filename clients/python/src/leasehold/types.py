@@ -170,7 +170,7 @@ class NewSignal(TypedDict):
     reason: NotRequired[str]
     """Recorded in the audit log with your name."""
     start: NotRequired[Any]
-    """A task as for create-task, with the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run."""
+    """A task as for create-task. Its task_id must equal the id in the path. It is created with the signal unless it exists. A task that has ended is not started again. Not for a signal to a run."""
 
 
 class NewTask(TypedDict):
