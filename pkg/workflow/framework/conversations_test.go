@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"golang.org/x/sync/errgroup"
@@ -19,12 +20,13 @@ import (
 func TestEqualCallsOfTwoConversationsKeepTheirOutcomes(t *testing.T) {
 	t.Parallel()
 	f := setup(t, payBills)
-	receipts, executions := 0, 0
+	receipts := 0
+	var executions atomic.Int32
 	workflowtest.Stub(f.Env, "pay", func(bill) (string, error) { receipts++; return strconv.Itoa(receipts), nil })
 	var outcomes sync.Map
 	long := strings.Repeat("x", 100)
 	wf := workflow.Define("clerks", func(ctx context.Context, run *workflow.Run, _ string) (string, error) {
-		executions++
+		execution := int(executions.Add(1))
 		return framework.Run(ctx, run, "bills", func(ctx context.Context) (string, error) {
 			var agents errgroup.Group
 			arrived := [2]chan struct{}{make(chan struct{}), make(chan struct{})}
@@ -37,7 +39,7 @@ func TestEqualCallsOfTwoConversationsKeepTheirOutcomes(t *testing.T) {
 					case <-arrived[1-i]:
 					case <-ctx.Done():
 					}
-					for range 1000 * ((executions + i) % 2) {
+					for range 1000 * ((execution + i) % 2) {
 						runtime.Gosched()
 					}
 					text, err := call(ctx, b)
