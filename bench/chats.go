@@ -8,8 +8,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
-
-	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func smallChatExperiment() experiment {
@@ -127,8 +125,9 @@ func (f *fleet) startApp(ctx context.Context, requirements, app string) error {
 	return nil
 }
 
+// say sends a message through the fleet's console, because the current store cannot signal an older schema.
 func (f *fleet) say(ctx context.Context, chat int, data string) error {
-	_, err := f.operator.SendSignal(ctx, store.Signal{TaskID: taskID(chat), Name: "say", Data: []byte(data)}, store.Actor{Name: "bench"})
+	_, err := f.request(ctx, fmt.Sprintf("%s/api/v1/tasks/%s/signals", f.console, taskID(chat)), `{"name":"say","data":`+data+"}")
 	return err
 }
 
