@@ -12,7 +12,7 @@ import (
 // protocol version. RELEASING.md says when to raise these constants.
 const (
 	// Protocol is the version that this program and its embedded functions use.
-	Protocol = 8
+	Protocol = 9
 	// MinProtocol is the oldest protocol version that a program may use to call the embedded functions.
 	//
 	// Invariant: it does not exceed the previous release's Protocol, because that release keeps
