@@ -1,7 +1,7 @@
 // Package fakecloud imitates the parts of Hetzner Cloud and of DigitalOcean's DNS that the example uses.
 //
 // Servers boot slowly, lists lag, and a resource is locked while it changes. No create is deduplicated, not even
-// by its name, so the log shows every repeat.
+// by its name, so the log shows every repeat. An accepted request can still fail in its action.
 package fakecloud
 
 import (
@@ -44,9 +44,9 @@ type resource struct {
 	// lockedUntil is the end of its boot or its last action.
 	lockedUntil time.Time
 
-	ip string
-	// A broken server never boots. noticed is set once a response has shown a server as running.
-	broken, noticed bool
+	ip, serverType string
+	// noticed is set once a response has shown a server as running.
+	noticed bool
 	// server is the server of a volume after its last action, and formerServer the one during that action.
 	server, formerServer int64
 }
@@ -59,6 +59,7 @@ type cloud struct {
 	mu        sync.Mutex // guards the fields below
 	now       time.Time  // of the current request
 	resources map[int64]*resource
+	actions   map[int64]*action
 	lastID    int64
 	writes    int
 	requests  int // in this second
@@ -66,7 +67,8 @@ type cloud struct {
 
 // New returns the fake. POST /age/DURATION makes all of its resources that much older.
 func New(options Options) http.Handler {
-	c := &cloud{Options: options, resources: map[int64]*resource{}}
+	c := &cloud{Options: options, resources: map[int64]*resource{}, actions: map[int64]*action{}}
+	c.addActionRoutes()
 	c.addMachineRoutes()
 	c.addRecordRoutes()
 	c.routes.HandleFunc("POST /age/{by}", func(w http.ResponseWriter, r *http.Request) {
@@ -115,6 +117,7 @@ func (c *cloud) execute(w http.ResponseWriter, r *http.Request) (lost bool) {
 		c.refuse(w, http.StatusTooManyRequests, "rate_limit_exceeded", "too many requests")
 		return false
 	}
+	c.finishActions()
 	c.routes.ServeHTTP(w, r)
 	if r.Method == http.MethodGet || c.LoseEvery == 0 || strings.HasPrefix(r.URL.Path, "/age/") {
 		return false
@@ -167,9 +170,13 @@ func (c *cloud) delete(w http.ResponseWriter, _ *http.Request, res *resource) {
 		c.refuse(w, http.StatusUnprocessableEntity, "invalid_input", "the volume is attached")
 		return
 	}
+	c.remove(res)
+	fmt.Fprint(w, "{}")
+}
+
+func (c *cloud) remove(res *resource) {
 	delete(c.resources, res.id)
 	fmt.Fprintln(c.Log, "deleted", res.kind, res.name)
-	fmt.Fprint(w, "{}")
 }
 
 // refuse writes an error that both SDKs can read.

@@ -57,16 +57,24 @@ func call[In, Out any](fn func(context.Context, *hcloud.Client, In) (Out, error)
 	}
 }
 
-// classify says what the error of a call proves. Any other error of the SDK leaves the outcome unknown.
+// classify says what the error of a call proves. Any other error leaves the outcome unknown. That includes timeout and
+// bad_gateway, which the SDK would retry.
 func classify(err error) error {
 	switch {
 	case hcloud.IsError(err, hcloud.ErrorCodeLocked, hcloud.ErrorCodeConflict):
 		return functool.Busy(err.Error(), time.Second)
+	case hcloud.IsError(err, hcloud.ErrorCodeMaintenance):
+		return functool.Busy(err.Error(), time.Minute)
 	case errors.Is(err, sendonce.ErrNotSent),
 		hcloud.IsError(err, hcloud.ErrorCodeRateLimitExceeded, hcloud.ErrorCodeUnauthorized, hcloud.ErrorCodeForbidden):
 		return functool.NotExecuted(err.Error(), 0)
-	case hcloud.IsError(err, hcloud.ErrorCodeInvalidInput, hcloud.ErrorCodeUniquenessError, hcloud.ErrorCodeResourceLimitExceeded,
-		hcloud.ErrorCodeNotFound, hcloud.ErrorCodeProtected, hcloud.ErrorCodeVolumeAlreadyAttached):
+	case hcloud.IsError(err, hcloud.ErrorCodeResourceUnavailable, hcloud.ErrorCodePlacementError, hcloud.ErrorCodeNoSpaceLeftInLocation):
+		// A shortage can last for days. With Busy, the cluster's other machines would cost money while it waits.
+		return functool.Reject(err.Error())
+	case hcloud.IsError(err, hcloud.ErrorCodeInvalidInput, hcloud.ErrorCodeJSONError, hcloud.ErrorCodeInvalidServerType,
+		hcloud.ErrorUnsupportedError, hcloud.ErrorDeprecatedAPIEndpoint, hcloud.ErrorCodeUniquenessError,
+		hcloud.ErrorCodeResourceLimitExceeded, hcloud.ErrorCodeNotFound, hcloud.ErrorCodeProtected, hcloud.ErrorCodeVolumeAlreadyAttached,
+		hcloud.ErrorCodeResourceLocked): // unlike locked, it lasts until the provider's support lifts it
 		return functool.Reject(err.Error())
 	}
 	return err

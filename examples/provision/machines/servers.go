@@ -2,6 +2,7 @@ package machines
 
 import (
 	"context"
+	"fmt"
 	"time"
 
 	"github.com/hetznercloud/hcloud-go/v2/hcloud"
@@ -15,6 +16,8 @@ type Server struct {
 	Name    string `json:"name"`
 	IP      string `json:"ip"`
 	Running bool   `json:"running"`
+	// Failure is the error of the action that created the server.
+	Failure string `json:"failure,omitempty"`
 }
 
 const longestBoot = 15 * time.Minute
@@ -35,26 +38,60 @@ func newServer(ctx context.Context, api *hcloud.Client, spec Spec) (Server, erro
 	if err != nil {
 		return Server{}, err
 	}
-	return afterBoot(created.Server)
+	return afterBoot(created.Server, created.Action)
 }
 
 func findServer(ctx context.Context, api *hcloud.Client, _ Spec) (Server, error) {
-	found, err := api.Server.AllWithOpts(ctx, hcloud.ServerListOpts{ListOpts: ofThisCall(ctx)})
+	action, err := acceptedAction(ctx, api)
+	if action == nil && err == nil {
+		action, err = findCreateAction(ctx, api) // by the server's label
+	}
 	if err != nil {
 		return Server{}, err
 	}
-	if len(found) == 0 {
-		return Server{}, functool.ErrAbsent
+	if action.Status == hcloud.ActionStatusRunning && time.Since(action.Started) < longestBoot {
+		return Server{}, functool.InProgress(id(action.ID), 5*time.Second)
 	}
-	return afterBoot(found[0])
+	s, _, err := api.Server.GetByID(ctx, resourceOf(action, hcloud.ActionResourceTypeServer))
+	if err != nil {
+		return Server{}, err
+	}
+	if s == nil {
+		return Server{}, rejectIfFailed(action)
+	}
+	return afterBoot(s, action)
 }
 
-// afterBoot also returns a server that has failed to boot. It exists, and a rejection would skip its undo.
-func afterBoot(s *hcloud.Server) (Server, error) {
-	if s.Status != hcloud.ServerStatusRunning && time.Since(s.Created) < longestBoot {
-		return Server{}, functool.InProgress(id(s.ID), 5*time.Second)
+// findCreateAction serves a call whose response was lost. It returns ErrAbsent if the call has no server.
+func findCreateAction(ctx context.Context, api *hcloud.Client) (*hcloud.Action, error) {
+	found, err := api.Server.AllWithOpts(ctx, hcloud.ServerListOpts{ListOpts: ofThisCall(ctx)})
+	if err != nil {
+		return nil, err
 	}
-	return serverOf(s), nil
+	if len(found) == 0 {
+		return nil, functool.ErrAbsent
+	}
+	actions, err := api.Server.Action.AllFor(ctx, found[0], hcloud.ActionListOpts{})
+	if err != nil {
+		return nil, err
+	}
+	for _, action := range actions {
+		if action.Command == "create_server" {
+			return action, nil
+		}
+	}
+	return nil, fmt.Errorf("server %d has no create_server action", found[0].ID)
+}
+
+// afterBoot also returns a server whose action or boot has failed. It exists, and a rejection would skip its undo.
+func afterBoot(s *hcloud.Server, action *hcloud.Action) (Server, error) {
+	server := serverOf(s)
+	if err := action.Error(); err != nil {
+		server.Running, server.Failure = false, err.Error()
+	} else if !server.Running && time.Since(s.Created) < longestBoot {
+		return Server{}, functool.InProgress(id(action.ID), 5*time.Second)
+	}
+	return server, nil
 }
 
 func serverOf(s *hcloud.Server) Server {

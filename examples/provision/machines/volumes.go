@@ -79,10 +79,14 @@ func attach(ctx context.Context, api *hcloud.Client, a Attachment) (Attachment, 
 
 func isAttached(ctx context.Context, api *hcloud.Client, a Attachment) (Attachment, error) {
 	v, _, err := api.Volume.GetByID(ctx, a.Volume)
-	if err == nil && !a.holdsFor(v) {
-		return a, functool.ErrAbsent
+	if err != nil || a.holdsFor(v) {
+		return a, err
 	}
-	return a, err
+	action, err := acceptedAction(ctx, api)
+	if err != nil {
+		return a, err
+	}
+	return a, rejectIfFailed(action)
 }
 
 // detach looks first, so that it leaves a volume alone that has moved to another server.

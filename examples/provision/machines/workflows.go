@@ -60,6 +60,9 @@ var machine = workflow.Define("machine", func(ctx context.Context, run *workflow
 	if err != nil {
 		return Server{}, err
 	}
+	if server.Failure != "" {
+		return Server{}, workflow.Fail(fmt.Errorf("create server %s: %s", server.Name, server.Failure))
+	}
 	if !server.Running {
 		return Server{}, workflow.Fail(fmt.Errorf("server %s did not boot", server.Name))
 	}
