@@ -22,6 +22,9 @@ func (ReadOnly) BlocksOnRenamedCall() bool { return false }
 // IsLastAttempt is false, because a replay uses no attempt.
 func (ReadOnly) IsLastAttempt() bool { return false }
 
+// RetryInsteadOfUndo does nothing, because a replay uses no attempt.
+func (ReadOnly) RetryInsteadOfUndo() {}
+
 // InputType is nil, because a replay makes no new call whose request would need checking.
 func (ReadOnly) InputType(string) engine.InputType { return nil }
 

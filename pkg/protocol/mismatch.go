@@ -1,6 +1,6 @@
 package protocol
 
-// Mismatch describes workflow code that no longer fits a run's journal. It holds no request data.
+// Mismatch says why a run is blocked. Usually its workflow code no longer fits its journal. It holds no request data.
 type Mismatch struct {
 	Reason string `json:"reason"`
 	// Recorded is the step in the journal, and Requested the one that the code asked for. Recorded is empty if the code is at
@@ -33,7 +33,13 @@ type MismatchDetail struct {
 	// Returned is set if the unreadable value is the result of a tool call. It names the tool and the kind of value, as
 	// in "tool pay returned null".
 	Returned string `json:"returned,omitempty"`
-	// Error and Traceback describe a bug in the code. They can quote values, so data rules apply to them.
+	// Crashed is set if the run has used up its attempts, and a worker died or stalled during them. Unless Retrying is set,
+	// the run waits until an operator continues it.
+	Crashed bool `json:"crashed,omitempty"`
+	// Retrying is set if the run has used up its attempts, and is still retried because its failure could start an undo.
+	Retrying bool `json:"retrying,omitempty"`
+	// Error and Traceback describe a bug in the code, or the last error of a retrying run. They can quote values, so
+	// data rules apply to them.
 	Error     string `json:"error,omitempty"`
 	Traceback string `json:"traceback,omitempty"`
 }

@@ -17,6 +17,8 @@ type executionSlot struct {
 	resumable *cached
 	// decided is set if the session runs no workflow code, and only records this error of an earlier execution. See decideParked.
 	decided error
+	// retriesInsteadOfUndo is that of the execution whose outcome the session records.
+	retriesInsteadOfUndo bool
 	// suspended is closed when the execution has moved to the cache.
 	suspended chan struct{}
 
@@ -77,6 +79,7 @@ func (s *session) executeOnce() workflow.Outcome {
 		return workflow.Outcome{Kind: workflow.Over, Err: errParked}
 	default:
 		s.attach(nil)
+		s.code.retriesInsteadOfUndo = e.retriesInsteadOfUndo.Load()
 		return e.outcome
 	}
 }

@@ -8,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/pkg/backoff"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -63,7 +65,7 @@ func (s *session) finish(out workflow.Outcome) error {
 		if mismatch, ok := errors.AsType[*workflow.MismatchError](out.Err); ok {
 			return s.block(mismatch.Mismatch, out.Detail, out.Err)
 		}
-		return s.writeFailure(store.WriteRetry, out.Err, out.FailedSteps...)
+		return s.failAttempt(out.Err, out.FailedSteps...)
 	case workflow.Over:
 		if err := s.acquired.Budget.Err(); err != nil && errors.Is(out.Err, store.ErrResponseLimit) {
 			return s.writeFailure(store.WriteFail, err)
@@ -93,7 +95,7 @@ func (s *session) complete(out workflow.Outcome) error {
 			return err
 		default:
 			// The result itself was refused, for example because it is too large.
-			return s.writeFailure(store.WriteRetry, err)
+			return s.failAttempt(err)
 		}
 	}
 }
@@ -118,6 +120,39 @@ func (s *session) awaitOpenOperations() error {
 	return err
 }
 
+// failAttempt ends an attempt with an error that is not final. Running out of attempts is no decision to undo. So if the workflow or
+// an ancestor has asked for it, and failing the run could start an undo, failAttempt blocks the run instead of using up its
+// last attempt.
+func (s *session) failAttempt(cause error, steps ...protocol.StepID) error {
+	if !s.retriesInsteadOfUndo() {
+		return s.writeFailure(store.WriteRetry, cause, steps...)
+	}
+	m := protocol.Mismatch{Reason: "its attempts are used up, and failing it could start undos", Requested: "workflow " + s.acquired.Workflow}
+	detail := stepctx.DescribeError(cause)
+	detail.Retrying = true
+	return s.block(m, detail, cause)
+}
+
+// retriesInsteadOfUndo asks the database, which knows the run's attempts and its family. If the query fails, it returns true, and the
+// run's next attempt asks again.
+func (s *session) retriesInsteadOfUndo() bool {
+	asked := s.code.retriesInsteadOfUndo
+	if !asked && !s.acquired.TaskID.IsChild() || s.worker.store.load == nil {
+		return false
+	}
+	retries, err := dbquery.RetriesInsteadOfUndo(s.ctx, s.worker.store.load, s.lease.Lease, asked)
+	return retries || err != nil
+}
+
+// retryDelay returns the backoff after the current attempt.
+func (s *session) retryDelay() time.Duration {
+	failures := s.acquired.Attempt
+	if s.journal.progressed {
+		failures = 1 // progress also resets the database's count
+	}
+	return backoff.Delay(s.worker.cfg.RetryBase, s.worker.cfg.RetryCap, failures)
+}
+
 // writeFailure fails the run (WriteFail) or the current attempt (WriteRetry).
 func (s *session) writeFailure(kind store.WriteKind, cause error, steps ...protocol.StepID) error {
 	text := cause.Error()
@@ -140,11 +175,7 @@ func (s *session) writeFailure(kind store.WriteKind, cause error, steps ...proto
 	}
 	w := store.Write{Kind: kind, Payload: raw}
 	if kind == store.WriteRetry {
-		failures := s.acquired.Attempt
-		if s.journal.progressed {
-			failures = 1 // progress also resets the database's count
-		}
-		w.Delay = backoff.Delay(s.worker.cfg.RetryBase, s.worker.cfg.RetryCap, failures)
+		w.Delay = s.retryDelay()
 	}
 	if _, err := s.commit(s.ctx, w); err != nil {
 		return err

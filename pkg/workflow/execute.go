@@ -85,6 +85,10 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	if out, blocked := run.blockBug(ctx, wf.Name(), err); blocked {
 		return out
 	}
+	// Each attempt replays the same replies of the model, so an agent that cannot use one fails each time. That is no reason to undo.
+	if state.Edition >= 2 && run.endsWithAgentFailure(err) {
+		run.backend.RetryInsteadOfUndo()
+	}
 	return run.finish(ctx, result, err)
 }
 

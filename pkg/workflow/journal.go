@@ -20,8 +20,10 @@ import (
 // It is built once for an execution. Later writes are not read back, so a field changes after that
 // only where its comment says so. retry/history.sql reads the same entries for a dry run.
 type journal struct {
-	run    protocol.RunID
-	length int
+	// hasRetryOption is set once a record has RetryInsteadOfUndo.
+	hasRetryOption bool
+	run            protocol.RunID
+	length         int
 	// inherited is the number of entries that earlier runs wrote.
 	// Invariant: they come first, so inherited <= length.
 	inherited int
@@ -215,6 +217,7 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 		return false, err
 	}
 	j.shapes.read(e.Step, rec)
+	j.hasRetryOption = j.hasRetryOption || rec.RetryInsteadOfUndo
 	if !j.isOwn(e.RunID) {
 		j.inherited = position
 	}

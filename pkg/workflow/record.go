@@ -47,6 +47,10 @@ type record struct {
 	Shape  string              `json:"shape,omitempty"`
 	Shapes map[string][]string `json:"shapes,omitempty"`
 
+	// RetryInsteadOfUndo is set in the first record that is written with that option. The database reads it when the run
+	// crashes its workers, and when a descendant's attempts run out.
+	RetryInsteadOfUndo bool `json:"retry_instead_of_undo,omitempty"`
+
 	// startsCall marks a record that registers the call of a future, if its step has no earlier operation. Such a record can
 	// be buffered. The field is not stored.
 	startsCall bool
@@ -71,6 +75,7 @@ type childRecord struct {
 	Queue            string `json:"queue,omitempty"`
 	ConcurrencyKey   string `json:"concurrency_key,omitempty"`
 	ConcurrencyLimit int    `json:"concurrency_limit,omitempty"`
+	IndependentUndo  bool   `json:"independent_undo,omitempty"`
 }
 
 // receipt takes a signal or a child's result out of the mailbox. A child's failure is journaled

@@ -16,7 +16,7 @@ type TaskID = protocol.TaskID
 // The result is stored as JSON. An error marked with [Fail] or wrapping a
 // [CallError] fails the run. So does a step's error if its deadline has passed, or if
 // the code has since started or cancelled a call or child. Other errors are retried
-// until the run's attempts are exhausted.
+// until the run's attempts are exhausted; see [Definition.RetryInsteadOfUndo].
 type Workflow interface {
 	Name() string
 	Run(ctx context.Context, run *Run) (any, error)
@@ -37,7 +37,7 @@ type function struct {
 func (f function) Name() string                                   { return f.name }
 func (f function) Run(ctx context.Context, run *Run) (any, error) { return f.fn(ctx, run) }
 
-// Options control how a workflow is replayed.
+// Options control how a workflow is replayed and retried.
 type Options struct {
 	// Strict blocks the run if the code has skipped a recorded operation and then requests a new one or returns. It
 	// also converts a step's error to the form that a replay would restore, so that the first execution and every
@@ -46,6 +46,8 @@ type Options struct {
 	// Errors lists sentinel errors and sample values of error types. A replay restores a listed error with its original identity
 	// or type. That is needed only for ==, type switches, errors.As with an interface, and Is methods that match another type.
 	Errors []error
+	// RetryInsteadOfUndo is described at [Definition.RetryInsteadOfUndo].
+	RetryInsteadOfUndo bool
 }
 
 // WithOptions returns wf with the given options in place of its own.
@@ -86,4 +88,13 @@ func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, inp
 		return out, err
 	}}
 	return Definition[In, Out]{Child[In, Out](name), configured{wf, Options{Strict: true, Errors: knownErrors}}}
+}
+
+// RetryInsteadOfUndo returns d with attempts that do not run out while the run's failure could start an undo. After its last
+// attempt, such a run is shown as blocked, and is retried until the error ends. Its descendants behave in the same way.
+//
+// The errors that [Workflow] lists as failing the run still do so at once. A run with nothing to undo fails after its last attempt.
+func (d Definition[In, Out]) RetryInsteadOfUndo() Definition[In, Out] {
+	d.options.RetryInsteadOfUndo = true
+	return d
 }

@@ -27,9 +27,8 @@ type Scope interface {
 	Contexts() (root, steps context.Context)
 	// GoesOnAfter reports whether the workflow, in an earlier execution, has taken another step after all of these.
 	GoesOnAfter(steps []protocol.StepID) bool
-	// BlockIfLast marks err as a programming error in the run's last attempt, unless err is permanent.
-	// If the workflow then returns err, the run is blocked instead of undone. kind describes the mistake.
-	BlockIfLast(kind string, err error) error
+	// Failed notes that the framework has ended with err, or with a panic if err is nil. Call it after Close.
+	Failed(err error)
 	// Close gives the run back to the workflow. It returns the error that has ended the execution, or nil.
 	Close() error
 }

@@ -268,6 +268,7 @@ type childRequest struct {
 	Queue            string                 `json:"queue"`
 	ConcurrencyKey   string                 `json:"concurrency_key"`
 	ConcurrencyLimit int                    `json:"concurrency_limit"`
+	IndependentUndo  bool                   `json:"independent_undo"`
 }
 
 // signalRequest waits for the signal Name. The worker sends a validateOrder for each one that arrives.

@@ -74,7 +74,9 @@ func RunScope(ctx context.Context, opener hosting.Opener, run *workflow.Run, id 
 	defer func() {
 		s.execution.requests.put(s.lastMessage(returned && err == nil, err))
 		server.Wait()
-		err = s.outcome(err)
+		if err = s.outcome(err); err != nil || !returned {
+			engine.Failed(err)
+		}
 	}()
 	err = fn(s.ctx)
 	returned = true
@@ -149,12 +151,8 @@ func (s *Scope) outcome(err error) error {
 		return ended
 	case s.failure != nil:
 		err = s.failure
-	case err != nil && s.endedInTurn():
-		// The reply is journaled, so a framework that cannot use it fails in each attempt. That is no reason to undo the run.
-		if s.execution.offersProtected.Load() {
-			err = hiddenError{err}
-		}
-		err = s.engine.BlockIfLast("an agent has failed while it handled the calls of a reply", err)
+	case err != nil && s.endedInTurn() && s.execution.offersProtected.Load():
+		err = hiddenError{err}
 	case err == nil && s.openCalls() != nil:
 		s.execution.run.Logger().Warn("an agent has cancelled calls; those that were not yet registered are not made", "tools", s.openCalls())
 	}

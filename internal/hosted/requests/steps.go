@@ -55,7 +55,9 @@ func (e *execution) serve(root context.Context, r request) (raw, error) {
 		return e.call(ctx, r)
 	case *childRequest:
 		e.engine.Declare(r.ID, hosting.Step{Input: r.Input, Result: r.Result, History: r.History})
-		options := workflow.ChildOptions{Queue: r.Queue, ConcurrencyKey: r.ConcurrencyKey, ConcurrencyLimit: r.ConcurrencyLimit}
+		options := workflow.ChildOptions{
+			Queue: r.Queue, ConcurrencyKey: r.ConcurrencyKey, ConcurrencyLimit: r.ConcurrencyLimit, IndependentUndo: r.IndependentUndo,
+		}
 		return e.keepOrAwait(ctx, r, future{Future: workflow.Child[raw, raw](r.Name).StartWith(ctx, e.run, r.ID, r.Value, options)})
 	case *signalRequest:
 		// A signal that came in time is validated even after the timeout.

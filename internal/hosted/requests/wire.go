@@ -53,6 +53,8 @@ type Welcome struct {
 	Overlaps bool `json:"overlaps"`
 	// Room is how many parked executions the app has memory and descriptors for. An older package omits it.
 	Room int64 `json:"room"`
+	// RetryInsteadOfUndo is the workflow's option of that name.
+	RetryInsteadOfUndo bool `json:"retry_instead_of_undo"`
 }
 
 func writeOrder(c Connection, o order) error {

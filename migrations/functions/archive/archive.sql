@@ -30,6 +30,8 @@ DECLARE
 BEGIN
   IF v_parent IS NULL THEN
     RETURN false;
+  ELSIF p_run.task_id IN (SELECT u.task_id FROM child_updates u WHERE u.kind = 'cancel') THEN
+    RETURN true;  -- that cancellation may yet start the child's undos (undo/late_child.sql)
   END IF;
   RETURN p_run.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = p_run.task_id)
      AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = run_task(v_parent))

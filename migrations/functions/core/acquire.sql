@@ -218,13 +218,16 @@ BEGIN
   RETURN QUERY
     SELECT CASE WHEN a.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, a.*
     FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, 1, v_at) a;
+  IF NOT FOUND THEN  -- start_leases has blocked the run
+    RETURN QUERY SELECT 'held', v_wait, a.* FROM not_acquired(p_run, v_lease.epoch + 1, NULL) a;
+  END IF;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 
 -- start_leases gives each free lease its new owner and the next epoch, and fails the runs that have
--- no attempts or time left. The caller holds the locks of the leases and runs, and has entered the
--- gate. p_pending and p_limited only save work: the caller may pass false if it knows that no run is pending, or that
--- none has a deadline or has used up its attempts.
+-- no attempts or time left. A run that block_crashed blocks instead gets no row, so no worker executes it.
+-- The caller holds the locks of the leases and runs, and has entered the gate. p_pending and p_limited only save work: the
+-- caller may pass false if it knows that no run is pending, or that none has a deadline or has used up its attempts.
 --
 -- The column fresh is true for a run that has just started and resumes no other run. The input of such a run is returned too if
 -- it is small, which saves the worker a read.
@@ -292,6 +295,7 @@ BEGIN
   FROM started r WHERE r.run_id <> ALL (v_exhausted);
 
   IF cardinality(v_exhausted) > 0 THEN
+    v_exhausted := block_crashed(v_exhausted, p_ttl, p_at);
     PERFORM fail_exhausted(v_exhausted, p_at);
     RETURN QUERY SELECT a.* FROM describe_leases(v_exhausted) a;
   END IF;

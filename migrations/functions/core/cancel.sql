@@ -22,11 +22,12 @@ BEGIN
   RETURN v_count;
 END $$;
 
--- apply_cancel cancels a run and its prepared operations. Dispatching and unknown operations keep their status until
--- their outcome is known. Repeating a successful cancellation with the same p_call returns 'ok' again.
+-- write_cancel cancels a run and its prepared operations. Dispatching and unknown operations keep their status until
+-- their outcome is known. Repeating a successful cancellation with the same p_call returns 'ok' again. p_detail, if given, is
+-- added to the journal entry and to the audit log.
 -- outcome: ok | missing | terminal (status says how the run ended).
-CREATE OR REPLACE FUNCTION leasehold.apply_cancel(
-  p_run uuid, p_call uuid, p_actor text, p_reason text, p_by_parent boolean
+CREATE OR REPLACE FUNCTION leasehold.write_cancel(
+  p_run uuid, p_call uuid, p_actor text, p_reason text, p_by_parent boolean, p_detail jsonb
 ) RETURNS TABLE (outcome text, status text, revision bigint)
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
@@ -56,7 +57,7 @@ BEGIN
   END IF;
 
   INSERT INTO run_journal (run_id, revision, kind, payload, call_id, created_at)
-  VALUES (p_run, v_run.revision + 1, 'cancel', jsonb_build_object('actor', p_actor, 'reason', p_reason), p_call, v_at);
+  VALUES (p_run, v_run.revision + 1, 'cancel', jsonb_build_object('actor', p_actor, 'reason', p_reason) || coalesce(p_detail, '{}'), p_call, v_at);
   PERFORM cancel_prepared(ARRAY[p_run], v_at);
   UPDATE agent_runs r
   SET status = 'cancelled', revision = r.revision + 1, updated_at = v_at, finished_at = v_at
@@ -68,9 +69,16 @@ BEGIN
   DELETE FROM run_queue q WHERE q.run_id = p_run;
   DELETE FROM run_waits w WHERE w.run_id = p_run;
   DELETE FROM run_queue q WHERE q.run_id = p_run;
-  PERFORM insert_audit(p_actor, 'cancel', v_run.task_id, p_run, NULL, p_reason, NULL, p_by_parent);
+  PERFORM insert_audit(p_actor, 'cancel', v_run.task_id, p_run, NULL, p_reason, p_detail, p_by_parent);
   RETURN QUERY SELECT 'ok', 'cancelled', v_run.revision + 1;
 END $$;
+
+-- apply_cancel is write_cancel without details.
+CREATE OR REPLACE FUNCTION leasehold.apply_cancel(
+  p_run uuid, p_call uuid, p_actor text, p_reason text, p_by_parent boolean
+) RETURNS TABLE (outcome text, status text, revision bigint)
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ BEGIN RETURN QUERY SELECT * FROM write_cancel(p_run, p_call, p_actor, p_reason, p_by_parent, NULL); END $$;
 
 -- cancel_run is apply_cancel for an operator.
 CREATE OR REPLACE FUNCTION leasehold.cancel_run(

@@ -9,6 +9,7 @@ BEGIN
     WHEN p.capabilities ->> 'on_cancel' IS DISTINCT FROM 'cancel' THEN 'the tool does not declare on_cancel: cancel'
     WHEN EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND r.status IN ('pending','running'))
       THEN 'the run is live and wants the effect'
+    WHEN keeps_effect(p.operation_id) THEN 'its run was cancelled with its effects kept'
     -- A request that arrived after its own cancellation would be executed.
     WHEN in_flight_until(p) > p_at THEN 'an earlier sender may still be alive'
     WHEN query_differs(p.operation_id) THEN 'it was sent with other settings'

@@ -80,11 +80,8 @@ BEGIN
     ELSE second_person(v_op, 'settle', jsonb_build_object('compensated_by', p_by, 'external', p_external) || v_how, p_actor, p_reason, v_at) END;
   IF outcome = 'takes_effect' THEN
     outcome := 'ok';
-    INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
-    VALUES (p_id, v_op.revision, nextval('operation_evidence_seq'), 'settle', v_op.status,
-            v_how || jsonb_build_object('actor', p_actor, 'reason', p_reason), v_at);
+    PERFORM write_settlement(v_op, v_how, p_actor, p_reason, v_at);
     UPDATE tool_operations o SET settled_at = v_at WHERE o.operation_id = p_id AND v_op.status = 'unknown';
-    PERFORM write_audit(p_actor, 'settle', NULL, v_op.run_id, p_id, p_reason, v_how);
     PERFORM forget_own_undos(run_task(v_op.run_id));
     -- If this effect's undo has failed, the compensation task has stopped there. Retry the task to send the remaining
     -- undos. If an operator has cancelled the task, retry it only if no undo is left to send.

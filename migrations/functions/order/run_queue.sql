@@ -21,7 +21,7 @@ LANGUAGE sql STABLE ROWS 1 AS $$
   SELECT CASE
     WHEN NOT q.ready THEN 'it is not due'
     WHEN r.journal_format > p_format THEN 'the worker cannot read its journal'
-    WHEN r.attempts >= 2 AND leasehold.is_suspect(r.run_id) AND r.run_id IS DISTINCT FROM (
+    WHEN r.attempts >= least(2, r.max_attempts - 1) AND q.run_created_at IS NOT NULL AND leasehold.is_suspect(r.run_id) AND r.run_id IS DISTINCT FROM (
       SELECT leasehold.next_suspect(p_heads, p_worker, p_format)
       WHERE NOT EXISTS (SELECT FROM pg_catalog.unnest(p_locked) AS f(id) WHERE leasehold.is_suspect(f.id))
     ) THEN 'it may have killed a worker, and this worker is trying another such run'

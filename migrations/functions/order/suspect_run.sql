@@ -1,6 +1,7 @@
 -- A run that crashes its worker also ends the leases of the worker's other runs. A worker that took them all over would
 -- crash too, and so on until all the runs had used up their attempts. So a worker tries runs that have lost two leases
--- (suspects) one at a time, and fills its other slots as usual.
+-- (suspects) one at a time, and fills its other slots as usual. A run that an operator continues after block_crashed is a
+-- suspect too.
 
 -- takeover_of returns the worker and the start of an owned lease, if it followed one that had expired.
 CREATE OR REPLACE FUNCTION leasehold.takeover_of(p leasehold.worker_leases) RETURNS TABLE (worker text, at timestamptz)
@@ -20,11 +21,13 @@ BEGIN
        + (SELECT count(l.owner) FROM worker_leases l WHERE l.run_id = p_run AND l.expires_at <= now());
 END $$;
 
--- is_suspect reports whether a run has lost its last lease and an earlier one, and has an attempt left.
+-- is_suspect reports whether a run has an attempt left, and has lost its last lease and an earlier one, or waits for the attempt
+-- that block_crashed has left it.
 CREATE OR REPLACE FUNCTION leasehold.is_suspect(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  RETURN (SELECT r.attempts < r.max_attempts AND l.owner IS NOT NULL AND l.expires_at <= now() AND lost_leases(p_run, r.attempts) >= 2
+  RETURN (SELECT CASE WHEN l.owner IS NULL THEN r.attempts = r.max_attempts - 1 AND (last_attempt_end(p_run)).needs_operator
+                      ELSE r.attempts < r.max_attempts AND l.expires_at <= now() AND lost_leases(p_run, r.attempts) >= 2 END
           FROM agent_runs r, worker_leases l WHERE r.run_id = p_run AND l.run_id = p_run) IS TRUE;
 END $$;
 
@@ -39,9 +42,12 @@ CREATE OR REPLACE FUNCTION leasehold.next_suspect(p_runs uuid[], p_worker text, 
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   IF EXISTS (
-    SELECT FROM worker_leases l, LATERAL (SELECT x.attempts FROM agent_runs x WHERE x.run_id = l.run_id AND x.attempts >= 3 OFFSET 0) r, takeover_of(l) t
-    WHERE l.owner IS NOT NULL AND l.expires_at > now() AND t.worker = p_worker
-      AND t.at + interval '15 seconds' * 4 ^ least(r.attempts - 3, 6) > now())
+    SELECT FROM worker_leases l
+    CROSS JOIN LATERAL (SELECT x.attempts FROM agent_runs x WHERE x.run_id = l.run_id AND x.attempts >= least(3, x.max_attempts) OFFSET 0) r
+    CROSS JOIN LATERAL (SELECT x.worker, x.previous_owner, x.created_at FROM lease_journal x WHERE x.run_id = l.run_id ORDER BY x.epoch DESC LIMIT 1) j
+    WHERE l.owner IS NOT NULL AND l.expires_at > now() AND j.worker = p_worker
+      AND ((r.attempts >= 3 AND j.previous_owner IS NOT NULL) OR (last_attempt_end(l.run_id)).needs_operator)
+      AND j.created_at + interval '15 seconds' * 4 ^ least(greatest(r.attempts - 3, 0), 6) > now())
   THEN
     RETURN NULL;
   END IF;

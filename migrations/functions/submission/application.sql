@@ -160,7 +160,7 @@ BEGIN
     RAISE object_not_in_prerequisite_state USING MESSAGE = format('task_id: task "%s" has ended', task_id), COLUMN = 'task_id';
   ELSIF holder_would_drop(run_id, name, data) THEN
     RAISE object_in_use USING COLUMN = 'data',
-      MESSAGE = 'data: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; try again, or cancel the run';
+      MESSAGE = 'data: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; try again, or cancel the run, which starts its undos';
   ELSIF v_pending + (SELECT count(*) FROM run_events e WHERE e.run_id = run_id AND e.name = name AND NOT e.received) >= 10000 THEN
     RAISE program_limit_exceeded USING MESSAGE = format('name: the run has 10,000 unreceived signals named "%s"', name), COLUMN = 'name';
   END IF;

@@ -33,7 +33,22 @@ BEGIN
   RETURN QUERY
     SELECT e.task_id, e.line = v_own, e.operation_id, e.step_id, e.tool, e.status, e.call, e.undos, e.place
     FROM effect_states(run_task(p_run), earlier_lines(p_run) || v_own, p_through, false) e
-    WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up');
+    WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up')
+      AND (e.state <> 'possible' OR settlement_of(e.operation_id) IS NULL);
+END $$;
+
+-- due_undos lists the undos that the end of p_run starts, from its own effects and those of its succeeded descendants.
+-- p_which selects them:
+--   inherited  those that are marked inherited: an ancestor has failed or was cancelled
+--   own        those, and the undos of p_run's own line: p_run has failed or was cancelled
+--   all        every undo: the parent has asked to undo p_run
+CREATE OR REPLACE FUNCTION leasehold.due_undos(p_run uuid, p_which text)
+RETURNS TABLE (task_id text, operation_id text, step_id text, call jsonb, undone_by text[], place bigint)
+LANGUAGE plpgsql STABLE ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  RETURN QUERY
+    SELECT c.task_id, c.operation_id, c.step_id, c.call, c.undone_by, c.place FROM open_compensations(p_run, 'succeeded') c
+    WHERE p_which = 'all' OR (p_which = 'own' AND c.own) OR c.call @> '{"inherited":true}';
 END $$;
 
 -- uncompensated_effects lists, oldest first, the effects of a failed or cancelled run and its descendants whose declared undo is
@@ -127,6 +142,12 @@ BEGIN
   RETURN (SELECT r.status IN ('failed','cancelled') AND edition_of(r.journal_format) >= 2 FROM agent_runs r WHERE r.run_id = p_run) IS TRUE;
 END $$;
 
+-- undo_waits_for_children reports whether the compensation of p_run starts only once its descendants are undone. That is so if
+-- the run whose end has caused the compensation undoes in order.
+CREATE OR REPLACE FUNCTION leasehold.undo_waits_for_children(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ BEGIN RETURN undoes_in_order(compensation_cause(p_run)) IS TRUE; END $$;
+
 -- children_are_undoing reports whether a descendant of p_run's task has yet to be cancelled or compensated.
 CREATE OR REPLACE FUNCTION leasehold.children_are_undoing(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -143,7 +164,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN coalesce(
-    (SELECT failed_undo_below(run_task(t.compensates)) FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undoes_in_order(t.compensates)),
+    (SELECT failed_undo_below(run_task(t.compensates)) FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undo_waits_for_children(t.compensates)),
     (SELECT max(failed_undo_below(substring(k.name FROM '^compensated/(child/.*)'))) FROM run_waits w, unnest(w.operations) AS k(name)
      WHERE w.run_id = p_run));
 END $$;
@@ -170,19 +191,22 @@ DECLARE
   v_input jsonb;
   v_new   uuid;
   v_task  text;
+  v_apart text[];
 BEGIN
   FOR v_run IN
     SELECT r.run_id, r.task_id, r.status, r.tenant_id, r.queue, r.priority, r.max_attempts FROM all_runs r
     WHERE r.run_id = ANY (p_runs) AND (SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id) IS NULL
     ORDER BY r.run_id
   LOOP
+    CONTINUE WHEN keep_effects(v_run.run_id, p_at);
+    v_apart := request_independent_undos(v_run.run_id, coalesce(p_ended_parent, v_run.run_id));
     -- Undo in reverse order of registration.
     SELECT jsonb_agg(jsonb_build_object('id', undo_step_id(c.operation_id, c.step_id), 'operation_id', c.operation_id,
                                         'tool', c.call ->> 'tool', 'request', c.call -> 'request')
                      || jsonb_strip_nulls(jsonb_build_object('undone_by', c.undone_by, 'signature', c.call -> 'signature')) ORDER BY c.place DESC)
     INTO v_steps
-    FROM open_compensations(v_run.run_id, 'succeeded') c
-    WHERE c.call @> '{"inherited":true}' OR (p_ended_parent IS NULL AND (c.own OR v_run.status = 'succeeded'));
+    FROM due_undos(v_run.run_id, CASE WHEN p_ended_parent IS NOT NULL THEN 'inherited' WHEN v_run.status = 'succeeded' THEN 'all' ELSE 'own' END) c
+    WHERE c.task_id NOT IN (SELECT unnest(v_apart));
     CONTINUE WHEN v_steps IS NULL;
     v_new := compensation_run_id(v_run.run_id);
     v_task := 'compensate/' || v_run.run_id::text;
@@ -203,7 +227,7 @@ BEGIN
     PERFORM forget_own_undos(v_run.task_id);
     PERFORM write_audit('leasehold', 'compensate', v_task, v_new, NULL, 'a run that ' ||
       CASE WHEN v_run.status = 'failed' THEN 'failed' WHEN v_run.status = 'cancelled' THEN 'was cancelled'
-           WHEN p_ended_parent IS NULL THEN 'its parent compensates' ELSE 'outlasted its parent' END || ' has effects to undo',
+           WHEN p_ended_parent IS NULL THEN 'its parent compensates' ELSE 'a failed or cancelled ancestor relied on' END || ' has effects to undo',
       jsonb_build_object('compensates', v_run.run_id, 'operations', jsonb_array_length(v_steps)));
   END LOOP;
 END $$;
@@ -223,7 +247,7 @@ BEGIN
   IF cardinality(held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch])) = 0 THEN
     RETURN;
   END IF;
-  SELECT children_are_undoing(t.compensates) INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undoes_in_order(t.compensates);
+  SELECT children_are_undoing(t.compensates) INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undo_waits_for_children(t.compensates);
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            -- The worker undoes only a succeeded operation. Report 'cancelled' if the effect is already undone or given

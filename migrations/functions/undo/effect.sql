@@ -9,14 +9,25 @@
 --
 -- A state is derived from the journals each time, so it cannot disagree with them.
 
--- settlement_of returns the state that an operator has given an effect, or null.
+-- write_settlement journals and audits an operator's settlement of an effect. p_how says how it was undone, or has 'give_up'.
+CREATE OR REPLACE FUNCTION leasehold.write_settlement(p leasehold.tool_operations, p_how jsonb, p_actor text, p_reason text, p_at timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  INSERT INTO operation_journal (operation_id, revision, entry, kind, from_status, evidence, created_at)
+  VALUES (p.operation_id, p.revision, nextval('operation_evidence_seq'), 'settle', p.status,
+          p_how || jsonb_build_object('actor', p_actor, 'reason', p_reason), p_at);
+  PERFORM write_audit(p_actor, 'settle', NULL, p.run_id, p.operation_id, p_reason, p_how);
+END $$;
+
+-- settlement_of returns the state that an operator has given an effect, or null. A cancellation can give up the undo of an open
+-- call (keep.sql). If an operator later settles that call as undone, the later settlement counts.
 CREATE OR REPLACE FUNCTION leasehold.settlement_of(p_id text) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   RETURN (SELECT CASE WHEN j.evidence ? 'give_up' THEN 'given_up' ELSE 'undone' END FROM (
             SELECT x.kind, x.evidence FROM all_operation_journal x WHERE x.operation_id = p_id OFFSET 0) j
-          WHERE j.kind = 'settle' LIMIT 1);
+          WHERE j.kind = 'settle' ORDER BY j.evidence ? 'give_up' LIMIT 1);
 END $$;
 
 -- state_after_undos returns the state of an operation's effect, given the calls that were made to undo it.
@@ -27,7 +38,7 @@ DECLARE
   v_settled text := settlement_of(p_id);
 BEGIN
   IF p_status <> 'succeeded' THEN
-    RETURN CASE WHEN p_status IN ('dispatching','unknown') THEN coalesce(v_settled, 'possible') END;
+    RETURN CASE WHEN p_status IN ('dispatching','unknown') THEN coalesce(nullif(v_settled, 'given_up'), 'possible') END;
   END IF;
   RETURN (
     SELECT CASE WHEN v_settled = 'undone' OR bool_or(o.status = 'succeeded') THEN 'undone'
@@ -249,25 +260,3 @@ BEGIN
     FROM (SELECT * FROM effect x ORDER BY x.state IN ('standing','undone'), x.created_at DESC LIMIT 1000) e HAVING v_task IS NOT NULL;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.task_effects TO leasehold_operator, leasehold_auditor;
-
--- has_undos_at_stake reports whether a run's failure could start the undo of an operation other than p_except.
---
--- The failure can spread to every ancestor, and a failed run cancels its live descendants. So the unsent undos of every live
--- run of the family count. So do undos that are marked inherited, which an ancestor's failure starts even after their task has
--- succeeded. The undo of an unsent call counts too, because the call may be sent before the failure is stored.
-CREATE OR REPLACE FUNCTION leasehold.has_undos_at_stake(p_run uuid, p_except text) RETURNS boolean
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-DECLARE
-  v_root text := run_task(p_run);
-BEGIN
-  v_root := coalesce((SELECT e.parent FROM parent_edges(v_root) WITH ORDINALITY AS e(child, parent, n) ORDER BY e.n DESC LIMIT 1), v_root);
-  RETURN EXISTS (
-    SELECT FROM (
-      SELECT e.operation_id, e.line, e.call FROM effect_states(v_root, NULL, 'all', false) e
-      WHERE e.taken_by IS NULL AND e.state NOT IN ('undone','given_up')
-      UNION ALL
-      SELECT d.operation_id, d.line, d.call FROM declared_undos(v_root, NULL, 'all', NULL) d, find_operation(d.operation_id) o WHERE o.status = 'prepared') u
-    WHERE u.operation_id <> p_except
-      AND (u.call @> '{"inherited":true}'
-           OR (u.call IS NOT NULL AND u.line IN (SELECT f.line FROM family_runs(v_root) f WHERE f.status IN ('pending','running')))));
-END $$;

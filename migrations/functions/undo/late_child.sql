@@ -4,6 +4,37 @@
 -- child that is still live gets a cancellation in child_updates instead. If the child succeeds before that arrives,
 -- relay_child_updates_v3 starts those undos. Until then the cancellation is pending, so the parent's undos wait, and the parent
 -- cannot be retried.
+--
+-- A child that was started with IndependentUndo takes the same path, even if it succeeded long before. It so gets a compensation
+-- task of its own, which a slow or refused undo of another child does not delay.
+
+-- request_independent_undos queues a cancellation for each succeeded child of p_run that has IndependentUndo and inherited undos.
+-- It returns the tasks of those children's families, which the compensation of p_run must leave out. p_ended is p_run or an
+-- ancestor, and has failed or was cancelled. Only under edition 2 do its own undos wait for those of its children.
+CREATE OR REPLACE FUNCTION leasehold.request_independent_undos(p_run uuid, p_ended uuid) RETURNS text[]
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+DECLARE
+  v_children text[];
+BEGIN
+  IF NOT undoes_in_order(p_ended) OR NOT EXISTS (
+    SELECT FROM all_runs r, child_tasks c WHERE r.task_id = run_task(p_run) AND c.parent_run_id = r.run_id) THEN
+    RETURN '{}';
+  END IF;
+  -- The lock keeps a child from being archived before its cancellation is visible. A child that is locked or archived is
+  -- undone with its parent.
+  v_children := ARRAY(
+    SELECT r.task_id FROM (
+      SELECT DISTINCT j.payload #>> '{child,task_id}' AS task_id
+      FROM family_runs(run_task(p_run), earlier_lines(p_run) || line_of(p_run), 'none') f
+      CROSS JOIN LATERAL (SELECT x.kind, x.payload FROM all_run_journal x WHERE x.run_id = f.run_id OFFSET 0) j
+      WHERE j.kind = 'event' AND j.payload -> 'child' ? 'independent_undo'
+      EXCEPT SELECT j.payload ->> 'discharged_child' FROM task_runs(run_task(p_run)) f, call_entries(f.run_id, NULL) j) c
+    CROSS JOIN LATERAL (
+      SELECT x.task_id FROM agent_runs x WHERE x.run_id = (SELECT t.active_run_id FROM agent_tasks t WHERE t.task_id = c.task_id)
+        AND has_inherited_undos(c.task_id) AND NOT EXISTS (SELECT FROM compensation_of(x.run_id)) OFFSET 0 FOR KEY SHARE SKIP LOCKED) r);
+  INSERT INTO child_updates (task_id, kind, ended_run_id) SELECT unnest(v_children), 'cancel', p_ended;
+  RETURN ARRAY(SELECT f.task_id FROM unnest(v_children) AS c(id), family_runs(c.id) f);
+END $$;
 
 -- has_inherited_undos reports whether a task has succeeded, and has undos that an ancestor's failure must start (inherited
 -- undos) and that are not yet part of a compensation task.
@@ -16,7 +47,7 @@ BEGIN
   IF v_run IS NULL THEN
     RETURN false;
   END IF;
-  RETURN EXISTS (SELECT FROM open_compensations(v_run, 'succeeded') c WHERE c.call @> '{"inherited":true}');
+  RETURN EXISTS (SELECT FROM due_undos(v_run, 'inherited'));
 END $$;
 
 -- missed_cancellations lists those of the rows p_ids of child_updates that came too late: the end of a parent's run has

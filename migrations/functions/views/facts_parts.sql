@@ -121,7 +121,7 @@ BEGIN
         jsonb_array_elements_text(coalesce(s.body -> 'undone_by', '[]') || (s.body -> 'operation_id')) AS k(id)
       WHERE (SELECT x.status IN ('prepared','dispatching','unknown') FROM tool_operations x WHERE x.operation_id = k.id)
         AND settlement_of(s.body ->> 'operation_id') IS NULL LIMIT 1)))
-    FROM (SELECT f.run_id FROM family_runs(v_task) f WHERE undoes_in_order(v_ended) AND f.task_id <> v_task UNION ALL SELECT v_ended) e
+    FROM (SELECT f.run_id FROM family_runs(v_task) f WHERE undo_waits_for_children(v_ended) AND f.task_id <> v_task UNION ALL SELECT v_ended) e
     CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.compensates = e.run_id OFFSET 0) t
     CROSS JOIN LATERAL (SELECT x.input, x.finished_at FROM agent_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r
     WHERE r.finished_at IS NULL LIMIT 1000);

@@ -41,14 +41,24 @@ func DescribeBug(workflow string, err error) (m protocol.Mismatch, d protocol.Mi
 	}
 	if app, ok := errors.AsType[appError](err); ok {
 		kind = cmp.Or(app.AppBug(), kind)
+	}
+	if kind == "" {
+		return m, d, false
+	}
+	return protocol.Mismatch{Reason: "the code has a bug: " + kind, Requested: "workflow " + workflow}, DescribeError(err), true
+}
+
+// DescribeError returns the text and the traceback of an error that blocks a run.
+func DescribeError(err error) (d protocol.MismatchDetail) {
+	if app, ok := errors.AsType[appError](err); ok {
 		traceback := app.AppTraceback()
 		d.Error = err.Error()
 		d.Traceback = traceback[max(len(traceback)-maxBugText, 0):]
-	} else if kind != "" {
+	} else {
 		// The stack of a panic follows the first line.
 		d.Error, d.Traceback, _ = strings.Cut(err.Error(), "\n")
 	}
 	d.Error = d.Error[:min(len(d.Error), maxBugText)]
 	d.Traceback = d.Traceback[:min(len(d.Traceback), maxBugText)]
-	return protocol.Mismatch{Reason: "the code has a bug: " + kind, Requested: "workflow " + workflow}, d, kind != ""
+	return d
 }

@@ -36,6 +36,6 @@ func (h halt) waitName() string {
 
 // awaitOperator waits for [RetryModel]. Unlike awaitLimits it ignores a user's interrupt, which would lead to a request.
 func (a *agent) awaitOperator(ctx context.Context, id workflow.StepID, h halt) error {
-	_, err := RetryModel.Ask(ctx, a.run, id, h.Question+" Answer to ask the model again, or cancel the run.").Get(ctx)
+	_, err := RetryModel.Ask(ctx, a.run, id, h.Question+" Answer to ask the model again, or cancel the run, which starts its undos unless you keep its effects.").Get(ctx)
 	return err
 }

@@ -30,7 +30,7 @@ func (a *agent) reachedLimit(inputTokens int) string {
 }
 
 func (a *agent) awaitLimits(ctx context.Context, id workflow.StepID, reached string) error {
-	question := RaiseLimits.Ask(ctx, a.run, id, reached+" Send a higher limit, or cancel the run.")
+	question := RaiseLimits.Ask(ctx, a.run, id, reached+" Send a higher limit, or cancel the run, which starts its undos unless you keep its effects.")
 	if found, err := a.awaitInterrupt(ctx, stepctx.InterruptPoint{Step: id + ".interrupt"}, question); found != nil || err != nil {
 		return err
 	}

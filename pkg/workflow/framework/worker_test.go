@@ -124,7 +124,7 @@ func TestAgentThatCannotUseAReplyUndoesNothing(t *testing.T) {
 		hidden *tools.Hidden
 		want   string
 	}{
-		"error":           {broken, nil, "an agent has failed while it handled the calls of a reply"},
+		"error":           {broken, nil, `"retrying": true`},
 		"data rule":       {broken, &tools.Hidden{Request: []string{"/secret"}}, "its text is not stored"},
 		"permanent error": {workflow.Fail(broken), nil, "failed"},
 	} {

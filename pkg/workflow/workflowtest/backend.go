@@ -54,8 +54,12 @@ func (b backend) Commit(_ context.Context, rec workflow.Record) error {
 		return nil
 	}
 	s.Journal = append(s.Journal, workflow.Entry{Step: rec.Step, Payload: rec.Payload, CreatedAt: now, RunID: s.RunID})
-	var step struct{ Sleep *struct{ MS int64 } }
-	if rec.Kind == workflow.RecordStep && json.Unmarshal(rec.Payload, &step) == nil && step.Sleep != nil {
+	step := decode[struct {
+		Sleep              *struct{ MS int64 }
+		RetryInsteadOfUndo bool `json:"retry_instead_of_undo"`
+	}](b.env.t, "journal", rec.Payload)
+	b.hasRetryOption = b.hasRetryOption || step.RetryInsteadOfUndo
+	if step.Sleep != nil {
 		b.line().timers = append(b.line().timers, now.Add(time.Duration(step.Sleep.MS)*time.Millisecond))
 	}
 	if rec.Kind == workflow.RecordPlan || rec.Kind == workflow.RecordEvent {
@@ -80,11 +84,12 @@ func (b backend) apply(written workflow.Record) error {
 		Calls    []callRecord
 		Received protocol.Event
 		Child    struct {
-			TaskID        protocol.TaskID `json:"task_id"`
-			Workflow      string
-			Input         json.RawMessage
-			InputShape    string `json:"input_shape"`
-			Adopt, Resume bool
+			TaskID          protocol.TaskID `json:"task_id"`
+			Workflow        string
+			Input           json.RawMessage
+			InputShape      string `json:"input_shape"`
+			Adopt, Resume   bool
+			IndependentUndo bool `json:"independent_undo"`
 		}
 		Cancel struct {
 			Steps []protocol.StepID
@@ -112,12 +117,13 @@ func (b backend) apply(written workflow.Record) error {
 		b.child(rec.Child.TaskID).adopt(rec.Child.Resume)
 	case rec.Child.TaskID != "":
 		child := b.env.addTask(rec.Child.TaskID, rec.Child.Workflow, rec.Child.Input, l)
+		child.independentUndo = rec.Child.IndependentUndo
 		if rec.Child.InputShape != "" {
 			child.inputShape = l.shape(rec.Child.InputShape)
 		}
 		l.children = append(l.children, child)
 	case rec.Cancel.Undo:
-		b.child(rec.Cancel.Child).line().planCompensation()
+		b.child(rec.Cancel.Child).line().planCompensation(nil)
 		b.env.at(b.env.now, b.env.compensate)
 	case rec.DischargedChild != "":
 		b.child(rec.DischargedChild).discharged = true

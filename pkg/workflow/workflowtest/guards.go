@@ -25,6 +25,9 @@ func (b backend) BlocksOnBug() bool {
 // IsLastAttempt is false, because any concurrent use fails the test.
 func (backend) IsLastAttempt() bool { return false }
 
+// RetryInsteadOfUndo is noted, because a run that a worker would block at its last attempt fails the test.
+func (b backend) RetryInsteadOfUndo() { b.retriesInsteadOfUndo = true }
+
 // InputType is nil unless the test has passed the tool to UseTools.
 func (b backend) InputType(tool string) engine.InputType { return b.env.tool(tool).input }
 

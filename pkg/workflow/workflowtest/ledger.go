@@ -29,7 +29,7 @@ type operation struct {
 	intent  string
 	follows protocol.OperationID
 	undone  bool
-	// takenBy is the line whose compensation is responsible for undoing this operation, or nil.
+	// takenBy is the line whose end or compensation has started the undo of this operation, or nil.
 	takenBy *line
 	// refusals counts the attempts that were not executed.
 	refusals int
@@ -258,14 +258,25 @@ type compensation struct {
 	operations []*operation
 	// delayed is set while the next undo waits for its resend or poll.
 	delayed bool
+	// waits is set if the descendants must be undone first.
+	waits bool
 }
 
 // planCompensation mirrors the SQL function start_compensations. It omits the case of a child that succeeds after its
-// parent has ended, because here a cancellation reaches the child at once.
-func (l *line) planCompensation() {
-	ops := l.compensable(false)
+// parent has ended, because here a cancellation reaches the child at once. ended is l or an ancestor, and has failed or was
+// cancelled. It is nil if the parent's code has asked to undo l.
+func (l *line) planCompensation(ended *line) {
+	inOrder := ended != nil && l.task.env.Edition >= 2
+	for _, own := range l.task.lines {
+		for _, child := range own.children {
+			if inOrder && child.independentUndo && child.status == protocol.RunSucceeded && !child.discharged && child.line().compensation == nil {
+				child.line().planCompensation(ended)
+			}
+		}
+	}
+	ops := l.compensable(ended != nil && ended != l)
 	for _, below := range l.succeededBelow() {
-		ops = append(ops, below.compensable(l.task.status != protocol.RunSucceeded)...)
+		ops = append(ops, below.compensable(ended != nil)...)
 	}
 	if len(ops) == 0 {
 		return
@@ -273,9 +284,9 @@ func (l *line) planCompensation() {
 	slices.SortStableFunc(ops, func(a, b *operation) int { return a.CreatedAt.Compare(b.CreatedAt) })
 	slices.Reverse(ops)
 	for _, op := range ops {
-		op.takenBy = l
+		op.takenBy = cmp.Or(ended, l)
 	}
-	l.compensation = &compensation{line: l, operations: ops}
+	l.compensation = &compensation{line: l, operations: ops, waits: inOrder}
 	l.task.env.compensations = append(l.task.env.compensations, l.compensation)
 }
 
@@ -303,7 +314,7 @@ func (e *Env) compensate() {
 		slices.SortStableFunc(inOrder, func(a, b *compensation) int { return len(a.line.task.family()) - len(b.line.task.family()) })
 	}
 	for _, c := range inOrder {
-		if e.Edition >= 2 && c.line.task.err != nil && slices.ContainsFunc(c.line.task.family()[1:], (*task).isUndoing) {
+		if c.waits && slices.ContainsFunc(c.line.task.family()[1:], (*task).isUndoing) {
 			continue
 		}
 		for ; len(c.operations) > 0; c.operations = c.operations[1:] {

@@ -37,6 +37,11 @@ type task struct {
 	cancelling bool
 	// discharged is set once the parent has dropped its inherited compensations.
 	discharged bool
+	// independentUndo is the child's option of that name.
+	independentUndo bool
+	// retriesInsteadOfUndo is set if the latest execution has asked for that. hasRetryOption is set once the workflow's option
+	// is journaled, which makes it apply to the descendants.
+	retriesInsteadOfUndo, hasRetryOption bool
 
 	// lines has one more element after each continue-as-new.
 	lines   []*line
@@ -121,6 +126,7 @@ func (t *task) execute() {
 	if !ok {
 		e.t.Fatalf("child workflow %q is unknown; pass it to workflowtest.New", t.workflow)
 	}
+	t.retriesInsteadOfUndo = false
 	out := workflow.Execute(e.Context, wf, t.state(), backend{t, time.Now()})
 	if out.Kind == workflow.Succeeded {
 		t.checkReplay(out.Result)
@@ -135,6 +141,8 @@ func (t *task) execute() {
 	case out.Kind == workflow.Over:
 	case out.Kind == workflow.Retry && t.line().state.Attempt < maxAttempts:
 		t.line().state.Attempt++
+	case out.Kind == workflow.Retry && (t.retriesInsteadOfUndo || t.inheritsRetryOption()) && e.hasUndosAtStake():
+		e.t.Fatalf("workflow %q would be blocked and retried, because failing it after %d attempts could start undos: %v", t.workflow, maxAttempts, out.Err)
 	case out.Kind != workflow.Succeeded:
 		t.end(protocol.RunFailed, encode(e.t, map[string]string{"error": out.Err.Error()}), out.Err)
 	case len(t.openOperations()) > 0:
@@ -237,7 +245,7 @@ func (t *task) end(status protocol.RunStatus, data json.RawMessage, err error) {
 	t.status, t.result, t.err, t.endedAt, t.wait = status, data, err, t.env.now, nil
 	if l := t.line(); err != nil {
 		l.cancelUnsent("", func(*operation) bool { return true })
-		l.planCompensation()
+		l.planCompensation(l)
 		for _, child := range l.children {
 			child.cancelling = true
 		}

@@ -331,7 +331,9 @@ class Task(Generic[_T]):
             for run in runs:
                 cause = run.get("cause", {})
                 if ("blocked" in run or cause.get("kind") == "review") and self._owns(run["run_id"]):
-                    raise AssertionError(f"{run['workflow']}: {run['why'] if 'blocked' in run else cause['summary']}")
+                    why = run["why"] if "blocked" in run else cause["summary"]
+                    error = run.get("blocked_detail", {}).get("error")
+                    raise AssertionError(f"{run['workflow']}: {why}" + (f": {error}" if error else ""))
             if time.monotonic() > deadline:
                 waits = [f"{run['workflow']}: {run.get('cause', {}).get('summary', run['why'])}" for run in runs]
                 raise AssertionError(f"timed out waiting for {awaited}. {'; '.join(waits)}")

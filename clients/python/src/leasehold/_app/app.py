@@ -18,8 +18,9 @@ Role = Literal["tools", "workflows"]
 
 
 class Workflow:
-    def __init__(self, name: str, function: Callable[..., Awaitable[object]]) -> None:
+    def __init__(self, name: str, function: Callable[..., Awaitable[object]], retry_instead_of_undo: bool) -> None:
         self.name = name
+        self.retry_instead_of_undo = retry_instead_of_undo
         self.function = function
         self.parameters = list(signature_of(function).parameters)
         if not inspect.iscoroutinefunction(function) or len(self.parameters) not in (1, 2):
@@ -75,23 +76,25 @@ class App:
     @overload
     def workflow(self, function: W, /) -> W: ...
     @overload
-    def workflow(self, /, *, name: str) -> Callable[[W], W]: ...
-    def workflow(self, function: Any = None, /, *, name: str = "") -> Any:
+    def workflow(self, /, *, name: str = "", retry_instead_of_undo: bool = False) -> Callable[[W], W]: ...
+    def workflow(self, function: Any = None, /, *, name: str = "", retry_instead_of_undo: bool = False) -> Any:
         """Decorate a workflow. Its code runs again at each replay, and must take the same steps.
 
         Args:
             function: An `async def` that takes the Run, and at most one input.
             name: The name under which tasks are submitted. It defaults to that of the function.
+            retry_instead_of_undo: The attempts do not run out while the run's failure could start an undo. The run
+                is shown as blocked, and is retried until the error ends. Its descendants behave in the same way.
 
         Example:
-            @app.workflow
+            @app.workflow(retry_instead_of_undo=True)
             async def checkout(run: leasehold.Run, order: Order) -> str:
                 return await charge(order)
         """
         if function is None:
-            return functools.partial(self.workflow, name=name)
+            return functools.partial(self.workflow, name=name, retry_instead_of_undo=retry_instead_of_undo)
         name = _check_name("workflow", name, function, [*self._workflows, "plan", "agent", "compensation"])
-        self._workflows[name] = Workflow(name, function)
+        self._workflows[name] = Workflow(name, function, retry_instead_of_undo)
         declared.setdefault(function, self._workflows[name])
         return function
 

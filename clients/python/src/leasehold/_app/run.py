@@ -140,6 +140,7 @@ class Run:
         queue: str = "",
         concurrency_key: str = "",
         concurrency_limit: int = 0,
+        independent_undo: bool = False,
     ) -> Step[T]: ...
     @overload
     def child(
@@ -150,6 +151,7 @@ class Run:
         queue: str = "",
         concurrency_key: str = "",
         concurrency_limit: int = 0,
+        independent_undo: bool = False,
     ) -> Step[T]: ...
     @overload
     def child(
@@ -161,6 +163,7 @@ class Run:
         queue: str = "",
         concurrency_key: str = "",
         concurrency_limit: int = 0,
+        independent_undo: bool = False,
     ) -> Step[Any]: ...
     def child(
         self,
@@ -171,6 +174,7 @@ class Run:
         queue: str = "",
         concurrency_key: str = "",
         concurrency_limit: int = 0,
+        independent_undo: bool = False,
     ) -> Step[Any]:
         """Run a workflow as a task of its own: one of the app, or any other by name, such as "agent".
 
@@ -181,6 +185,8 @@ class Run:
             queue: Its queue. The default is this run's.
             concurrency_key: Runs with the same key share a limit.
             concurrency_limit: How many of those may be active at once. The default is one.
+            independent_undo: If this run fails or is cancelled, the child's inherited undos do not wait for those of
+                other children. This run's own undos come after them. It needs edition 2.
 
         Raises:
             ChildError: The child has failed or was cancelled.
@@ -202,6 +208,7 @@ class Run:
             queue=queue,
             concurrency_key=concurrency_key,
             concurrency_limit=concurrency_limit,
+            independent_undo=independent_undo,
         )
         return self._step(message, result)
 

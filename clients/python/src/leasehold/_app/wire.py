@@ -123,6 +123,7 @@ class Welcome(TypedDict):
     replay: bool
     overlaps: bool
     room: int
+    retry_instead_of_undo: bool
 
 
 class Refuse(TypedDict):
@@ -246,6 +247,7 @@ class Child(_Startable):
     queue: str
     concurrency_key: str
     concurrency_limit: int
+    independent_undo: bool
 
 
 class Signal(_Startable):

@@ -180,6 +180,7 @@ class _Connection(SharedBufferProtocol):
             replay=server.replay,
             overlaps=True,
             room=server.room.executions,
+            retry_instead_of_undo=self._workflow.retry_instead_of_undo,
         )
         self._write(wire.encode(welcome))
 
