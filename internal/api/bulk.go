@@ -43,7 +43,7 @@ const bulkDescription = "One call handles one batch, newest first. Repeat it wit
 
 func (a *API) bulkRoutes() {
 	for action, summary := range map[store.BulkAction]string{
-		store.BulkCancel: "Cancel the runs that match a filter",
+		store.BulkCancel: "Cancel the runs that match a filter, and start their undos",
 		store.BulkRetry:  "Retry the tasks whose latest run matches a filter",
 	} {
 		register(a, access.Operator, huma.Operation{

@@ -118,7 +118,7 @@ func (a *API) runRoutes() {
 	register(a, access.Operator, huma.Operation{
 		OperationID: "cancel-run", Method: http.MethodPost, Path: "/runs/{id}/cancel", Summary: "Cancel a run", Tags: []string{"runs"},
 		Errors:      []int{http.StatusNotFound},
-		Description: "Prepared operations are cancelled. Operations already sent are still resolved.",
+		Description: "Prepared operations are cancelled, and the undos start: plan-cancel lists them. Operations already sent are still resolved.",
 	}, func(ctx context.Context, in *struct {
 		RunID
 		Body Because

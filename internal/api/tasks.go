@@ -27,7 +27,7 @@ func (a *API) taskRoutes() {
 	a.taskCreateRoutes()
 	a.longPollRoutes()
 	a.taskStreamRoute()
-	a.taskCancelRoute()
+	a.taskCancelRoutes()
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-tasks", Method: http.MethodGet, Path: "/tasks", Summary: "List tasks, the newest first", Tags: []string{"tasks"},
 	}, func(ctx context.Context, in *struct {
@@ -91,9 +91,34 @@ type cancelledTask struct {
 	RunID string `json:"run_id"`
 }
 
-func (a *API) taskCancelRoute() {
+func (a *API) taskCancelRoutes() {
+	register(a, access.Viewer, huma.Operation{
+		OperationID: "plan-cancel", Method: http.MethodGet, Path: "/tasks/{id}/cancel", Tags: []string{"tasks"}, Errors: []int{http.StatusNotFound},
+		Summary: "List what cancelling a task would undo, and which calls may still be sent",
+	}, func(ctx context.Context, in *struct {
+		ID          string `path:"id"`
+		KeepEffects bool   `query:"keep_effects" doc:"plan cancel-task-keeping-effects instead"`
+	},
+	) (*body[store.CancelPlan], error) {
+		return answer(a.Control.PlanCancel(ctx, protocol.TaskID(in.ID), in.KeepEffects))
+	})
+	// This is a route of its own, and not a field of cancel-task. An older server would not know the field, and submitters may call that route.
 	register(a, access.Operator, huma.Operation{
-		OperationID: "cancel-task", Method: http.MethodPost, Path: "/tasks/{id}/cancel", Summary: "Cancel a task's active run", Tags: []string{"tasks"},
+		OperationID: "cancel-task-keeping-effects", Method: http.MethodPost, Path: "/tasks/{id}/cancel-keeping-effects",
+		Summary: "Cancel a task's active run, and give up its undos", Tags: []string{"tasks"}, Errors: []int{http.StatusNotFound},
+		Description: "No undo starts and no remote job is cancelled, also for the descendants that end with the task. " +
+			"It is not-allowed while an ancestor is live. A task that has ended, even by a cancellation, gets the problem terminal.",
+	}, func(ctx context.Context, in *struct {
+		ID   string `path:"id"`
+		Body Because
+	},
+	) (*body[cancelledTask], error) {
+		run, err := a.Control.CancelKeepingEffects(ctx, protocol.TaskID(in.ID), by(ctx, in.Body.Reason))
+		return answer(cancelledTask{run.String()}, err)
+	})
+	register(a, access.Operator, huma.Operation{
+		OperationID: "cancel-task", Method: http.MethodPost, Path: "/tasks/{id}/cancel", Summary: "Cancel a task's active run, and start its undos",
+		Tags:   []string{"tasks"},
 		Errors: []int{http.StatusNotFound},
 		Description: "Like cancel-run, but the task cannot escape by continuing as new. A repeat changes nothing, and gets the problem terminal. " +
 			"A submitter needs cancel=own, and must have created the task.",

@@ -22,10 +22,9 @@ code is 4 if a run was skipped because its state does not allow the action.`
 
 // withBulk lets a command that takes one id take filters instead. Its flags fill r.
 func (e *env) withBulk(cmd *cobra.Command, r *store.BulkRequest) *cobra.Command {
-	action := r.Action
 	single, filters := pflag.NewFlagSet("", pflag.ContinueOnError), pflag.NewFlagSet("", pflag.ContinueOnError)
 	single.AddFlagSet(cmd.Flags())
-	statuses := control.BulkStatuses(action)
+	statuses := control.BulkStatuses(r.Action)
 	addRunFilters(filters, &r.Filter, statuses)
 	filters.Lookup("status").Usage += " (default: " + statuses[0] + ")"
 	filters.BoolVar(&r.DryRun, "dry-run", false, "list what would happen, and change nothing")
@@ -34,9 +33,8 @@ func (e *env) withBulk(cmd *cobra.Command, r *store.BulkRequest) *cobra.Command 
 
 	checkID, runOne := cmd.Args, cmd.RunE
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
-		// Expect one id if no filter is given, or if an id comes with no filter flag but --dry-run. The second case
-		// does not apply to cancel, which has no dry run for one id.
-		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 && action != store.BulkCancel {
+		// Expect one id if no filter is given, or if an id comes with no filter flag but --dry-run.
+		if given := len(givenFlags(filters)); given == 0 || given == 1 && r.DryRun && len(args) > 0 {
 			return checkID(cmd, args)
 		}
 		return checkBulkFlags(args, givenFlags(filters), givenFlags(single))
@@ -109,6 +107,9 @@ func (e *env) printBulk(items []store.BulkItem) error {
 		detail := runOf(item.NewRunID)
 		if item.Blocked != nil {
 			detail = causes.IfContinued(*item.Blocked, item.BlockedDetail)
+		}
+		if item.Undos > 0 {
+			detail = fmt.Sprintf("starts %d undo(s)", item.Undos)
 		}
 		rows[i] = []string{item.RunID.String(), string(item.TaskID), item.Workflow, item.Outcome, cmp.Or(item.Error, detail)}
 	}

@@ -47,6 +47,8 @@ type ledger interface {
 	SendSignal(ctx context.Context, signal store.Signal, by store.Actor) (store.SentSignal, error)
 	ListQuestions(ctx context.Context, p store.Page) ([]store.OpenQuestion, error)
 	CancelTask(ctx context.Context, id protocol.TaskID, by store.Actor) (protocol.RunID, error)
+	CancelKeepingEffects(ctx context.Context, id protocol.TaskID, by store.Actor) (protocol.RunID, error)
+	PlanCancel(ctx context.Context, id protocol.TaskID, keepEffects bool) (store.CancelPlan, error)
 	CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error
 	ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error)
 	ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error

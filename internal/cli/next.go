@@ -55,7 +55,7 @@ func nextStep(err error, path string) string {
 	case errors.Is(err, errWouldBlock):
 		return changeGuide + " has the cure for each change"
 	case errors.Is(err, protocol.ErrRunLive):
-		return "wait for the run (`leasehold run watch RUN`) or cancel it (`leasehold run cancel RUN`)"
+		return "wait for the run (`leasehold run watch RUN`) or see what cancelling it would undo (`leasehold run cancel RUN --dry-run`)"
 	case errors.Is(err, protocol.ErrOpenOperations):
 		return "wait for the open operations (`leasehold operation show OPERATION`), or decide unknown ones with `leasehold operation resolve`, " +
 			"also those that are marked compensated"

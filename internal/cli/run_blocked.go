@@ -35,7 +35,10 @@ func (e *env) runContinue() *cobra.Command {
 		Long: `Let a blocked run continue past the mismatch that "leasehold run show" reports.
 A changed call returns its recorded outcome and is not sent again. A new call is
 sent, which may repeat the effect of a skipped one. --dry-run shows what each run
-would send and skip. A run that is not blocked is a conflict (exit code 4).`,
+would send and skip. A run that is not blocked is a conflict (exit code 4).
+
+A run that was blocked because its workers died gets one more attempt. Each worker
+tries one such run at a time.`,
 		Example: `  leasehold run continue 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d --reason "the new field is optional"
   leasehold run continue --workflow order --dry-run`,
 		Args: exactArgs("RUN"),

@@ -82,6 +82,7 @@ func (c *Console) routes() {
 	get("/bulk/decide", c.previewBulkDecision)
 	get("/recovery/{id}", c.recoveryQuestion)
 	get("/tasks/{id...}", c.task)
+	get("/runs/{id}/cancel", c.planCancel)
 	get("/operations", c.operations)
 	get("/operations/{id...}", c.operation)
 	get("/schedules", c.schedules)
@@ -101,6 +102,7 @@ func (c *Console) routes() {
 		c.handle("POST "+pattern, c.serve(func(q *request) error { return q.act(least, f) }))
 	}
 	post("/runs/{id}/cancel", access.Operator, c.cancelRun)
+	post("/runs/{id}/cancel-keeping-effects", access.Operator, c.cancelKeepingEffects)
 	post("/runs/{id}/continue", access.Operator, c.continueRun)
 	c.handle("POST /bulk/{action}", c.serve(c.applyBulk))
 	post("/runs/{id}/signal", access.Operator, c.sendSignal)

@@ -228,6 +228,7 @@ type frame struct {
 var done = map[string]string{
 	"continued": "The run continues when a worker takes it.",
 	"cancelled": "Run cancelled. Operations already sent are still resolved.",
+	"kept":      "Run cancelled, and its effects are kept. Operations already sent are still resolved.",
 	"signalled": "Signal sent.",
 	"duplicate": "A signal with this name and key was already sent. Nothing changed.",
 	"retried":   "The task has a new run.",

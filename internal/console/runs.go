@@ -162,17 +162,6 @@ func (c *Console) task(q *request) error {
 	return q.showNamed("task", p, tasks...)
 }
 
-func (c *Console) cancelRun(q *request) (string, error) {
-	id, err := parseRun(q.PathValue("id"))
-	if err != nil {
-		return "", err
-	}
-	if q.PostFormValue("confirm") != tail(id) {
-		return "", formError{"Confirm: type the last four characters of the run's id, " + tail(id) + "."}
-	}
-	return "/runs/" + id.String() + "?done=cancelled", c.Control.CancelRun(q.Context(), id, q.by())
-}
-
 func (c *Console) continueRun(q *request) (string, error) {
 	id, err := parseRun(q.PathValue("id"))
 	if err != nil {

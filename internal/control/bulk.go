@@ -61,6 +61,12 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 	if err != nil {
 		return store.BulkBatch{}, err
 	}
+	var undos map[protocol.RunID]int
+	if r.Action == store.BulkCancel {
+		if undos, err = s.countUndos(ctx, page.Runs); err != nil {
+			return store.BulkBatch{}, err
+		}
+	}
 	batch, began := store.BulkBatch{Items: continued, Next: page.Next}, time.Now()
 	for i, run := range page.Runs {
 		item, err := s.applyTo(ctx, r, run)
@@ -72,6 +78,7 @@ func (s *Service) ApplyBulk(ctx context.Context, r store.BulkRequest) (store.Bul
 			batch.Next = RunCursor(page.Runs[i-1])
 			break
 		}
+		item.Undos = undos[run.RunID]
 		batch.Items = append(batch.Items, item)
 		if i < len(page.Runs)-1 && time.Since(began) > bulkBatchTime {
 			batch.Next = RunCursor(run)
@@ -223,6 +230,8 @@ func (s *Service) applyTo(ctx context.Context, r store.BulkRequest, run store.Ru
 // BulkPreview summarizes a dry run.
 type BulkPreview struct {
 	Count int
+	// Undos is the sum of the matches' undos. It counts an undo twice if both a child and its parent match.
+	Undos int
 	// Partial reports that counting stopped early.
 	Partial bool
 	// Sample has the newest matches.
@@ -243,6 +252,9 @@ func PreviewBulk(
 			return p, err
 		}
 		p.Count += len(batch.Items)
+		for _, item := range batch.Items {
+			p.Undos += item.Undos
+		}
 		p.Sample = append(p.Sample, batch.Items[:min(len(batch.Items), sampleSize-len(p.Sample))]...)
 		p.Start, r.Filter.After = batch.Next, batch.Next
 		p.Partial = !batch.Next.IsZero()

@@ -111,7 +111,8 @@ var publicDetails = []string{
 	"state", "status", "decision", "tool", "queue", "paused_until", "paused_at", "approved_until", "snoozed_until", "assigned_to", "before",
 	"external", "compensated_by", "accept_duplicate", "revision", "from_revision", "digest", "from_digest", "fresh",
 	"repeat_effects", "keep_signals", "previous_run_id", "operations", "contradictions", "durability", "incarnation",
-	"schedule", "cron", "time_zone", "overlap", "catch_up", "changed", "step_id", "steps", "give_up", "count", "first", "last", "may_have_run",
+	"schedule", "cron", "time_zone", "overlap", "catch_up", "changed", "step_id", "steps", "give_up", "keep_effects",
+	"count", "first", "last", "may_have_run",
 }
 
 func maskDetail(detail json.RawMessage) json.RawMessage {

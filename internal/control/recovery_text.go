@@ -113,7 +113,7 @@ var findingAdvice = map[string]string{
 	"other effect": "The service has an effect of the same task that no call accounts for. leasehold failover audit lists it. " +
 		"If it is this request, mark that operation succeeded with the effect's remote id. If it is this call's fallback, the call was refused.",
 	"undone": "The service has an undo of these tasks, so they had failed or were cancelled. " +
-		"If a task was cancelled, cancel it again before you answer. Otherwise its call was refused.",
+		"If a task was cancelled, cancel it again before you answer, which starts its undos. Otherwise its call was refused.",
 	"may have succeeded": "These tasks have now failed after a timeout, race or failed step, but may have succeeded in the lost period. " +
 		"Look for their later steps at the services. If those have happened, do not retry the task. " +
 		"Answer refused for its undo, and then give that up in the inbox.",
@@ -129,7 +129,7 @@ var findingAdvice = map[string]string{
 		"Answer only for those that had made no further write in the lost period.",
 	"waiting": "These tasks have repeated their lost steps, and now wait. If one got its signal or approval in the lost period, repeat that first.",
 	"unrecorded effect": "The service has an effect of each task that no call accounts for. leasehold failover audit lists them. " +
-		"If it is an undo, cancel the task. Otherwise repeat the signal or retry that had led to it, or correct it at the service.",
+		"If it is an undo, cancel the task, which starts all its undos. Otherwise repeat the signal or retry that had led to it, or correct it at the service.",
 }
 
 // The advice for a subject with TimingUncertain.
@@ -144,7 +144,7 @@ const (
 func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 	switch {
 	case s.TimingUncertain && s.Kind == dbquery.SubjectTask:
-		return findingAdvice[s.Finding] + otherPath + "If they exist, do not answer yet: cancel the task. " + heldUndos
+		return findingAdvice[s.Finding] + otherPath + "If they exist, do not answer yet: cancel the task, which starts its undos. " + heldUndos
 	case s.TimingUncertain:
 		return findingAdvice[s.Finding] + otherPath + "If they exist, answer refused, so that this call fails and is not sent. " +
 			"The workflow then goes on to its fallback or its undos. " + heldUndos
@@ -153,6 +153,7 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 	}
 	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
 		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
+		"A cancellation starts undos, so repeat one that kept the effects with --keep-effects. "+
 		`The console's log has a line "input accepted" for each that came through the console, the API or /mcp. `+
 		"Do not repeat a resend or an allow-repeat, which could cause its effect again. "+
 		"Repeat signals as an operator, in each task's order, and with --accepted-at where you know the time. "+

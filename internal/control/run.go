@@ -172,32 +172,6 @@ func (s *Service) RunEvents(ctx context.Context, id protocol.RunID, limit int) (
 	return maskRunEvents(operations, events, family), nil
 }
 
-// CancelRun cancels a run and its prepared operations.
-func (s *Service) CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error {
-	ctx, err := s.admitRun(ctx, id)
-	if err != nil {
-		return err
-	}
-	err = s.logInput(ctx, s.store.CancelRun(ctx, id, by), "cancellation", by, runAttr(id))
-	if err == nil && s.options.Cancelled != nil {
-		s.options.Cancelled(ctx, id)
-	}
-	return err
-}
-
-// CancelTask cancels a task's active run and returns its id.
-func (s *Service) CancelTask(ctx context.Context, task protocol.TaskID, by store.Actor) (protocol.RunID, error) {
-	ctx, err := s.admitCancel(ctx, task, by.Name)
-	if err != nil {
-		return protocol.RunID{}, err
-	}
-	id, err := s.store.CancelTask(ctx, task, by)
-	if err == nil && s.options.Cancelled != nil {
-		s.options.Cancelled(ctx, id)
-	}
-	return id, s.logInput(ctx, err, "cancellation", by, taskAttr(task), runAttr(id))
-}
-
 // ContinueRun lets a blocked run continue past the mismatch that the operator saw.
 func (s *Service) ContinueRun(ctx context.Context, id protocol.RunID, seen protocol.Mismatch, by store.Actor) error {
 	return s.continueRun(ctx, id, seen, false, by)

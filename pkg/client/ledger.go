@@ -217,7 +217,7 @@ func (c *Client) BrowseRuns(ctx context.Context, q store.RunQuery) (store.RunPag
 	return out, nil
 }
 
-// CancelRun cancels a run and its unsent operations. Operations already sent may
+// CancelRun cancels a run and its unsent operations, and starts its undos. Operations already sent may
 // still take effect.
 func (c *Client) CancelRun(ctx context.Context, id protocol.RunID, by store.Actor) error {
 	return c.act(ctx, map[string]any{"reason": by.Reason}, "runs", id.String(), "cancel")
@@ -225,13 +225,29 @@ func (c *Client) CancelRun(ctx context.Context, id protocol.RunID, by store.Acto
 
 // CancelTask cancels a task's active run and returns its ID. See [store.Store.CancelTask].
 func (c *Client) CancelTask(ctx context.Context, id protocol.TaskID, by store.Actor) (protocol.RunID, error) {
+	return c.cancelTask(ctx, id, by, "cancel")
+}
+
+// CancelKeepingEffects cancels a task's active run without its undos. See [store.Store.CancelKeepingEffects].
+func (c *Client) CancelKeepingEffects(ctx context.Context, id protocol.TaskID, by store.Actor) (protocol.RunID, error) {
+	return c.cancelTask(ctx, id, by, "cancel-keeping-effects")
+}
+
+func (c *Client) cancelTask(ctx context.Context, id protocol.TaskID, by store.Actor, route string) (protocol.RunID, error) {
 	got, err := do[struct {
 		RunID protocol.RunID `json:"run_id"`
-	}](ctx, c, post(map[string]string{"reason": by.Reason}, "tasks", string(id), "cancel"))
+	}](ctx, c, post(map[string]string{"reason": by.Reason}, "tasks", string(id), route))
 	return got.RunID, err
 }
 
-// ListBlockedRuns returns the runs whose code no longer matches their journal.
+// PlanCancel says what [Client.CancelTask] would do, or with keepEffects what [Client.CancelKeepingEffects] would. It changes nothing.
+func (c *Client) PlanCancel(ctx context.Context, id protocol.TaskID, keepEffects bool) (store.CancelPlan, error) {
+	ask := get("tasks", string(id), "cancel")
+	ask.query = values("keep_effects", strconv.FormatBool(keepEffects))
+	return do[store.CancelPlan](ctx, c, ask)
+}
+
+// ListBlockedRuns returns the blocked runs, such as those whose code no longer matches their journal.
 func (c *Client) ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, error) {
 	return collect[store.BlockedRun](ctx, c, get("inbox", "runs"), 0)
 }

@@ -3,11 +3,28 @@ package reconciler
 import (
 	"context"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
+
+// onCancel returns the on_cancel that applies to the operation. If an operator has kept the effects of its run, the remote job is
+// left to finish. The database would refuse to grant its cancellation.
+func (r *Reconciler) onCancel(ctx context.Context, rd round) (string, error) {
+	declared := rd.capabilities.OnCancel
+	if declared != tools.OnCancelCancel || rd.op.RunLive || r.store.db == nil {
+		return declared, nil
+	}
+	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
+	defer stop()
+	keeps, err := dbquery.KeepsEffect(ctx, r.store.db, rd.op.Claim.OperationID)
+	if keeps {
+		return tools.OnCancelPerson, nil
+	}
+	return declared, err
+}
 
 // cancel sends a cancellation request to the tool, if the database grants it. The request may remove the effect, so after the
 // grant, earlier evidence no longer proves that the effect exists.

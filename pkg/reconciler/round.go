@@ -83,6 +83,9 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 	if rd.delivered, err = r.countDelivered(ctx, rd); err != nil {
 		return rd.unresolved().asUnknown("the earlier attempts could not be read", err, "", r.backoff(rd)), true
 	}
+	if rd.capabilities.OnCancel, err = r.onCancel(ctx, rd); err != nil {
+		return rd.unresolved().asUnknown("its run's cancellation could not be read", err, "", r.backoff(rd)), true
+	}
 	late := cmp.Or(rd.op.Late, &store.LateAnswer{})
 	facts, decision, decides := resolution.WeighLate(rd.capabilities, rd.facts(), late.Status)
 	if decides {

@@ -49,6 +49,8 @@ type BulkItem struct {
 	Error string `json:"error,omitempty"`
 	// NewRunID is the run that a retry started.
 	NewRunID *protocol.RunID `json:"new_run_id,omitempty"`
+	// Undos is how many undos a cancellation of the run starts, with those of its descendants.
+	Undos int `json:"undos,omitempty"`
 	// Blocked and BlockedDetail say what a continued run goes past.
 	Blocked       *protocol.Mismatch       `json:"blocked,omitempty"`
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`

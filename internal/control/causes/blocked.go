@@ -15,9 +15,15 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 	m := *f.Blocked
 	d := cmp.Or(f.BlockedDetail, &protocol.MismatchDetail{})
 	switch {
+	case d.Retrying:
+		return newCause(store.CauseBlocked, f.Since, strings.TrimSuffix(m.Reason+"; "+d.Error, "; "),
+			"It is still retried, and goes on by itself when the error ends. If the error will not end, deploy code that handles it or fails the run. "+cancelUndoes)
+	case d.Crashed:
+		return newCause(store.CauseBlocked, f.Since, m.Reason,
+			"Find the crash in the logs of its workers or their app, and deploy a fix. "+IfContinued(m, d)+" "+cancelUndoes)
 	case d.Error != "":
 		return newCause(store.CauseBlocked, f.Since, m.Reason+"; "+d.Error,
-			"Roll back, or correct "+m.Requested+" and deploy. The run then goes on by itself. Cancelling it starts its undos.")
+			"Roll back, or correct "+m.Requested+" and deploy. The run then goes on by itself. "+cancelUndoes)
 	case m.Recorded == "":
 		return newCause(store.CauseBlocked, f.Since, m.Reason, "Correct "+m.Requested+", and deploy. The run then goes on by itself.")
 	}
@@ -45,6 +51,10 @@ func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
 	}
 	standing := "these skipped effects stand or may: " + strings.Join(skips, ", ")
 	switch {
+	case d.Retrying:
+		return "It need not be continued: it is retried by itself."
+	case d.Crashed:
+		return "`run continue` gives it one more attempt. If that ends its worker too, it is blocked again."
 	case m.Recorded == "":
 		return "It cannot be continued: " + m.Reason + "."
 	case d.Unreadable:

@@ -96,12 +96,15 @@ func lookupCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	return nil
 }
 
+// cancelUndoes follows each advice to cancel a run.
+const cancelUndoes = "Cancelling the run starts its undos, unless you keep its effects; `run cancel --dry-run` lists them."
+
 // orCancel ends a sentence of advice. It offers no cancellation of an undo, which would leave the effect in place.
 func orCancel(f dbquery.RunFacts) string {
 	if f.Workflow == "compensation" {
 		return "."
 	}
-	return ", or cancel the run."
+	return ", or cancel the run. " + cancelUndoes
 }
 
 func reviewAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {

@@ -97,7 +97,7 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 			"Cancel it, so that its undos are recorded and finished. "+seeQuestions)
 	case f.DeferredSuccess && f.Gate != "open":
 		return newCause(store.CausePaused, f.Since, "succeeds once the inputs of the lost period are confirmed",
-			"Cancel it again only if it was cancelled in the lost period. "+seeQuestions)
+			"Cancel it again only if it was cancelled in the lost period. That starts its undos, so keep the effects if that cancellation did. "+seeQuestions)
 	case f.MissingField != "":
 		return newCause(store.CauseNoWorker, f.Since, "no worker whose input type has field "+f.MissingField+" has taken it",
 			"Finish the rollout. Once the worker that wrote the field has stopped, any worker takes the run and drops the field.")
@@ -128,7 +128,8 @@ func crashCause(f dbquery.RunFacts) *store.Cause {
 	switch {
 	case f.LostLeases > suspectAttempts:
 		return newCause(store.CauseRetrying, f.Since, fmt.Sprintf("may be killing its worker: %d of its %d attempts ended with a lost lease", f.LostLeases, f.MaxAttempts),
-			"Check the exit and memory of the worker, and of its app if it has one, or cancel the run. It fails when its attempts are used up.")
+			"Check the exit and memory of the worker, and of its app if it has one"+orCancel(f)+
+				" After its last attempt it fails, or under edition 2 is blocked if failing could start an undo.")
 	case f.LostLeases == suspectAttempts && !f.Executing:
 		return newCause(store.CauseLimit, f.Since, "has lost its worker twice, and waits to be tried apart from other such runs", "Wait, or add workers.")
 	}
@@ -137,7 +138,7 @@ func crashCause(f dbquery.RunFacts) *store.Cause {
 
 // progressCause covers a run that reports no error, but may never end.
 func progressCause(f dbquery.RunFacts) *store.Cause {
-	const hung = "Check the worker, or cancel the run. A timeout on the step's context ends such a wait."
+	hung := "Check the worker" + orCancel(f) + " A timeout on the step's context ends such a wait."
 	step, signal := f.RunningStep, f.OtherSignal
 	switch {
 	case step != nil && f.Now.Sub(step.Since) >= longStep:
@@ -151,7 +152,7 @@ func progressCause(f dbquery.RunFacts) *store.Cause {
 			"If the name is misspelt, send the signal again.")
 	case f.AncestorsHoldKey:
 		return newCause(store.CauseNoProgress, f.Concurrency.Since, "needs concurrency key "+f.Concurrency.Key+", which a run that waits for it holds",
-			"Give the child another key or a higher limit, and cancel this run.")
+			"Give the child another key or a higher limit, and cancel this run. "+cancelUndoes)
 	}
 	return nil
 }
@@ -162,7 +163,7 @@ func scheduleCause(f dbquery.RunFacts) *store.Cause {
 		return nil
 	}
 	return newCause(store.CauseOverlap, f.HoldsScheduleSince, "its schedule skips or delays ticks until it ends",
-		"Cancel the run, or give the schedule a deadline or a longer interval.")
+		"Give the schedule a deadline or a longer interval"+orCancel(f))
 }
 
 // queueCause covers a run that waits for admission or for a worker.
@@ -212,7 +213,8 @@ func (d Diagnosis) retryCause(f dbquery.RunFacts) *store.Cause {
 			attempt = "an attempt"
 		}
 		return newCause(store.CauseRetrying, since, attempt+" failed: "+ErrorText(f.AttemptError),
-			"Fix the cause of the error, or cancel the run. It fails when its attempts are used up.")
+			"Fix the cause of the error"+orCancel(f)+
+				" After its last attempt it fails and starts its undos too, unless RetryInsteadOfUndo or an agent's error blocks it instead.")
 	case f.ModelError != nil:
 		var reply struct{ Fallback, Brief string }
 		model := "model " + f.Model
@@ -224,10 +226,10 @@ func (d Diagnosis) retryCause(f dbquery.RunFacts) *store.Cause {
 			summary = model + " and its fallback " + reply.Fallback + " are unavailable: "
 		}
 		return newCause(store.CauseModelDown, since, summary+cmp.Or(reply.Brief, ErrorText(f.ModelError)),
-			"Check the model's server, or cancel the run. It keeps retrying.")
+			"It keeps retrying. Check the model's server"+orCancel(f))
 	case f.StepError != nil && f.DueAt.After(f.Now):
 		return newCause(store.CauseRetrying, since, "a step failed and is retried: "+ErrorText(f.StepError),
-			"Fix the cause of the error, or cancel the run. The step's retry policy decides when it gives up.")
+			"Fix the cause of the error"+orCancel(f)+" The step's retry policy decides when it gives up.")
 	}
 	return nil
 }

@@ -53,3 +53,6 @@ func Checks() []Check {
 		ledgerChecks(), sendChecks(), resendChecks(), repeatChecks(), evidenceChecks(), unknownChecks(), clockChecks(),
 		scheduleChecks(), ruleChecks(), sessionChecks(), horizonChecks(), catalogueChecks(), privilegeChecks())
 }
+
+// cancelUndoes ends each action that recommends a cancellation.
+const cancelUndoes = " Cancelling a run starts its undos, unless you give them up with --keep-effects; --dry-run lists them."

@@ -44,7 +44,7 @@ func eventChecks() []Check {
 			Code: "child-update-lost", Group: Ledger, Severity: Error, Scans: "child_tasks",
 			Title:   "the end of a parent or child was not passed on",
 			Meaning: "A parent may wait forever, or a child keeps running for a parent that failed.",
-			Action:  "Cancel the run that is still live. Retry a cancelled parent; it then gets its child's outcome.",
+			Action:  "Cancel the run that is still live. Retry a cancelled parent; it then gets its child's outcome." + cancelUndoes,
 			sql:     childUpdateLostSQL,
 		},
 		{

@@ -41,7 +41,7 @@ func leaseChecks() []Check {
 			Code: "lease-epoch", Group: Ledger, Severity: Error,
 			Title:   "a lease's epoch or owner does not match its journal",
 			Meaning: "An epoch decreased or was not recorded, so fencing may accept a stale worker.",
-			Action:  "Cancel the run before a worker continues it.",
+			Action:  "Cancel the run before a worker continues it." + cancelUndoes,
 			sql:     leaseEpochSQL,
 		},
 		{
@@ -55,7 +55,7 @@ func leaseChecks() []Check {
 			Code: "lease-missing", Group: Ledger, Severity: Error,
 			Title:   "a live run has no lease row",
 			Meaning: "No worker can acquire the run.",
-			Action:  "Cancel the run and retry its task.",
+			Action:  "Cancel the run and retry its task." + cancelUndoes,
 			sql:     runWithoutLeaseSQL,
 		},
 		{

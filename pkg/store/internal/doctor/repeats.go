@@ -47,7 +47,7 @@ func repeatChecks() []Check {
 			Code: "intent-unguarded", Group: Ledger, Severity: Error, Scans: "tool_operations, operation_intents",
 			Title:   "an operation with once_within has bypassed the guard",
 			Meaning: "It may repeat an effect, or wait forever.",
-			Action:  "Cancel its run if it is unsent, and otherwise check the remote service. Find out what wrote to the tables directly.",
+			Action:  "Cancel its run if it is unsent, and otherwise check the remote service. Find out what wrote to the tables directly." + cancelUndoes,
 			sql:     intentUnguardedSQL,
 		},
 		{

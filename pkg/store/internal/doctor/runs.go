@@ -142,7 +142,7 @@ func runChecks() []Check {
 			Code: "run-two-live", Group: Ledger, Severity: Error,
 			Title:   "a task has two live runs",
 			Meaning: "The unique index on live runs is missing or was bypassed, so effects may be duplicated.",
-			Action:  "Cancel the run that is not the task's active run, then recreate the index.",
+			Action:  "Cancel the run that is not the task's active run, then recreate the index." + cancelUndoes,
 			sql:     twoLiveRunsSQL,
 		},
 		{
@@ -163,7 +163,7 @@ func runChecks() []Check {
 			Code: "run-revision", Group: Ledger, Severity: Error, Scans: "agent_runs, run_journal",
 			Title:   "a run's revision does not match its journal",
 			Meaning: "A journal entry is missing, or a write was not journaled.",
-			Action:  "Cancel the run if it is live. Compare with a backup or the old primary.",
+			Action:  "Cancel the run if it is live. Compare with a backup or the old primary." + cancelUndoes,
 			sql:     runRevisionSQL,
 		},
 		{

@@ -33,7 +33,7 @@ func slotChecks() []Check {
 			Code: "key-over-limit", Group: Ledger, Severity: Error,
 			Title:   "a concurrency key has more runs than its limit",
 			Meaning: "Runs that must not overlap can execute at the same time.",
-			Action:  "Cancel the extra runs, and find out what wrote to run_slots or run_queue directly.",
+			Action:  "Cancel the extra runs, and find out what wrote to run_slots or run_queue directly." + cancelUndoes,
 			sql:     keyOverLimitSQL,
 		},
 		{

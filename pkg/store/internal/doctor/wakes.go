@@ -43,14 +43,14 @@ func wakeChecks() []Check {
 			Code: "run-asleep", Group: Ledger, Severity: Error,
 			Title:   "a live run cannot resume",
 			Meaning: "A wake-up was lost: the run has no owner, no queue entry and nothing left to wait for.",
-			Action:  "Cancel the run and retry its task; finished steps keep their results. Report a bug with the run's journal.",
+			Action:  "Cancel the run and retry its task. Report a bug with the run's journal." + cancelUndoes,
 			sql:     lostWakeupSQL,
 		},
 		{
 			Code: "wait-count", Group: Ledger, Severity: Error,
 			Title:   "a waiting run's count of open operations is wrong",
 			Meaning: "The run will resume too early or never.",
-			Action:  "If it does not resume, cancel it and retry its task. Report a bug with the journals of its operations.",
+			Action:  "If it does not resume, cancel it and retry its task. Report a bug with the journals of its operations." + cancelUndoes,
 			sql:     waitCountSQL,
 		},
 		{
