@@ -32,7 +32,7 @@ class Receipt(BaseModel):
     cents: int
 
 
-@app.workflow
+@app.workflow(retry_instead_of_undo=True)
 async def checkout(run: leasehold.Run, order: Order) -> Receipt:
     await reserve(order)
     cents = await run.do("price", read_price, order).retry(attempts=5, backoff=1, timeout=10)
