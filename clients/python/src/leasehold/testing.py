@@ -302,6 +302,9 @@ class Task(Generic[_T]):
     def _is_over(self, state: Any) -> bool:
         if state["status"] in ("pending", "running", "succeeded"):
             return bool(state["status"] == "succeeded")
+        # The undos of children start a moment after their parent has ended. Until then a retry would be refused.
+        if self._request(f"/tasks/{self.id}/retry").get("refusal") == "run_live":
+            return False
         return not any(self._owns(run["run_id"]) for run in self._env._live_runs())
 
     def _owns(self, run_id: str) -> bool:
