@@ -116,6 +116,12 @@ func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 
 	continueBlockedRun(t, s)
 	listStepsAndApplyBulk(t, s)
+	if plan, err := vera.PlanCancel(ctx, "t-1", false); err != nil || plan.RunID != run || plan.Total != 0 {
+		t.Errorf("plan a cancellation: %+v, %v", plan, err)
+	}
+	s.Plan("kept", tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}, `{}`)
+	_, err = otto.CancelKeepingEffects(ctx, protocol.TaskID(s.Text(`SELECT leasehold.run_task(run_id) FROM leasehold.tool_operations WHERE tool_name = 'kept'`)), why)
+	must("cancel and keep the effects", err)
 	must("cancel", otto.CancelRun(ctx, run, why))
 	if err := otto.CancelRun(ctx, run, why); !errors.Is(err, protocol.ErrTerminal) {
 		t.Errorf("cancel once more: %v", err)

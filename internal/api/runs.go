@@ -116,7 +116,7 @@ func (a *API) runRoutes() {
 		return answer(list[store.RunEvent]{Items: filled(events), Partial: len(events) == control.MaxRunEvents}, err)
 	})
 	register(a, access.Operator, huma.Operation{
-		OperationID: "cancel-run", Method: http.MethodPost, Path: "/runs/{id}/cancel", Summary: "Cancel a run", Tags: []string{"runs"},
+		OperationID: "cancel-run", Method: http.MethodPost, Path: "/runs/{id}/cancel", Summary: "Cancel a run, and start its undos", Tags: []string{"runs"},
 		Errors:      []int{http.StatusNotFound},
 		Description: "Prepared operations are cancelled, and the undos start: plan-cancel lists them. Operations already sent are still resolved.",
 	}, func(ctx context.Context, in *struct {

@@ -258,7 +258,7 @@ func submitEveryAction(t *testing.T, b *rod.Browser) {
 		"approve": func() { act(card(string(approve)), form("approve"), nil).says("Approved.") },
 		"deny":    func() { act(card(string(deny)), form("deny"), nil).says("Denied.") },
 		"cancel": func() {
-			act("/runs/"+cancel, `form[action$="/cancel"]`, func(p *tab) { p.typeIn("#cancel-confirm", cancel[len(cancel)-4:]) }).says("Run cancelled")
+			act("/runs/"+cancel+"/cancel", `form[action$="/cancel"]`, func(p *tab) { p.typeIn("#cancel-confirm", cancel[len(cancel)-4:]) }).says("Run cancelled")
 			task := s.Text(`SELECT task_id FROM leasehold.agent_runs WHERE run_id = $1`, cancel)
 			act("/tasks/"+task+"?retry=1", `form[action="/retry"]`, nil).says("The task has a new run")
 		},

@@ -74,7 +74,8 @@ func (s *Service) CountQuestions(ctx context.Context) (int, error) {
 }
 
 const onCancelAdvice = "To avoid such a review in future, set on_cancel: complete in the tool's capabilities. " +
-	"The call may then be made for the first time after the cancel, and is then undone if it has an undo."
+	"The call may then be made for the first time after the cancel, and is then undone if it has an undo. " +
+	"So do not set it for a call that would do harm then, such as a delete."
 
 // ReviewAdvice has an entry for each of the operations whose review a setting of the tool would have avoided.
 func (s *Service) ReviewAdvice(ctx context.Context, ids ...protocol.OperationID) (map[protocol.OperationID]string, error) {

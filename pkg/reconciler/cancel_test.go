@@ -5,11 +5,13 @@ package reconciler_test
 import (
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
@@ -74,6 +76,25 @@ func TestCancelledRunCancelsOperationAtTool(t *testing.T) {
 				t.Errorf("resolved by %s after %s attempts", b.Column(id, "resolved_by"), b.Column(id, "attempts"))
 			}
 		})
+	}
+}
+
+func TestJobOfARunWithKeptEffectsIsNotCancelled(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	var cancels atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { cancels.Add(1) }))
+	t.Cleanup(server.Close)
+	capabilities, change := cancellable(unkeyed(), server.URL)
+	id := b.unknownOperation(t, "pay", capabilities, tools.Unknown, false)
+	if _, err := b.Operator.CancelKeepingEffects(t.Context(), "task-1", store.Actor{Name: "ann", Reason: "in use"}); err != nil {
+		t.Fatal(err)
+	}
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", capabilities, 4, change)))
+	b.awaitReview(id)
+	// The database refuses the cancellation too, but a reconciler that asked for one would stop following the job.
+	if attention := b.Column(id, "attention"); cancels.Load() != 0 || strings.Contains(attention, "cancelling") {
+		t.Errorf("asked %d times: %s", cancels.Load(), attention)
 	}
 }
 

@@ -140,7 +140,8 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 	case "key_conflict":
 		err = fmt.Errorf("%w: key %q was used with other data", protocol.ErrConflict, g.Key)
 	case "older_worker":
-		err = fmt.Errorf("%w: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; try again, or cancel the run", protocol.ErrNotAllowed)
+		err = fmt.Errorf("%w: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; "+
+			"try again, or cancel the run, which starts its undos", protocol.ErrNotAllowed)
 	case "not_asked":
 		err = fmt.Errorf("%w: question %q is not open", protocol.ErrConflict, g.Question)
 	case "needs_time":

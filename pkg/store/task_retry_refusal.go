@@ -45,7 +45,7 @@ func (o retryOutcome) err(r RetryTask, plan RetryPlan) error {
 		}
 		return fmt.Errorf("%s: %w: run %s", verb, protocol.ErrRunLive, o.Run)
 	case "child_live":
-		return fmt.Errorf("%s: %w: its child %s or a descendant was retried; wait for it or cancel it", verb, protocol.ErrRunLive, o.Effects[0])
+		return fmt.Errorf("%s: %w: its child %s or a descendant was retried; wait for it, or cancel it, which starts its undos", verb, protocol.ErrRunLive, o.Effects[0])
 	case "open_operations":
 		return fmt.Errorf("%s: %w: %v", verb, protocol.ErrOpenOperations, o.Effects)
 	case "unknown_step":

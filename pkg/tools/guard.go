@@ -19,7 +19,8 @@ type Guard interface {
 }
 
 // errSealed stops ciphertext from being sent to a tool as if it were the value.
-var errSealed = errors.New("the request has an encrypted field that is not in this process's data.request policy for the tool; add its encrypt rule, or cancel the run")
+var errSealed = errors.New("the request has an encrypted field that is not in this process's data.request policy for the tool; " +
+	"add its encrypt rule, or cancel the run, which starts its undos")
 
 // RefuseSealed returns an error if body still contains an encrypted value.
 func RefuseSealed(body json.RawMessage) error {

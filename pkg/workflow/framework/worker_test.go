@@ -155,6 +155,47 @@ func TestAgentThatCannotUseAReplyUndoesNothing(t *testing.T) {
 	}
 }
 
+func TestAnyFailureOfAnAgentUndoesNothing(t *testing.T) {
+	t.Parallel()
+	prose := errors.New("the reply is prose")
+	for name, c := range map[string]struct {
+		edition int
+		fail    func() error
+		// handle gets the error of framework.Run, and returns that of the workflow.
+		handle func(context.Context, *workflow.Run, error) error
+		want   string
+	}{
+		"last reply":     {2, func() error { return prose }, nil, "retrying"},
+		"panic":          {2, func() error { panic(prose) }, nil, "retrying"},
+		"edition 1":      {1, func() error { return prose }, nil, "failed"},
+		"reworded error": {2, func() error { return prose }, func(context.Context, *workflow.Run, error) error { return errors.New("no data") }, "retrying"},
+		"a later step's error": {2, func() error { return prose }, func(ctx context.Context, run *workflow.Run, _ error) error {
+			_, err := workflow.Do(ctx, run, "fallback", func(context.Context) (int, error) { return 0, errors.New("down") })
+			return err
+		}, "failed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newScene(t, payBills)
+			s.config.Edition = c.edition
+			s.start(workflow.Define("clerk", func(ctx context.Context, run *workflow.Run, _ string) (string, error) {
+				if _, err := pay.Call(ctx, run, "fee", bill{"f"}); err != nil {
+					return "", err
+				}
+				_, err := framework.Run(ctx, run, "bills", func(context.Context) (string, error) { return "", c.fail() })
+				if c.handle != nil {
+					err = c.handle(ctx, run, err)
+				}
+				return "", err
+			}))
+			s.pay()
+			if got := s.outcome(); !strings.Contains(got, c.want) || c.want == "failed" && got != c.want {
+				t.Errorf("the outcome is %s", got)
+			}
+		})
+	}
+}
+
 // plainSource is a runcheck.Source without data rules, stored requests or types.
 type plainSource struct{ runcheck.Source }
 

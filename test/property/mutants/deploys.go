@@ -41,7 +41,7 @@ func deploys() []mutant {
 		},
 		{
 			"deploy: bug", "a bug in a child undoes its ancestors",
-			[]edit{{old: "  v_root := coalesce(", through: "\n"}},
+			sql("has_undos_at_stake", "ARRAY(SELECT e.parent FROM parent_edges(run_task(p_run)) e)", "'{}'::text[]"),
 			worker("TestBugInAChildBlocksIfAnAncestorWouldBeUndone"),
 		},
 	}

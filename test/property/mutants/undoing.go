@@ -31,3 +31,42 @@ func undoing() []mutant {
 		},
 	}
 }
+
+// deciding lists the guards that keep an undo from starting without a decision.
+func deciding() []mutant {
+	without := func(in, condition string) []edit { return sql(in, condition, "false") }
+	return []mutant{
+		{
+			"undo: crash", "a run that keeps killing its worker is undone",
+			without("crashed_runs", "edition_of(r.journal_format) >= 2"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
+		},
+		{
+			"undo: crash with the option", "RetryInsteadOfUndo does not cover crashes under edition 1",
+			without("crashed_runs", "has_retry_option(r.task_id)"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
+		},
+		{
+			"undo: crash while retrying", "a retrying run kills workers without limit",
+			without("crashed_runs", "e.crashed"), store("TestOneLostLeaseDuringRetriesNeedsNoOperator"),
+		},
+		{
+			"undo: continued crashes", "one continued run kills the others again",
+			without("next_suspect", "(last_attempt_end(l.run_id)).needs_operator"), store("TestContinuedRunsAreTriedOneAtATime"),
+		},
+		{
+			"undo: kept", "a cancellation that keeps the effects undoes them",
+			without("start_compensations", "keep_effects(v_run.run_id, p_at)"), store("TestEffectsAreKeptHoweverADescendantEnds"),
+		},
+		{
+			"undo: kept job", "the remote job of a run with kept effects is cancelled",
+			without("cancel_refusal", "keeps_effect(p.operation_id)"), store("TestKeptJobIsNotCancelled"),
+		},
+		{
+			"undo: kept before a retry", "an old cancellation gives up the undos of a retried child",
+			without("keeping_cancel", "r.task_id = ANY (v_below)"), store("TestRetryKeepsOldEffectsAndUndoesNewOnes"),
+		},
+		{
+			"undo: independent", "a refused undo stops those of independent siblings",
+			without("request_independent_undos", "j.payload -> 'child' ? 'independent_undo'"), store("TestRefusedUndoDelaysNoIndependentSibling"),
+		},
+	}
+}

@@ -40,7 +40,7 @@ func slotChecks() []Check {
 			Code: "slot-update-lost", Group: Ledger, Severity: Error,
 			Title:   "a concurrency slot was not freed or not filled",
 			Meaning: "Runs with this key may wait forever.",
-			Action:  "Cancel a waiting run and retry its task. If the run has finished, delete its row in run_slots first. Report a bug.",
+			Action:  "Cancel a waiting run and retry its task. If the run has finished, delete its row in run_slots first. Report a bug." + cancelUndoes,
 			sql:     slotUpdateLostSQL,
 		},
 		{
