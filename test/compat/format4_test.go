@@ -77,6 +77,6 @@ func childrenUndoneFirst(u *upgrade) continuation {
 	return continuation{resume: func() {
 		u.new.cli("tool", "resume", "refund", "--reason", "test")
 		u.new.checkOutcome(protocol.TaskID("compensate/"+run.String()), fmt.Sprintf(`succeeded {"skipped": [], "compensated": [%q]}`, lab.OpID(run, "car")))
-		u.checkOrder(string(child)+"/hotel-undone", string(child)+"/flight-undone", "trip/car-undone")
+		u.checkOrder(u.t, string(child)+"/hotel-undone", string(child)+"/flight-undone", "trip/car-undone")
 	}}
 }

@@ -99,7 +99,7 @@ func (a extendedAgents) orderedCalls(u *upgrade) continuation {
 		u.new.awaitOutcome("denied")
 		u.new.cli("operation", "approve", approved, "--reason", "test")
 		u.new.awaitOutcome("approved")
-		u.checkOrder("approved/1", "approved/2", "approved/3")
+		u.checkOrder(u.t, "approved/1", "approved/2", "approved/3")
 	}}
 }
 

@@ -107,7 +107,7 @@ func pythonUndo(u *upgrade) continuation {
 		if u.new.awaitOutcome("undo") == "failed" {
 			u.new.UntilRun(u.new.ActiveRun(protocol.TaskID("compensate/"+run.String())), protocol.RunSucceeded)
 		}
-		u.checkOrder("undo/car-undone", "undo/hotel-undone", "undo/flight-undone")
+		u.checkOrder(u.t, "undo/car-undone", "undo/hotel-undone", "undo/flight-undone")
 	}}
 }
 

@@ -25,6 +25,7 @@ var releases = []*tree{
 	{name: "52cfb18e", journalFormat: 6, goQuickStart: "docs/quickstart-go.md"},
 	{name: "643d605d", journalFormat: 6, goQuickStart: "docs/quickstart-go.md", guidesExample: true},
 	{name: "727c2060", journalFormat: 6, goQuickStart: "docs/quickstart-go.md", guidesExample: true, goFirst: true},
+	{name: "fe35c2b7", journalFormat: 6, goQuickStart: "docs/quickstart-go.md", guidesExample: true, goFirst: true},
 }
 
 // releasesVariable is the environment variable that selects among releases.
@@ -57,9 +58,11 @@ type tree struct {
 
 const (
 	testdata = "test/compat/testdata"
-	// shopProgram is a user's `leasehold` command with the features of protocol 7. Earlier releases cannot build it.
-	shopProgram = "shop7"
-	shopFolder  = testdata + "/protocol7/" + shopProgram
+	// shop7 and shop8 are users' `leasehold` commands with the features of those protocols. Earlier releases cannot build them.
+	shop7       = "shop7"
+	shop7Folder = testdata + "/protocol7/" + shop7
+	shop8       = "shop8"
+	shop8Folder = testdata + "/protocol8/" + shop8
 )
 
 // worker returns the name of the user's worker.

@@ -15,7 +15,7 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// cartRequest is a request to the task "cart" of shopProgram. Each adds another power of two, so a total shows which were handled.
+// cartRequest is a request to the task "cart" of shop7. Each adds another power of two, so a total shows which were handled.
 type cartRequest struct {
 	key, item string
 	wantTotal int
@@ -33,13 +33,13 @@ func TestRequestsGetTheirOwnRepliesAfterTheUpgrade(t *testing.T) {
 }
 
 func testRequestsGetTheirOwnReplies(t *testing.T, release *tree) {
-	s := newShopSite(t, release)
+	s := newShopSite(t, release, shop7, "")
 	// The release's clients keep waiting through the upgrade, so both consoles have one address.
 	const listen = `console: {listen: "`
 	writeFile(t, s.old.config, strings.Replace(readFile(t, s.old.config), listen+"127.0.0.1:0", listen+pythontest.ReserveAddress(t), 1))
 	worker, api := s.startShop(s.old, "worker"), s.old.startConsole()
 	send := func(r cartRequest) *lab.Process {
-		return s.old.StartCommand("request "+r.key, nil, s.old.Program(shopProgram), "add", api.url, token, r.key, r.item).MayEnd()
+		return s.old.StartCommand("request "+r.key, nil, s.old.Program(shop7), "add", api.url, token, r.key, r.item).MayEnd()
 	}
 	s.old.create("cart", "cart", "0")
 	for _, r := range answeredRequests {

@@ -104,7 +104,7 @@ func concurrencyKey(u *upgrade) continuation {
 		u.new.signal("third", "proceed", `"go"`)
 		u.new.signal("holder", "proceed", `"go"`)
 		u.new.awaitOutcome("third")
-		u.checkOrder("holder/before", "holder/after", "second/before", "second/after", "third/before", "third/after")
+		u.checkOrder(u.t, "holder/before", "holder/after", "second/before", "second/after", "third/before", "third/after")
 	}}
 }
 
@@ -169,7 +169,7 @@ func pendingCompensations(u *upgrade) continuation {
 			if u.new.awaitOutcome(task) == "failed" {
 				u.new.awaitOutcome(compensation)
 			}
-			u.checkOrder(string(task)+"/hotel-undone", string(task)+"/flight-undone")
+			u.checkOrder(u.t, string(task)+"/hotel-undone", string(task)+"/flight-undone")
 		}
 	}}
 }

@@ -11,29 +11,13 @@ import (
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// newShopSite installs a release for the processes of shopProgram.
-func newShopSite(t *testing.T, release *tree) site {
-	t.Helper()
-	for _, r := range []*tree{release, current} {
-		r.Folder(t, shopProgram) // build before any clock runs
-	}
-	return newSite(t, release, fastTiming+edition2)
-}
-
-// startShop starts a role of shopProgram.
-func (s site) startShop(v version, role string, options ...lab.Option) *lab.Process {
-	v.t.Helper()
-	options = append(options, v.As(role), lab.WithFile(v.config), lab.Named(v.tree.name+" "+role), lab.Env("SERVICE="+s.tool.URL+"/effects"))
-	return v.Start(shopProgram, options...).Ready()
-}
-
 func TestGoToolSignaturesStayValidAfterTheUpgrade(t *testing.T) {
 	t.Parallel()
 	forEachReleaseSinceProtocol(t, 7, testGoToolSignaturesStayValid)
 }
 
 func testGoToolSignaturesStayValid(t *testing.T, release *tree) {
-	s := newShopSite(t, release)
+	s := newShopSite(t, release, shop7, "")
 	worker := s.startShop(s.old, "worker")
 	refused := map[protocol.TaskID]protocol.OperationID{
 		"typed":   lab.OpID(s.old.create("typed", "packing", "500"), "call"),
@@ -80,7 +64,7 @@ func (v version) createPackPlan(task protocol.TaskID, approval bool) protocol.Op
 	v.t.Helper()
 	const plan = `{task_id: %[1]s, workflow: plan, input: {steps: [{id: call, tool: pack, approval: %[2]t, request: {task: %[1]s/call, grams: 500}}]}}`
 	file := v.File(fmt.Sprintf(plan, task, approval))
-	v.tree.Run(v.t, v.t.TempDir(), append(v.AsOperator(), "LEASEHOLD_CONFIG="+v.config), shopProgram, "task", "create", "-f", file).Must(v.t)
+	v.tree.Run(v.t, v.t.TempDir(), append(v.AsOperator(), "LEASEHOLD_CONFIG="+v.config), shop7, "task", "create", "-f", file).Must(v.t)
 	return lab.OpID(v.ActiveRun(task), "call")
 }
 

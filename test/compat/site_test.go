@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -213,6 +214,20 @@ func (s site) checkEffects(t *testing.T, want map[string]int) {
 	diff := cmp.Diff(want, s.effects())
 	if diff != "" {
 		t.Fatalf("effects by intent (-want +got):\n%s", diff)
+	}
+}
+
+// checkOrder checks that the intents took effect in the given order.
+func (s site) checkOrder(t *testing.T, intents ...string) {
+	t.Helper()
+	var got []string
+	for _, arrival := range s.tool.All() {
+		if intent := intentOf(arrival); slices.Contains(intents, intent) {
+			got = append(got, intent)
+		}
+	}
+	if !slices.Equal(got, intents) {
+		t.Errorf("effects are %q, want %q", got, intents)
 	}
 }
 

@@ -98,20 +98,6 @@ func (u *upgrade) expect(task protocol.TaskID, outcome string, intents ...string
 	}
 }
 
-// checkOrder checks that the intents took effect in the given order.
-func (u *upgrade) checkOrder(intents ...string) {
-	u.t.Helper()
-	var got []string
-	for _, arrival := range u.tool.All() {
-		if intent := intentOf(arrival); slices.Contains(intents, intent) {
-			got = append(got, intent)
-		}
-	}
-	if !slices.Equal(got, intents) {
-		u.t.Errorf("effects are %q, want %q", got, intents)
-	}
-}
-
 // archiveFinishedRuns has the release archive and export a task with signals and several runs.
 func (u *upgrade) archiveFinishedRuns(export string) protocol.RunID {
 	run := u.old.create("archived", "continued", `{Rounds: 1}`)
