@@ -10,10 +10,10 @@ import (
 )
 
 // previousRelease is the commit that the built programs are compared with.
-const previousRelease = "727c2060"
+const previousRelease = "fe35c2b7"
 
 // previousName is the manual's name for that release.
-const previousName = "release 0.7"
+const previousName = "release 0.8"
 
 const releasesFolder = "bin/bench-releases"
 
