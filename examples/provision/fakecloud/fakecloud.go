@@ -24,6 +24,8 @@ type Options struct {
 	Now func() time.Time
 	// Boot is the longest time that a server takes to boot, and Delay the time of each response.
 	Boot, Delay time.Duration
+	// Delete is the time that a server takes to disappear.
+	Delete time.Duration
 	// PerSecond throttles the requests beyond that many in a second.
 	PerSecond int
 	// LoseEvery loses the response of every Nth write.
@@ -45,6 +47,7 @@ type resource struct {
 	lockedUntil time.Time
 
 	ip, serverType string
+	deleting       bool
 	// noticed is set once a response has shown a server as running.
 	noticed bool
 	// server is the server of a volume after its last action, and formerServer the one during that action.
@@ -166,12 +169,20 @@ func (c *cloud) handleResource(pattern, kind string, handle func(http.ResponseWr
 func (c *cloud) isLocked(res *resource) bool { return c.now.Before(res.lockedUntil) }
 
 func (c *cloud) delete(w http.ResponseWriter, _ *http.Request, res *resource) {
-	if c.resources[res.server] != nil {
+	switch {
+	case c.resources[res.server] != nil:
 		c.refuse(w, http.StatusUnprocessableEntity, "invalid_input", "the volume is attached")
-		return
+	case res.serverType == Protected:
+		c.refuse(w, http.StatusLocked, "protected", "the server is protected")
+	case res.kind == "server":
+		res.deleting, res.lockedUntil = true, c.now.Add(c.Delete)
+		a := c.start("delete_server", res)
+		a.discards = true
+		respond(w, "action", a.Action)
+	default:
+		c.remove(res)
+		fmt.Fprint(w, "{}")
 	}
-	c.remove(res)
-	fmt.Fprint(w, "{}")
 }
 
 func (c *cloud) remove(res *resource) {

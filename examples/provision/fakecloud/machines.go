@@ -24,6 +24,8 @@ const (
 	Unfinished = "unfinished"
 	// Unattachable boots, but each action that attaches a volume to it fails.
 	Unattachable = "unattachable"
+	// Protected boots, but its delete is rejected.
+	Protected = "protected"
 )
 
 // NoSpaceGB is the size of a volume for which the location has no space.
@@ -130,6 +132,10 @@ func (c *cloud) move(w http.ResponseWriter, volume *resource, server int64, verb
 func (c *cloud) serverOf(res *resource) schema.Server {
 	s := schema.Server{ID: res.id, Name: res.name, Labels: res.labels, Created: res.created, Status: "initializing"}
 	s.PublicNet.IPv4.IP = res.ip
+	if res.deleting {
+		s.Status = "deleting"
+		return s
+	}
 	if c.isLocked(res) || res.serverType == Broken || res.serverType == Discarded {
 		return s
 	}

@@ -20,9 +20,12 @@ import (
 // The API has no idempotency key, and its lists lag. A create is sent again only after a lookup has proven its absence.
 var creates = functool.Options{AbsenceIsProof: true, Settle: 10 * time.Second, Attempts: 5}
 
-// A request that names its resource and the state to reach is safe to repeat. OnCancel resends it after its run has
-// ended, so that no operator is needed. A volume may then be attached only to be detached again.
-var repeatable = functool.Options{Class: tools.ClassDeterministicID, AbsenceIsProof: true, OnCancel: tools.OnCancelComplete}
+// A request that names its resource and the state to reach is safe to repeat.
+var repeatable = functool.Options{Class: tools.ClassDeterministicID, AbsenceIsProof: true}
+
+// OnCancel resends an attach after its run has ended, so that no operator is needed. Its undo then detaches the volume again.
+// A delete must not have it, because it would go on deleting after a cancel.
+var attaches = functool.Options{Class: tools.ClassDeterministicID, AbsenceIsProof: true, OnCancel: tools.OnCancelComplete}
 
 type none = struct{}
 

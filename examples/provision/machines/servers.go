@@ -99,14 +99,19 @@ func serverOf(s *hcloud.Server) Server {
 }
 
 func dropServer(ctx context.Context, api *hcloud.Client, s Server) (none, error) {
-	_, _, err := api.Server.DeleteWithResult(ctx, &hcloud.Server{ID: s.ID})
-	return none{}, ignoreNotFound(err)
+	if _, _, err := api.Server.DeleteWithResult(ctx, &hcloud.Server{ID: s.ID}); err != nil {
+		return none{}, ignoreNotFound(err)
+	}
+	return none{}, functool.InProgress("", time.Second)
 }
 
 func serverIsGone(ctx context.Context, api *hcloud.Client, s Server) (none, error) {
 	found, _, err := api.Server.GetByID(ctx, s.ID)
-	if found != nil {
-		return none{}, functool.ErrAbsent // the delete has had no effect
+	if found == nil {
+		return none{}, err
 	}
-	return none{}, err
+	if found.Status == hcloud.ServerStatusDeleting {
+		return none{}, functool.InProgress("", 5*time.Second)
+	}
+	return none{}, functool.ErrAbsent // the delete has had no effect
 }

@@ -24,7 +24,7 @@ type Attachment struct {
 var (
 	createVolume = functool.Define("volume.create", creates, call(newVolume)).WithQuery(lookup(findVolume)).WithInheritedUndo(deleteVolume)
 	deleteVolume = functool.Define("volume.delete", repeatable, call(dropVolume)).WithQuery(lookup(volumeIsGone))
-	attachVolume = functool.Define("volume.attach", repeatable, call(attach)).WithQuery(lookup(isAttached)).WithInheritedUndo(detachVolume)
+	attachVolume = functool.Define("volume.attach", attaches, call(attach)).WithQuery(lookup(isAttached)).WithInheritedUndo(detachVolume)
 	detachVolume = functool.Define("volume.detach", repeatable, call(detach)).WithQuery(lookup(isDetached))
 )
 

@@ -39,11 +39,13 @@ var cluster = workflow.Define("cluster", func(ctx context.Context, run *workflow
 	if err := workflow.Publish(ctx, run, "creating", "status", "creating"); err != nil {
 		return nil, err
 	}
+	// No machine uses another, so a slow or refused delete need not delay the rest.
+	options := workflow.ChildOptions{IndependentUndo: true}
 	var children []workflow.Future[Server]
 	for _, name := range slices.Sorted(maps.Keys(specs)) {
 		spec := specs[name]
 		spec.Name = name
-		children = append(children, machine.Start(ctx, run, workflow.SafeID("machine-"+name), spec))
+		children = append(children, machine.StartWith(ctx, run, workflow.SafeID("machine-"+name), spec, options))
 	}
 	servers, err := workflow.AllOrError(ctx, run, "machines", children...)
 	if err != nil {

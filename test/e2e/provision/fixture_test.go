@@ -32,6 +32,12 @@ type fixture struct {
 // setup builds the example, and starts its fake with these flags and two replicas of each role.
 func setup(t *testing.T, flags ...string) *fixture {
 	t.Helper()
+	return setupWith(t, func(config string) string { return config }, flags...)
+}
+
+// setupWith is setup with a change to the example's configuration.
+func setupWith(t *testing.T, change func(config string) string, flags ...string) *fixture {
+	t.Helper()
 	f := &fixture{World: labtest.New(t, &programs), t: t, source: filepath.Join(programs.Root, "examples/provision"), bin: t.TempDir()}
 	build := exec.CommandContext(f.Ctx, "go", "build", "-C", f.source, "-buildvcs=false", "-ldflags=-w", "-o", f.bin+"/", "./cmd/...")
 	if out, err := build.CombinedOutput(); err != nil {
@@ -41,7 +47,7 @@ func setup(t *testing.T, flags ...string) *fixture {
 	f.cloudURL = "http://" + f.cloud.AwaitLog(`127\.0\.0\.1:\d+`)
 	config, err := os.ReadFile(filepath.Join(f.source, "leasehold.yaml"))
 	f.must(err)
-	f.config = f.File(strings.ReplaceAll(string(config), "http://127.0.0.1:8072", f.cloudURL))
+	f.config = f.File(strings.ReplaceAll(change(string(config)), "http://127.0.0.1:8072", f.cloudURL))
 	for i := range f.replicas {
 		f.start(i)
 	}

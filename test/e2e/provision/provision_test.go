@@ -138,8 +138,8 @@ func (f *fixture) awaitRuns() {
 	})
 }
 
-// cleanUp lets two hours pass at the fake, and runs the example's schedule.
-func (f *fixture) cleanUp() {
+// age makes the fake's resources two hours older.
+func (f *fixture) age() {
 	f.Until("the fake has aged", func() bool {
 		req, err := http.NewRequestWithContext(f.Ctx, http.MethodPost, f.cloudURL+"/age/2h", nil)
 		f.must(err)
@@ -149,6 +149,11 @@ func (f *fixture) cleanUp() {
 		f.must(resp.Body.Close())
 		return resp.StatusCode == http.StatusOK
 	})
+}
+
+// cleanUp runs the example's schedule after the machines' time is up.
+func (f *fixture) cleanUp() {
+	f.age()
 	f.Leasehold(f.AsOperator(), "schedule", "create", "cleanup", "--cron", "0 0 29 2 *", "-f", filepath.Join(f.source, "cleanup.yaml")).Must(f.t)
 	f.Leasehold(f.AsOperator(), "schedule", "trigger", "cleanup").Must(f.t)
 	f.awaitRuns()
