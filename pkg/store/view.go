@@ -72,7 +72,7 @@ type RunView struct {
 	Error string `json:"error,omitempty"`
 	// RunningStep is the local step that a worker reports to be executing. The API and the CLI set it. The store does not.
 	RunningStep *RunningStep `json:"running_step,omitempty"`
-	// Blocked is set while the workflow's code does not fit the journal.
+	// Blocked is set while the run is blocked, for example because its code does not fit the journal.
 	Blocked *protocol.Mismatch `json:"blocked,omitempty"`
 	// BlockedDetail says more about Blocked. The API and the CLI set it. The store does not.
 	BlockedDetail *protocol.MismatchDetail `json:"blocked_detail,omitempty"`

@@ -14,7 +14,7 @@ const (
 	CauseReview       CauseKind = "review"        // an unknown operation needs manual review
 	CauseApproval     CauseKind = "approval"      // an operation needs approval
 	CauseQuestion     CauseKind = "question"      // the run has asked an operator
-	CauseBlocked      CauseKind = "blocked"       // the code does not fit the journal
+	CauseBlocked      CauseKind = "blocked"       // the code has a bug or does not fit the journal, or the attempts are used up
 	CauseNoWorker     CauseKind = "no_worker"     // no worker has the workflow, queue, model or tool
 	CauseNoDispatcher CauseKind = "no_dispatcher" // no dispatcher claims an operation
 	CauseToolDown     CauseKind = "tool_down"     // a tool refuses calls or cannot be reached

@@ -118,7 +118,7 @@ func NewReconciler(r prometheus.Registerer, toolNames ...string) *Reconciler {
 		oldestApproval: gauge(r, prefix+"operations_needing_approval_oldest_age_seconds",
 			"Age of the oldest operation waiting for approval, or 0 if there is none."),
 		blocked: gauge(r, prefix+"runs_blocked",
-			"Blocked runs, whose code has a bug or does not match their journal. They need a fix, a rollback or an operator's decision."),
+			"Blocked runs, whose code has a bug or does not match their journal, or whose attempts are used up. leasehold run blocked says what each needs."),
 		contradictions: gauge(r, prefix+"contradictions_open",
 			"Unacknowledged responses and callbacks that contradict an operation's final status."),
 		locked: gauge(r, prefix+"leases_expired_but_locked",

@@ -16,10 +16,18 @@ undo_fails() {
 }
 
 charged order-1
+guide --dry-run
+prints 'charge.*undo with refund'
+reaches order-1 running
 guide 'run cancel'
 reaches order-1 cancelled
 reaches "compensate/$run" succeeded
 called 1 'refund "order-1" 200'
+
+charged order-2
+guide --keep-effects
+reaches order-2 cancelled
+await 'given.up' leasehold run show order-2
 
 undo_fails resent
 guide compensate/RUN "RUN=$run"
@@ -31,7 +39,7 @@ await '^ *undone' leasehold run show phoned
 undo_fails kept
 guide --give-up "OPERATION=$operation"
 await 'given.up' leasehold run show kept
-called 0 'refund "(phoned|kept)" 200'
+called 0 'refund "(phoned|kept|order-2)" 200'
 
 respond ship 422
 submit retried order false
