@@ -35,7 +35,7 @@ export interface components {
          *     - `review`: an unknown operation needs manual review
          *     - `approval`: an operation needs approval
          *     - `question`: the run has asked an operator
-         *     - `blocked`: the code does not fit the journal
+         *     - `blocked`: the code has a bug or does not fit the journal, or the attempts are used up
          *     - `no_worker`: no worker has the workflow, queue, model or tool
          *     - `no_dispatcher`: no dispatcher claims an operation
          *     - `tool_down`: a tool refuses calls or cannot be reached
