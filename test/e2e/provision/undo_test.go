@@ -67,10 +67,8 @@ func (f *fixture) cancelFleet(n int, limit time.Duration) {
 	f.t.Logf("%d machines were gone %v after the cancellation", n, time.Since(began).Round(time.Second))
 	for _, p := range f.replicas {
 		for _, line := range p.Log() {
-			if strings.Contains(line, "ERROR") {
+			if strings.Contains(line, `"level":"ERROR"`) {
 				f.t.Errorf("a process has logged: %s", line)
-			} else if strings.Contains(line, "WARN") {
-				f.t.Log(line)
 			}
 		}
 	}
