@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -158,7 +159,7 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 		Status: string(d.Status),
 		Facts: tools.Facts{
 			Basis: tools.Kind(d.LastBasis), CoversAll: d.NoneExecuted, RunLive: d.RunLive,
-			ResendAfter: d.ResendAfter, RetentionLeft: d.RetentionLeft, Authorized: pending,
+			ResendAfter: d.ResendAfter, RetentionLeft: d.RetentionLeft, MayForgetID: resolution.MayForgetID(caps, d.RetentionLeft), Authorized: pending,
 		},
 		SeenSucceeded: d.SeenSucceeded, Settled: d.Settled, InHand: d.InHand, Paused: d.Paused,
 		NeedsApproval: d.NeedsApproval, Contradicted: d.Contradictions > 0,

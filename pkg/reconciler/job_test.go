@@ -8,7 +8,10 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/reconciler"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 )
@@ -64,6 +67,62 @@ func TestAbsenceProvesNothingAfterAJobWasAccepted(t *testing.T) {
 			if status := b.Status(id); status != protocol.OperationUnknown || calls.Load() != 1 {
 				t.Errorf("%s after %d calls", status, calls.Load())
 			}
+		})
+	}
+}
+
+// ignoresForgottenIDs makes a reconciler take a deterministic id for safe at any time, as those of 0.8 do.
+type ignoresForgottenIDs struct{ reconciler.Store }
+
+func (s ignoresForgottenIDs) TakeDoubts(ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration) ([]store.Doubt, error) {
+	taken, err := s.Store.TakeDoubts(ctx, owner, slots, ttl)
+	for i := range taken {
+		taken[i].RetentionLeft = tools.Always
+	}
+	return taken, err
+}
+
+func TestJobThatVanishesIsResentOnlyByAnOperator(t *testing.T) {
+	t.Parallel()
+	for name, released := range map[string]bool{"current reconciler": false, "released reconciler": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			var resends, queries atomic.Int32
+			options := functool.Options{Class: tools.ClassDeterministicID, Timeout: time.Second, MaxRequest: time.Second}
+			tool := goTool(t, "export", options, scripted(&resends), func(context.Context, order) (string, error) {
+				if queries.Add(1) == 1 {
+					return "", functool.InProgress("", 0)
+				}
+				return "", functool.ErrAbsent
+			})
+			id := b.unknownOperation(t, "export", tool.Capabilities, tools.Unknown, false)
+			var st reconciler.Store = b.Reconciler
+			if released {
+				st = ignoresForgottenIDs{st}
+			}
+			stop := ledgertest.Run(t, b.reconciler(t, fast(), st, tool))
+			b.finalOrFlagged(id)
+			if err := stop(); err != nil {
+				t.Fatal(err)
+			}
+			if n := queries.Load(); resends.Load() != 0 || n < tools.RoundsBeforePerson {
+				t.Fatalf("%s after %d resends and %d queries", b.Status(id), resends.Load(), n)
+			}
+
+			op, err := b.Operator.GetOperation(t.Context(), id)
+			if err != nil {
+				t.Fatal(err)
+			}
+			ada := store.Actor{Name: "ada", Reason: "the export is missing"}
+			if err := b.Operator.AuthorizeResend(t.Context(), id, op.Revision, false, ada); !errors.Is(err, protocol.ErrNotAllowed) {
+				t.Errorf("a resend without accepting a duplicate: %v", err)
+			}
+			if err := b.Operator.AuthorizeResend(t.Context(), id, op.Revision, true, ada); err != nil {
+				t.Fatal(err)
+			}
+			ledgertest.Run(t, b.reconciler(t, fast(), st, tool))
+			b.awaitStatus(id, protocol.OperationSucceeded)
 		})
 	}
 }

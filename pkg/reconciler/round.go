@@ -61,6 +61,7 @@ func (rd round) facts() tools.Facts {
 		RunLive:       d.RunLive,
 		ResendAfter:   d.ResendAfter - rd.after.Elapsed(),
 		RetentionLeft: d.RetentionLeft - rd.before.Elapsed(),
+		MayForgetID:   resolution.MayForgetID(rd.capabilities, d.RetentionLeft),
 		SettleLeft:    max(d.SettleLeft+rd.maxJump, rd.clockWait()) - rd.after.Elapsed(),
 		Cancelling:    d.Cancelling,
 		Authorized:    d.Authorized,

@@ -127,7 +127,7 @@ func resendChoice(c Capabilities, d Desk) Choice {
 		yes.Why = "the resend waits until no attempt is in flight and the tool is not paused"
 	}
 	notExecuted := d.CoversAll && (d.Basis == NotSent || d.Basis == NotExecuted)
-	if !notExecuted && !c.deduplicates(d.RetentionLeft) {
+	if !notExecuted && !c.deduplicates(d.Facts) {
 		yes.AcceptDuplicate = true
 		yes.Why = "the remote service may not deduplicate this request, so a resend can cause a second effect"
 	}
@@ -135,12 +135,12 @@ func resendChoice(c Capabilities, d Desk) Choice {
 }
 
 // deduplicates reports whether a resend cannot cause a second effect.
-func (c Capabilities) deduplicates(retentionLeft time.Duration) bool {
+func (c Capabilities) deduplicates(f Facts) bool {
 	switch c.Class {
 	case ClassIdempotencyKey:
-		return c.ReadOnly || retentionLeft > 0
+		return c.ReadOnly || f.RetentionLeft > 0
 	case ClassDeterministicID:
-		return true
+		return c.ReadOnly || !f.MayForgetID
 	case ClassOperationQuery, ClassNone:
 	}
 	return c.ReadOnly

@@ -48,6 +48,8 @@ func TestChoicesListAllowedDecisionsAndExplainOthers(t *testing.T) {
 		{"no promise", none, unknown(nil), "happened did_not_happen !query resend+ settle"},
 		{"a key", key, unknown(nil), "happened did_not_happen !query resend settle"},
 		{"a key that may be forgotten", key, unknown(func(d *tools.Desk) { d.RetentionLeft = 0 }), "happened did_not_happen !query resend+ settle"},
+		{"a name", column(nameID), unknown(nil), "happened did_not_happen query resend settle"},
+		{"a name that may be forgotten", column(nameID), unknown(func(d *tools.Desk) { d.MayForgetID = true }), "happened did_not_happen query resend+ settle"},
 		{"a query", query, unknown(nil), "happened did_not_happen query resend+ settle"},
 		{"not sent", none, unknown(func(d *tools.Desk) { d.Basis, d.CoversAll = tools.NotSent, true }), "happened did_not_happen !query resend settle"},
 		{"second attempt not sent", none, unknown(func(d *tools.Desk) { d.Basis = tools.NotSent }), "happened did_not_happen !query resend+ settle"},

@@ -59,6 +59,10 @@ type Facts struct {
 	// RetentionLeft is the time until the key expires. Zero or less means expired or
 	// unknown.
 	RetentionLeft time.Duration
+	// MayForgetID reports whether the remote service has accepted a job under a deterministic
+	// ID ([Outcome.Accepted]). The service may delete the job's record when it ends, so a
+	// resend could start the job again.
+	MayForgetID bool
 	// SettleLeft is the time until queries must show the effect. Zero or less means
 	// now.
 	SettleLeft time.Duration
@@ -250,7 +254,7 @@ func absent(c Capabilities, f Facts) Step {
 		return readOnlyStep(c, f)
 	}
 	// After a rejected resend, another one would only be rejected again.
-	if mayResend(c, f) && f.Basis != Rejected {
+	if mayResend(c, f) && f.Basis != Rejected && !f.MayForgetID {
 		if f.Delivered < c.Attempts {
 			return Step{Do: ActionResend, Reason: "the query proved absence, and the call has attempts left"}
 		}
@@ -272,6 +276,9 @@ func absent(c Capabilities, f Facts) Step {
 	}
 	if mayCancel(c, f) {
 		return cancel(f, "the query found nothing, which does not prove absence, and the run has ended")
+	}
+	if f.MayForgetID {
+		return wait(0, "the query found nothing, but the service had accepted a job, which a resend could repeat")
 	}
 	if f.Basis == InProgress && (c.Polls || c.CallsBack) {
 		return wait(0, "the query found nothing, but the job that the service accepted may still be running")
@@ -326,9 +333,9 @@ func mayResend(c Capabilities, f Facts) bool {
 }
 
 // mayCancel reports whether to request cancellation: the run has ended, the tool has on_cancel:
-// cancel, and no operator has authorized a resend.
+// cancel, no operator has authorized a resend, and the effect is not known to exist.
 func mayCancel(c Capabilities, f Facts) bool {
-	return !f.RunLive && !f.Authorized && c.OnCancel == OnCancelCancel
+	return !f.RunLive && !f.Authorized && c.OnCancel == OnCancelCancel && f.Basis != Succeeded
 }
 
 // cancel returns ActionCancel once no attempt can be in flight. A request that arrived after its

@@ -412,3 +412,18 @@ func TestReasonNamesAMissingRetention(t *testing.T) {
 		}
 	}
 }
+
+func TestConvergeOnlyPollsAJobWhoseIDMayBeForgotten(t *testing.T) {
+	t.Parallel()
+	f := tools.Facts{Basis: tools.InProgress, Asked: tools.Absent, RunLive: true, Delivered: 1, MayForgetID: true}
+	for f.Rounds = range tools.RoundsBeforePerson + 1 {
+		s := tools.Converge(column(nameID), f)
+		if s.Do != tools.ActionWait || (s.Attention != "") != (f.Rounds == tools.RoundsBeforePerson) {
+			t.Errorf("after %d rounds: %+v", f.Rounds, s)
+		}
+	}
+	f.Authorized = true
+	if s := tools.Converge(column(nameID), f); s.Do != tools.ActionResend {
+		t.Errorf("with an operator's authorization: %+v", s)
+	}
+}

@@ -72,7 +72,7 @@ type Outcome struct {
 	PauseByTenant bool
 	// Accepted, with the kind [InProgress], reports that the service has started a job, which can outlast
 	// [Capabilities.MaxRequestMS]. Once a job is accepted, a query that finds nothing no longer proves that there is no
-	// effect, even with [Capabilities.AbsenceIsProof].
+	// effect, even with [Capabilities.AbsenceIsProof]. A write of [ClassDeterministicID] is then resent only by an operator.
 	Accepted bool
 }
 

@@ -52,6 +52,12 @@ func CoversAll(basis tools.Kind, delivered int, noneExecuted bool) bool {
 	return delivered <= 1
 }
 
+// MayForgetID returns [tools.Facts.MayForgetID], given how long the database still allows a resend. A deterministic id does not
+// expire, so only an accepted job ends that time (resend_until).
+func MayForgetID(c tools.Capabilities, retentionLeft time.Duration) bool {
+	return c.Class == tools.ClassDeterministicID && retentionLeft <= 0
+}
+
 // WeighLate reports whether a late response decides an unknown operation. That is a callback, or a response that
 // arrived after its claim was lost. late is the response's status, or empty if there is none. If decides is false, the
 // round goes on with the returned facts.

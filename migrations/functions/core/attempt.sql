@@ -87,13 +87,18 @@ $$;
 -- a read-only tool, that is 100 years away. For an idempotency key, it is the end of the service's retention of keys,
 -- minus a margin of one tenth. The margin is at least max_request, because the service may check the key that long
 -- after the send. The result is null if the retention is not known, or if the service does not deduplicate.
+--
+-- It is also null once the service has accepted a job under a deterministic id. The service may delete the job's record when
+-- it ends, so a resend could only do nothing or start the job again.
 CREATE OR REPLACE FUNCTION leasehold.resend_until(p leasehold.tool_operations) RETURNS timestamptz
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 DECLARE
   v_retention interval := capability_ms(p.capabilities, 'retention_ms');
 BEGIN
-  IF p.capabilities ->> 'class' = 'deterministic_id' OR (p.capabilities ->> 'read_only')::boolean THEN
+  IF (p.capabilities ->> 'read_only')::boolean THEN
     RETURN p.created_at + interval '100 years';
+  ELSIF p.capabilities ->> 'class' = 'deterministic_id' THEN
+    RETURN CASE WHEN NOT seen_accepted(p.operation_id) THEN p.created_at + interval '100 years' END;
   ELSIF p.capabilities ->> 'class' = 'idempotency_key' AND v_retention > interval '0' THEN
     v_retention := least(v_retention, capability_ms(last_promises(p), 'retention_ms'));
     RETURN p.first_send_at + v_retention - greatest(v_retention / 10, max_request_of(p));

@@ -36,6 +36,7 @@ func (a *adapter) judge(ctx context.Context, req tools.Request, mode string, x e
 		body = verdict.Body{}
 	}
 	o := d.Outcome(body, verdict.Fields{RemoteID: a.RemoteID})
+	verdict.MarkJob(&o, a.caps)
 	switch {
 	case x.ended != nil:
 		o.Ended = tools.EndedByTimeout

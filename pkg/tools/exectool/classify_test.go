@@ -181,3 +181,15 @@ func TestBriefEvidenceOmitsOutputThatEqualsResult(t *testing.T) {
 		}
 	}
 }
+
+func TestJobUnderADeterministicIDIsAcceptedUnlessAbsenceIsProof(t *testing.T) {
+	t.Parallel()
+	for _, isProof := range []bool{false, true} {
+		made := script(t, `exit 195`, func(cfg *exectool.Config) {
+			cfg.Capabilities.Class, cfg.Capabilities.AbsenceIsProof = string(tools.ClassDeterministicID), isProof
+		})
+		if called, asked := call(t, made), ask(t, made); called.Accepted == isProof || asked.Accepted == isProof {
+			t.Errorf("with absence_is_proof %t: the call has %+v, and the query %+v", isProof, called, asked)
+		}
+	}
+}

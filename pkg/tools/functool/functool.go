@@ -149,7 +149,7 @@ func Busy(reason string, retryAfter time.Duration) error {
 // remoteID is the service's id for the job or resource, and may be empty. Later queries get it as the RemoteID of
 // [Request]. A query must also work without it, because the call's response can be lost.
 //
-// Once InProgress has been returned, [ErrAbsent] proves nothing, though a tool that deduplicates can be resent.
+// Once InProgress has been returned, [ErrAbsent] proves nothing, and only an idempotency key allows an automatic resend.
 // Return [Reject] only if the job has failed and left nothing behind, because a rejected call is not undone.
 func InProgress(remoteID string, retryAfter time.Duration) error {
 	return rejection.InProgress{RemoteID: remoteID, After: retryAfter}

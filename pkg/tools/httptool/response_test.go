@@ -222,3 +222,28 @@ func TestEvidenceOfBinaryResponseIsValidJSONB(t *testing.T) {
 		t.Errorf("evidence %s", text)
 	}
 }
+
+func TestStatus202UnderADeterministicIDIsAnAcceptedJob(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		capabilities, body string
+		status             int
+		accepted           bool
+	}{
+		"a job":                 {"class: deterministic_id", `{}`, 202, true},
+		"absence is proof":      {"class: deterministic_id, absence_is_proof: true", `{}`, 202, false},
+		"a key":                 {"class: idempotency_key", `{}`, 202, false},
+		"a resource's progress": {"class: deterministic_id", `{"provisioningState":"Creating"}`, 200, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			url := serve(t, says(c.status, c.body)).URL
+			made := tool(t, yamlf("url: %s\nkey: {field: id}\nquery: {url: '%s'}\ncapabilities: {%s, max_request: 1m}", url, url, c.capabilities))
+			for _, o := range []tools.Outcome{call(t, made, request(`{}`)), ask(t, made, request(`{}`))} {
+				if o.Kind != tools.InProgress || o.Accepted != c.accepted {
+					t.Errorf("%s (%s), accepted: %t", o.Kind, o.Detail, o.Accepted)
+				}
+			}
+		})
+	}
+}

@@ -94,6 +94,7 @@ func (tr *trial) learn(o tools.Outcome) {
 	tr.last = o
 	if o.Kind == tools.InProgress && o.Accepted { // as in the ledger, "not found" proves nothing once the service has accepted a job
 		tr.tool.Capabilities.AbsenceIsProof, tr.tool.Capabilities.Attempts = false, 0
+		tr.mayForgetID = tr.tool.Capabilities.Class == tools.ClassDeterministicID && !tr.tool.Capabilities.ReadOnly
 	}
 	if o.RemoteID != "" {
 		tr.req.RemoteID = o.RemoteID
@@ -169,6 +170,8 @@ func (tr *trial) sendable() bool { return tr.noneExecuted || tr.keyUntil().After
 func (tr *trial) keyUntil() time.Time {
 	c := tr.tool.Capabilities
 	switch {
+	case tr.mayForgetID:
+		return tr.first
 	case c.Class == tools.ClassDeterministicID || c.ReadOnly:
 		return tr.now.Add(forever)
 	case c.RetentionMS > 0:
@@ -185,6 +188,7 @@ func (tr *trial) facts() tools.Facts {
 		Basis: tr.basis, CoversAll: tr.coversAll(), RunLive: true,
 		ResendAfter:   gone.Sub(tr.now),
 		RetentionLeft: tr.keyUntil().Sub(tr.now),
+		MayForgetID:   tr.mayForgetID,
 		SettleLeft:    gone.Add(c.Settle()).Sub(tr.now),
 		Rounds:        tr.rounds,
 	}

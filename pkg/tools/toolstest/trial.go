@@ -38,6 +38,7 @@ type trial struct {
 	senderEnds    time.Time // end of the last claim or grant
 	basis         tools.Kind
 	noneExecuted  bool // every attempt is proven not to have been executed
+	mayForgetID   bool // as in tools.Facts
 	rounds        int
 	queries       int
 	last          tools.Outcome

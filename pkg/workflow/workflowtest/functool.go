@@ -85,6 +85,7 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (jso
 		return nil, rejection.NotExecuted{Reason: errorOf(o), After: o.RetryAfter, Busy: evidence.Status == statusLocked}
 	}
 	f := tools.Facts{Basis: o.Kind, CoversAll: true, RunLive: true, RetentionLeft: c.Retention(), Delivered: 1}
+	f.MayForgetID = accepted != nil && c.Class == tools.ClassDeterministicID
 	for {
 		step := tools.Converge(c, f)
 		exhaustedRead := c.ReadOnly && c.Attempts > 0 && f.Delivered >= c.Attempts &&

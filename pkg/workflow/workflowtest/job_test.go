@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
@@ -63,5 +64,25 @@ func TestStubIsPolledUntilItsVirtualTimeHasPassed(t *testing.T) {
 		if got != "ready" || env.Elapsed() > 330*time.Second {
 			t.Errorf("with Reconcile %t: %q, %v after %s", byReconcile, got, err, env.Elapsed())
 		}
+	}
+}
+
+func TestJobThatVanishesIsNotStartedAgain(t *testing.T) {
+	t.Parallel()
+	starts := 0
+	export := functool.Define("export", functool.Options{Class: tools.ClassDeterministicID}, func(context.Context, string) (string, error) {
+		if starts++; starts > 1 {
+			return "again", nil
+		}
+		return "", functool.InProgress("", 0)
+	}).WithQuery(func(context.Context, string) (string, error) { return "", functool.ErrAbsent })
+	env := workflowtest.New(t)
+	env.UseTools(export.Factory())
+	env.Cancel(24 * time.Hour)
+	got, err := workflowtest.Run(env, workflow.Define("report", func(ctx context.Context, run *workflow.Run, name string) (string, error) {
+		return export.Call(ctx, run, "export", name)
+	}), "sales")
+	if starts != 1 || err == nil {
+		t.Errorf("%q, %v after %d starts", got, err, starts)
 	}
 }

@@ -52,5 +52,13 @@ func modelled() []mutant {
 			"model: accepted job", "the absence of an accepted job counts as proof",
 			sql("reliable_capabilities", "seen_accepted(p.operation_id)", "false"), replay,
 		},
+		{
+			"model: deleted job", "a job starts again after its service has deleted the record",
+			sql("resend_until", "seen_accepted(p.operation_id)", "false"), replay,
+		},
+		{
+			"model: deleted job in Go", "a reconciler asks to resend a job whose record may have been deleted",
+			replace(convergeGo, " && !f.MayForgetID", ""), test{"./pkg/tools", "TestConvergeOnlyPollsAJobWhoseIDMayBeForgotten"},
+		},
 	}
 }

@@ -16,15 +16,15 @@ type reservation struct {
 	late                                      status
 	delivered                                 int8
 	cancelling, authorized, runLive, accepted bool
-	noneExecuted                              bool
+	noneExecuted, mayForgetID                 bool
 	resendAfter, settleLeft                   timer
 }
 
 func (s *scenario) reserve(r *row) reservation {
 	return reservation{
 		basis: r.basis, late: s.lateVerdict(r), delivered: r.deliveredAttempts(), noneExecuted: r.noneExecuted(),
-		cancelling: r.cancelRequested(), authorized: r.consent != noConsent, runLive: !r.runEnded, accepted: r.seenAccepted,
-		resendAfter: s.inFlightUntil(r), settleLeft: r.windowLeft,
+		cancelling: r.cancelRequested(), authorized: r.consent != noConsent, runLive: !r.runEnded, accepted: r.seenAccepted && s.AbsenceIsProof,
+		resendAfter: s.inFlightUntil(r), settleLeft: r.windowLeft, mayForgetID: s.mayForgetID(r),
 	}
 }
 
@@ -42,7 +42,7 @@ func (s *scenario) weigh(c *call, seen reservation) (tools.Facts, resolution.Dec
 	basis, delivered := kinds[seen.basis], int(seen.delivered)
 	return resolution.WeighLate(s.reliableCapabilities(seen), tools.Facts{
 		Basis: basis, CoversAll: resolution.CoversAll(basis, delivered, seen.noneExecuted), Delivered: delivered,
-		Cancelling: seen.cancelling, Authorized: seen.authorized, RunLive: seen.runLive, Rounds: rounds,
+		Cancelling: seen.cancelling, Authorized: seen.authorized, RunLive: seen.runLive, MayForgetID: seen.mayForgetID, Rounds: rounds,
 		ResendAfter: seen.resendAfter.duration(), SettleLeft: seen.settleLeft.duration(), RetentionLeft: s.resendUntil(&c.row),
 	}, statuses[seen.late])
 }

@@ -123,8 +123,16 @@ func (s *scenario) effectMayChange(r *row) bool {
 	return s.inFlightUntil(r) > 0 && (r.cancelRequested() || mayRecreate)
 }
 
+// mayForgetID reports whether the service may have deleted the record of a job, which frees its deterministic id.
+func (s *scenario) mayForgetID(r *row) bool {
+	return r.seenAccepted && s.Class == tools.ClassDeterministicID
+}
+
 // resendUntil returns for how long a request may leave, and still meet its key. The product computes the margin.
 func (s *scenario) resendUntil(r *row) time.Duration {
+	if s.mayForgetID(r) {
+		return 0
+	}
 	sinceFirstClaim := (s.retention - r.keyLeft).duration()
 	return tools.Legal(s.Capabilities).Resend - sinceFirstClaim
 }
@@ -141,7 +149,7 @@ func (s *scenario) absenceIsProven(r *row) bool {
 // reads the key, so a rejection usually covers only its own attempt.
 func (s *scenario) rejectionCoversAll(r *row) bool {
 	coversEarlier := func(g grant) bool {
-		sawKey := g.keyRetained && (g.replayed || s.KeyCheckedFirst)
+		sawKey := g.keyRetained && !s.mayForgetID(r) && (g.replayed || s.KeyCheckedFirst)
 		replaysTheOther := g.replayed && r.attempts() == 2
 		return g.response == rejected && (g.cancels || sawKey || replaysTheOther)
 	}

@@ -39,6 +39,8 @@ func scenarios() []*scenario {
 		{name: "job-attempts", Capabilities: attempts, hasJobs: true, saysAccepted: true},
 		{name: "job-proof", Capabilities: proof, hasJobs: true, settle: 1},
 		{name: "job-key", Capabilities: key, hasJobs: true, retention: 5},
+		{name: "job-id", Capabilities: id, hasJobs: true, saysAccepted: true},
+		{name: "job-id-cancel", Capabilities: idCancel, hasJobs: true, saysAccepted: true},
 		{name: "job-cancel", Capabilities: idCancel, hasJobs: true},
 
 		{name: "undo-key", Capabilities: keyFirst, hasUndo: true, retention: 5},

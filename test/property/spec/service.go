@@ -11,6 +11,8 @@ type service struct {
 	// stored is the outcome that it keeps under the operation's id. It forgets an idempotency key when keyKept ends.
 	stored  kind
 	keyKept timer
+	// deleted is set if it has deleted the record of a job that has ended. That frees a deterministic id.
+	deleted bool
 	// For as long as lag lasts, a query may still get the answer from before the last change.
 	lag    timer
 	former kind
@@ -37,6 +39,8 @@ func (v *service) elapse() {
 // lookup is the true answer to a query.
 func (v *service) lookup() kind {
 	switch {
+	case v.deleted:
+		return absent
 	case v.effects > 0:
 		return confirmed
 	case v.jobs > 0:
@@ -64,7 +68,7 @@ func (s *scenario) execute(c *call, outcome kind) {
 		return
 	}
 	s.startLag(&c.service)
-	c.stored, c.keyKept = outcome, s.retention
+	c.stored, c.keyKept, c.deleted = outcome, s.retention, false
 	if outcome == inProgress {
 		c.jobs++
 	}
@@ -117,6 +121,17 @@ func (s *steps) ofService(c *call) {
 	// A job may take any time.
 	s.healthy("job succeeds", c.jobs > 0, func(c *call) string { return s.endJob(c, confirmed) })
 	s.fault("job fails", c.jobs > 0, func(c *call) string { return s.endJob(c, rejected) })
+	s.fault("service deletes the job", s.mayDeleteJob(c), func(c *call) string {
+		c.stored, c.deleted = noResponse, true
+		return ""
+	})
+}
+
+// mayDeleteJob reports whether the service may delete the record of a job that has ended. The guarantees exclude that
+// before the ledger knows of the job, and while a request is on its way.
+func (s *scenario) mayDeleteJob(c *call) bool {
+	onItsWay := c.flights != [maxGrants]flight{} || c.senders[owner].phase == sending || c.senders[stale].phase == sending
+	return s.mayForgetID(&c.row) && c.jobs == 0 && c.stored != noResponse && !onItsWay
 }
 
 // The steps in which the service refuses a request.

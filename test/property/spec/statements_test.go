@@ -13,6 +13,7 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -218,10 +219,10 @@ func (x *trial) take() error {
 	*x.holder() = holder{d.Claim, d.TakenAt}
 	got := reservation{
 		basis: byteOf[kind](kinds, tools.Kind(d.LastBasis)), cancelling: d.Cancelling, authorized: d.Authorized, runLive: d.RunLive,
-		noneExecuted: d.NoneExecuted,
-		delivered:    int8(must(dbquery.ReadAttempts(x.ctx, x.reconciler, x.op().id)).Delivered),
-		accepted:     x.scenario.AbsenceIsProof && !must(tools.ParseCapabilities(d.Capabilities)).AbsenceIsProof,
-		resendAfter:  ticks(d.ResendAfter), settleLeft: ticks(d.SettleLeft),
+		noneExecuted: d.NoneExecuted, mayForgetID: resolution.MayForgetID(x.scenario.Capabilities, d.RetentionLeft),
+		delivered:   int8(must(dbquery.ReadAttempts(x.ctx, x.reconciler, x.op().id)).Delivered),
+		accepted:    x.scenario.AbsenceIsProof && !must(tools.ParseCapabilities(d.Capabilities)).AbsenceIsProof,
+		resendAfter: ticks(d.ResendAfter), settleLeft: ticks(d.SettleLeft),
 	}
 	if d.Late != nil {
 		got.late = byteOf[status](statuses, d.Late.Status)
