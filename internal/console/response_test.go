@@ -21,6 +21,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/datapolicy"
+	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
 var (
@@ -38,12 +39,17 @@ func (s *scene) check(err error) {
 // respond has a dispatcher and a reconciler call the tool signup, which always gives one response.
 func (s *scene) respond(c tools.Capabilities, guard tools.Guard, status int, body string) protocol.OperationID {
 	s.t.Helper()
+	return s.respondWithPreset("", c, guard, status, body)
+}
+
+func (s *scene) respondWithPreset(preset string, c tools.Capabilities, guard tools.Guard, status int, body string) protocol.OperationID {
+	s.t.Helper()
 	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		_, _ = io.WriteString(w, body)
 	}))
 	s.t.Cleanup(service.Close)
-	tool := ledgertest.Tool(s.t, service.URL, "signup", c, 1, nil)
+	tool := ledgertest.Tool(s.t, service.URL, "signup", c, 1, func(cfg *httptool.Config) { cfg.Preset = preset })
 	tool.Guard = guard
 	tool.Capabilities.Hidden = c.Hidden
 	id := s.Plan("signup", tool.Capabilities, `{"card":"`+hidden+`"}`)[0]
@@ -188,6 +194,15 @@ func TestCallThatKeepsBeingResentHasACause(t *testing.T) {
 				t.Errorf("the page says %s", page)
 			}
 		})
+	}
+}
+
+func TestCallThatAWSDeniesIsNotBlamedOnAnOutage(t *testing.T) {
+	t.Parallel()
+	s := setup(t)
+	s.respondWithPreset("aws", keyed, nil, http.StatusBadRequest, `{"__type":"AccessDeniedException"}`)
+	if page := s.untilPageSays("/stuck", "keeps being resent", "AccessDeniedException", "{status: [400]"); strings.Contains(page, "unavailable") {
+		t.Errorf("the page says %s", page)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools/httptool"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -161,19 +162,29 @@ func TestOperatorPauseFinishesCurrentCallAndStartsNoOther(t *testing.T) {
 
 func TestForbiddenRequestsDoNotPauseTool(t *testing.T) {
 	t.Parallel()
-	b := setup(t)
-	b.Plan("mail", unkeyed(), slices.Repeat([]string{`{"to":"blocked"}`}, 8)...)
-	allowed := b.Plan("mail", unkeyed(), `{"to":"ann"}`)[0]
-	b.remote.Change(func(f *lab.Tool) {
-		f.Arrived = func(a *lab.Arrival) {
-			if a.Op != allowed {
-				a.Respond(http.StatusForbidden, "")
+	for name, c := range map[string]struct {
+		preset, body string
+		status       int
+	}{
+		"by the status":   {status: http.StatusForbidden},
+		"by an AWS error": {"aws", `{"__type":"com.amazon.coral.service#AccessDeniedException"}`, http.StatusBadRequest},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			b := setup(t)
+			b.Plan("mail", keyed(), slices.Repeat([]string{`{"to":"blocked"}`}, 8)...)
+			b.remote.Change(func(f *lab.Tool) { f.Arrived = func(a *lab.Arrival) { a.Respond(c.status, c.body) } })
+			tool := b.tool(t, "mail", keyed(), 1, func(cfg *httptool.Config) { cfg.Preset = c.preset })
+			ledgertest.Run(t, b.dispatcher(t, fast(), nil, tool))
+			b.Until("all refusals", func() bool {
+				return b.Text(`SELECT count(*)::text FROM leasehold.tool_operations WHERE status = 'unknown'`) == "8"
+			})
+			if n := b.Text(`SELECT count(*)::text FROM leasehold.tool_state`); n != "0" {
+				t.Error("the tool was paused")
 			}
-		}
-	})
-	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "mail", unkeyed(), 1, nil)))
-	b.Until("the allowed request", func() bool { return b.Status(allowed) == protocol.OperationSucceeded })
-	if n := b.Text(`SELECT count(*)::text FROM leasehold.tool_state`); n != "0" {
-		t.Error("the tool was paused")
+			b.remote.Change(func(f *lab.Tool) { f.Arrived = nil })
+			allowed := b.Plan("mail", keyed(), `{"to":"ann"}`)[0]
+			b.Until("the allowed request", func() bool { return b.Status(allowed) == protocol.OperationSucceeded })
+		})
 	}
 }

@@ -24,7 +24,7 @@ func isRefusedAlone(o dbquery.OperationFacts) bool {
 	case o.ResponseHidden:
 		return !o.Pause.Until.After(o.Since)
 	}
-	return o.ResponseStatus == statusForbidden || o.ResponseStatus == statusConflict || o.ResponseStatus == statusLocked
+	return o.ResponseDenied || o.ResponseStatus == statusForbidden || o.ResponseStatus == statusConflict || o.ResponseStatus == statusLocked
 }
 
 // isBusy reports whether the last attempt was not executed because the service had locked the call's resource.

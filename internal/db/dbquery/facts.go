@@ -134,6 +134,8 @@ type OperationFacts struct {
 	// ResponseStatus is the HTTP status of the last send, or 0. ResponseHidden is set if a data policy hides it.
 	ResponseStatus int  `json:"response_status"`
 	ResponseHidden bool `json:"response_hidden"`
+	// ResponseDenied is set if that response means 403 under another status.
+	ResponseDenied bool `json:"response_denied"`
 	// Ended is the tools.Ending of the last send, or empty.
 	Ended string `json:"ended"`
 	// ReadOnly and MaxAttempts are the stored capabilities read_only and attempts.

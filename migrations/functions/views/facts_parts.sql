@@ -160,6 +160,7 @@ BEGIN
       'read_only', o.read_only, 'max_attempts', o.max_attempts, 'ended', r.ended, 'basis_from_query', v.evidence ? 'asked',
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
+      'response_denied', r.answer @> '{"denied":true}',
       -- Only programs of earlier releases read the key 'evidence'. The operation's newest journal entry may come from a
       -- reconciler and lack the tool's error text. That text is added here if the operation needs an operator.
       'evidence', (v.evidence - 'answer') || jsonb_strip_nulls(jsonb_build_object('error_text',

@@ -18,6 +18,15 @@ func statusOf(o tools.Outcome) int {
 	return response.Status
 }
 
+// isDenied reports whether an outcome's evidence says that its response means 403 under another status.
+func isDenied(o tools.Outcome) bool {
+	var response struct {
+		Denied bool `json:"denied"`
+	}
+	_ = json.Unmarshal(o.Answer, &response) // only some presets of the HTTP adapter set it
+	return response.Denied
+}
+
 // pauseReason says why a tool is paused, without quoting the service's response. The reason is also shown on other
 // tasks that wait for the tool, and the response may contain a value that this call's data policy hides.
 func pauseReason(v Verdict, o tools.Outcome) string {
@@ -69,6 +78,9 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 	}
 	if o.RetryAfter > 0 { // Retry-After applies to the whole tool, unless the response says that one resource is locked.
 		return isBusy(o)
+	}
+	if isDenied(o) {
+		return true
 	}
 	switch statusOf(o) {
 	case http.StatusForbidden, http.StatusConflict, http.StatusLocked:

@@ -26,6 +26,8 @@ type spec struct {
 	// list is nil if the tool does not support listing.
 	list *list
 	caps tools.Capabilities
+	// denies is that of the preset, or nil.
+	denies func(response) bool
 	// python is set for the function of a Python app.
 	python bool
 	// perTenant is set if a request has ${tenant}, or a secret of its tenant.

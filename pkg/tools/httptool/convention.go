@@ -24,6 +24,7 @@ func (s *spec) addConventions(cfg *Config) {
 		return
 	}
 	p, _ := findPreset(cfg.Preset)
+	s.denies = p.denies
 	// Only a write is judged by the state of the resource in its response. For a read, a failed or unfinished resource
 	// is a valid result.
 	var states []convention

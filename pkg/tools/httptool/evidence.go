@@ -67,6 +67,8 @@ type evidence struct {
 	Headers map[string]string `json:"headers,omitempty"`
 	Took    float64           `json:"took_ms"`
 
+	// Denied says that the response means 403, whatever its status.
+	Denied bool `json:"denied,omitempty"`
 	// AppError says that the body is {"error": text} from a Python app. Views show that text without the status.
 	AppError bool `json:"app_error,omitempty"`
 	// Traceback has a Python function's stack without the exception's message. The message may contain data, so it is
@@ -97,6 +99,7 @@ type bodyEvidence struct {
 func (a *adapter) answer(req sendonce.Request, x response) json.RawMessage {
 	e := a.summary(req, x, slices.Concat(a.evidence, diagnosticHeaders()))
 	e.bodyEvidence = bodyOf(x)
+	e.Denied = a.denies != nil && a.denies(x)
 	e.AppError = a.isAppError(x)
 	e.Traceback = x.traceback
 	e.connectionEvidence = &connectionEvidence{

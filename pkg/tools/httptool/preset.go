@@ -36,6 +36,8 @@ type preset struct {
 	//   - failures: calls, queries and polls of tools that write;
 	//   - canceled: the same as failures, except for tools whose purpose is to cancel something.
 	errorCodes, progress, failures, canceled []convention
+	// denies, if set, recognises a response that means 403 under another status.
+	denies func(response) bool
 }
 
 func findPreset(name string) (preset, bool) {
@@ -90,7 +92,7 @@ func presets() []preset {
 			},
 			Capabilities: Promise{Class: string(tools.ClassIdempotencyKey)},
 		}},
-		{name: "aws", errorCodes: []convention{awsError}, failures: []convention{awsXMLFailure, awsJSONFailure}, config: Config{
+		{name: "aws", errorCodes: []convention{awsError}, denies: awsDenies, failures: []convention{awsXMLFailure, awsJSONFailure}, config: Config{
 			// docs.aws.amazon.com/ec2/latest/devguide/ec2-api-idempotency.html: a token has at most
 			// 64 ASCII characters, and other services require at least 33. Reusing it with other
 			// parameters, apart from region and zone, fails with IdempotentParameterMismatch.
@@ -140,7 +142,7 @@ func presets() []preset {
 			Capabilities:    Promise{Class: string(tools.ClassDeterministicID)},
 			EvidenceHeaders: []string{"Audit-Id"},
 		}},
-		{name: "s3", errorCodes: []convention{awsError}, failures: []convention{awsXMLFailure}, config: Config{
+		{name: "s3", errorCodes: []convention{awsError}, denies: awsDenies, failures: []convention{awsXMLFailure}, config: Config{
 			// docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html: If-None-Match:
 			// * creates the object only if the name is free, and otherwise returns 412. 409
 			// ConditionalRequestConflict means that the request lost a race before writing and can

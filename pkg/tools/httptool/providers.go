@@ -169,6 +169,12 @@ func awsError(x response) verdict.Rule {
 	})
 }
 
+// awsDenies reports whether the caller lacks a permission for this request. Other requests, such as those for another
+// table, may be allowed.
+func awsDenies(x response) bool {
+	return x.Status >= http.StatusBadRequest && awsCode(x, &fieldReader{body: x.payload}) == "AccessDeniedException"
+}
+
 var xmlCode = regexp.MustCompile(`<Code>\s*([\w.]+)\s*</Code>`)
 
 // awsCode extracts the code from the header, JSON or XML. Its full form is
