@@ -104,6 +104,10 @@ func TestStepsSayWhyACallHasNotSucceeded(t *testing.T) {
 	unknown, held := s.Doubt("mail", unsafeTool, `{}`), s.Plan("wire", approvalTool, `{}`)[0]
 	s.expectRunViews(s.Column(unknown, "run_id"), "connection reset by peer", "not idempotent")
 	s.expectRunViews(s.Column(held, "run_id"), "held: approval")
+	s.expect("console", "/runs/"+s.Column(held, "run_id"), 200, "awaiting approval")
+	s.Exec(`UPDATE leasehold.tool_operations SET hold = 'manager' WHERE hold = 'approval'`) // as a worker of 0.8 can store it
+	s.expect("console", "/runs/"+s.Column(held, "run_id"), 200, "awaiting approval", "call to wire needs approval")
+	s.expect("cli", "op list --needs-approval", 200, "wire")
 	s.expect("cli", "op deny --reason duplicate "+string(held), 200)
 	s.expectRunViews(s.Column(held, "run_id"), "decided by otto: duplicate")
 	s.Cancel(unknown)

@@ -238,7 +238,7 @@ func (b *stepBuilder) addOperation(e store.JournalEntry, op store.OperationView)
 	switch op.Status {
 	case protocol.OperationPrepared:
 		st.Status, st.Detail = store.StepWaiting, "not sent yet"
-		st.NeedsApproval = op.Hold == "approval" || op.ApprovedUntil != nil && op.ApprovedUntil.Before(time.Now())
+		st.NeedsApproval = op.Hold != "repeat" && slices.Contains(op.Holds, "approval") || op.ApprovedUntil != nil && op.ApprovedUntil.Before(time.Now())
 		if op.Hold != "" {
 			st.Detail = "held: " + op.Hold
 		}

@@ -171,3 +171,39 @@ func (b *bundle) requireHealthy() {
 		}
 	}
 }
+
+// Workers of 0.8 store whatever a workflow has put in Call.Hold.
+func TestHoldOfAnotherNameIsAnApproval(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	heldFor := func(step string) store.NewOperation {
+		op := h.operation(step, "pay", keyed, `{"amount":1}`)
+		op.Hold = "manager"
+		h.must(store.WritePlan, func(w *store.Write) { w.StepID, w.Operations = op.StepID, []store.NewOperation{op} })
+		return op
+	}
+	plain, copied, denied, amended := heldFor("plain"), heldFor("copied"), heldFor("denied"), heldFor("amended")
+	// The functions of 0.8 copied the name when they added another hold.
+	b.plant(h.spot(copied.ID), `INSERT INTO leasehold.operation_holds (operation_id, reason) VALUES (@op, 'manager')`)
+
+	inbox, err := b.operator.BrowseInbox(b.ctx, false)
+	b.noError(err)
+	stats, err := b.reconciler.LedgerStats(b.ctx)
+	b.noError(err)
+	if len(inbox) != 4 || inbox[0].Waiting != store.WaitingApproval || stats.NeedsApproval != 4 {
+		t.Errorf("%d need approval, and the inbox has %+v", stats.NeedsApproval, inbox)
+	}
+	b.noError(b.operator.DenyOperation(b.ctx, approvalOf(denied)))
+	_, err = b.operator.AmendOperation(b.ctx, amendment(amended, `{"amount":2}`))
+	b.noError(err)
+	if got := b.claim("pay", 5, time.Minute); len(got) != 0 {
+		t.Fatalf("claimed without an approval: %v", got)
+	}
+	b.approve(plain)
+	b.approve(copied)
+	if got := b.claim("pay", 5, time.Minute); len(got) != 2 {
+		t.Errorf("claimed after two approvals: %v", got)
+	}
+	b.requireHealthy()
+}

@@ -241,8 +241,9 @@ func TestRefusedStartThatOthersFollowFailsTheRunAtOnce(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.serve(t, echo)
+	b.alter(t, `ALTER TABLE leasehold.tool_operations ADD CHECK (step_id <> 'refused')`)
 	b.start(t, fast(), b.open(t, "worker", 4), identity, parentOf(func(ctx context.Context, r *workflow.Run) error {
-		refused := workflow.Tool[int, int]{Name: "echo", Hold: "\x00"}.Start(ctx, r, "refused", 0)
+		refused := echoInt.Start(ctx, r, "refused", 0)
 		_, err := workflow.All(ctx, r, append(startMany(ctx, r, 3), refused)...)
 		return err
 	}))

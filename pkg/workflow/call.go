@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"reflect"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -19,7 +20,7 @@ type Call struct {
 	// step that live runs may have registered. An earlier version that is unsent is cancelled
 	// and replaced. One that was sent is awaited, and if it succeeded, its result is returned.
 	Version protocol.EffectVersion
-	// Hold is empty, or [HoldApproval] to require approval.
+	// Hold is empty, or [HoldApproval] to require approval. Any other value also requires approval.
 	Hold string
 	// Compensate optionally undoes the effect if the run fails or is cancelled. It
 	// cannot change once the operation is registered.
@@ -35,6 +36,18 @@ type Call struct {
 // HoldApproval holds an operation until an operator approves it. A denied
 // operation is cancelled.
 const HoldApproval = "approval"
+
+// storedHold returns the ledger's hold for a [Call.Hold]. A workflow's own name is never stored, because it could be
+// that of a hold which is lifted without an operator.
+func storedHold(hold string) string {
+	switch hold {
+	case "":
+		return ""
+	case stepctx.HoldUnwanted:
+		return "unwanted"
+	}
+	return HoldApproval
+}
 
 // Result is the outcome of one [Call].
 type Result struct {
@@ -137,6 +150,6 @@ func (r *Run) intent(c Call) (Intent, error) {
 	}
 	return Intent{
 		ID: id, Step: c.Step, Version: c.Version,
-		Tool: c.Tool, Digest: digest, Body: body, Hold: c.Hold, Compensate: undo,
+		Tool: c.Tool, Digest: digest, Body: body, Hold: storedHold(c.Hold), Compensate: undo,
 	}, nil
 }

@@ -50,7 +50,8 @@ const basisIfUnknown = `CASE WHEN x.status = 'unknown' THEN (
 
 const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status, x.attempts, x.hold, x.attention,
     x.approved_until, x.next_attempt_at, x.created_at, x.updated_at, ` + basisIfUnknown + ` AS last_evidence,
-    CASE WHEN x.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(x.operation_id) END AS repeats`
+    CASE WHEN x.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(x.operation_id) END AS repeats,
+    CASE WHEN x.hold IS NOT NULL THEN leasehold.holds_of(x.operation_id) END AS holds`
 
 // StepOutputsSQL reads the output of each given journal entry or operation, in the given order. An output over $4 bytes is omitted.
 // If an operation has hidden fields, the query also returns its request, so that the caller can mask their values in the response.

@@ -14,12 +14,19 @@
 -- read that column. A hold that is set at registration is stored only in that column, until add_hold or lift_holds
 -- copies it to operation_holds. A caller that changes an operation's holds must have locked the operation.
 
+-- known_hold returns the reason that a stored hold stands for. Workers of protocol 8 or older store any name that a workflow
+-- has given, and each such name means 'approval'. So a new reason must be added here, and to needsApproval in dbquery.
+CREATE OR REPLACE FUNCTION leasehold.known_hold(p_hold text) RETURNS text
+LANGUAGE sql IMMUTABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT CASE WHEN p_hold NOT IN ('intent','repeat','rule','failover','withdrawn','lookup','unwanted') THEN 'approval' ELSE p_hold END $$;
+
 -- holds_of lists the holds of an open operation that have started.
 CREATE OR REPLACE FUNCTION leasehold.holds_of(p_id text) RETURNS text[]
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
-  v_shown text := (SELECT o.hold FROM tool_operations o WHERE o.operation_id = p_id);
-  v_holds text[] := ARRAY(SELECT h.reason FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at = '-infinity' ORDER BY 1);
+  v_shown text := (SELECT known_hold(o.hold) FROM tool_operations o WHERE o.operation_id = p_id);
+  v_holds text[] := ARRAY(
+    SELECT DISTINCT known_hold(h.reason) FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at = '-infinity' ORDER BY 1);
 BEGIN
   IF v_shown IS NULL OR v_shown = ANY (v_holds) THEN
     RETURN v_holds;
@@ -28,7 +35,7 @@ BEGIN
   -- saved the earlier hold in operation_intents. For 'failover' they did not, so assume that it was 'approval'.
   RETURN array_remove(v_holds || v_shown || CASE v_shown
     WHEN 'failover' THEN 'approval'
-    WHEN 'repeat' THEN (SELECT replace(i.hold, 'failover', 'approval') FROM operation_intents i WHERE i.operation_id = p_id) END, NULL);
+    WHEN 'repeat' THEN (SELECT replace(known_hold(i.hold), 'failover', 'approval') FROM operation_intents i WHERE i.operation_id = p_id) END, NULL);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.holds_of TO leasehold_operator, leasehold_auditor;
 
@@ -64,7 +71,7 @@ CREATE OR REPLACE FUNCTION leasehold.lift_holds(p_id text, p_reasons text[], p_a
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
   INSERT INTO operation_holds (operation_id, reason) SELECT p_id, unnest(holds_of(p_id)) ON CONFLICT DO NOTHING;
-  DELETE FROM operation_holds h WHERE h.operation_id = p_id AND h.reason = ANY (p_reasons);
+  DELETE FROM operation_holds h WHERE h.operation_id = p_id AND known_hold(h.reason) = ANY (p_reasons);
   PERFORM show_hold(p_id, p_at);
 END $$;
 
@@ -87,5 +94,5 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.needs_approval(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  RETURN p.status = 'prepared' AND (coalesce(p.hold IN ('approval','intent','failover'), false) OR coalesce(p.approved_until <= p_at, false));
+  RETURN p.status = 'prepared' AND (coalesce(known_hold(p.hold) IN ('approval','intent','failover'), false) OR coalesce(p.approved_until <= p_at, false));
 END $$;

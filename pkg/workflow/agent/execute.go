@@ -149,7 +149,7 @@ func (a *agent) start(ctx context.Context, c *runningCall) {
 	default:
 		tool := workflow.Tool[json.RawMessage, json.RawMessage]{Name: c.Target}
 		if c.withdrawal != "" {
-			tool.Hold = "unwanted"
+			tool.Hold = stepctx.HoldUnwanted
 		} else if a.needsApproval(c.Target, c.Arguments) {
 			tool.Hold = workflow.HoldApproval
 		}
