@@ -28,21 +28,31 @@ func (a adapter) Call(ctx context.Context, _ tools.Request) tools.Outcome {
 	return tools.Outcome{Kind: a.kind}
 }
 
-// service drops the first request for /lost, and answers those for /pair only in twos.
+// service drops the first request for /lost, and answers those for /pair only in twos. The client gives up a request for
+// /cancelled once that has arrived.
 type service struct {
 	t      *testing.T
 	url    string
 	client *http.Client
+	// giveUp has the function that cancels that request.
+	giveUp chan context.CancelFunc
 }
 
 func startService(t *testing.T, client string) service {
 	t.Helper()
 	var lost atomic.Bool
-	pair := make(chan struct{})
+	pair, giveUp := make(chan struct{}), make(chan context.CancelFunc, 1)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
 		if r.URL.Path == "/lost" && !lost.Swap(true) {
 			panic(http.ErrAbortHandler)
+		}
+		if r.URL.Path == "/cancelled" {
+			(<-giveUp)() // send has put it there before the request
+			select {
+			case <-r.Context().Done():
+			case <-t.Context().Done():
+			}
 		}
 		if r.URL.Path == "/pair" {
 			select {
@@ -56,7 +66,7 @@ func startService(t *testing.T, client string) service {
 	server.EnableHTTP2 = strings.HasSuffix(client, "2")
 	server.StartTLS()
 	t.Cleanup(server.Close)
-	s := service{t, server.URL, server.Client()}
+	s := service{t, server.URL, server.Client(), giveUp}
 	if transport, ok := s.client.Transport.(*http.Transport); ok && strings.HasPrefix(client, "sendonce") {
 		s.client = sendonce.New(sendonce.Options{TLS: transport.TLSClientConfig, HTTP2: server.EnableHTTP2}).HTTPClient()
 	}
@@ -67,6 +77,14 @@ func startService(t *testing.T, client string) service {
 func (s service) send(ctx context.Context, request string) {
 	words := append(strings.Fields(request), "")
 	body := map[string]io.Reader{"body": strings.NewReader("x"), "stream": io.MultiReader(strings.NewReader("x"))}[words[2]]
+	if words[2] == "untraced" {
+		ctx = s.t.Context() //nolint:contextcheck // the reference advises this
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if words[1] == "/cancelled" {
+		s.giveUp <- cancel
+	}
 	req, err := http.NewRequestWithContext(ctx, words[0], s.url+words[1], body)
 	if err != nil {
 		s.t.Error(err)
@@ -94,6 +112,10 @@ func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
 		{name: "key without a body", requests: "DELETE /lost key, DELETE / key", said: tools.NotSent, want: tools.Unknown},
 		{name: "answered writes", requests: "POST / body, POST / body", said: tools.Rejected, want: tools.Rejected},
 		{name: "lost read", requests: "GET /lost, POST / body", said: tools.Rejected, want: tools.Rejected},
+		// The trace of this call equals that of TestResponseToAReadDoesNotAnswerAWriteBesideIt.
+		{name: "lost read before two writes", requests: "GET /cancelled, POST / body, POST / body", said: tools.Rejected, want: tools.Unknown},
+		{name: "the same with an untraced read", requests: "GET /cancelled untraced, POST / body, POST / body", said: tools.Rejected, want: tools.Rejected},
+		{name: "lost read before one write", requests: "GET /cancelled, POST / body", said: tools.Rejected, want: tools.Rejected},
 		{name: "lost token request", requests: "POST /lost body", said: tools.NotSent, want: tools.NotSent},
 		{name: "read-only", requests: retried, said: tools.Rejected, want: tools.Rejected, capabilities: tools.Capabilities{ReadOnly: true}},
 		{name: "success", requests: retried, said: tools.Succeeded, want: tools.Succeeded, warns: true},
@@ -147,7 +169,7 @@ func TestResponseToAReadDoesNotAnswerAWriteBesideIt(t *testing.T) {
 		}
 	}))
 	t.Cleanup(server.Close)
-	s := service{t, server.URL, server.Client()}
+	s := service{t: t, url: server.URL, client: server.Client()}
 	tool := tools.Tool{Adapter: adapter{tools.Rejected, func(ctx context.Context) {
 		var read sync.WaitGroup
 		read.Go(func() { s.send(ctx, "GET /read") })
