@@ -88,7 +88,8 @@ const unexplainedAttemptSQL = `
 //
 //   - The report arrived after an operator had failed the operation. Skip it: the contradiction check reports that.
 //   - The report arrived after any other failure, or an operator failed the operation despite the report. This is a
-//     finding, unless the call is read-only, or the effect was settled or may have been cancelled at the service.
+//     finding, unless the call is read-only, the effect was settled, or the service has confirmed a later cancellation. It
+//     confirms that in its response, or by the query or callback that then failed the operation.
 //   - A reconciler failed the operation despite the report. This is always a finding.
 const failureAgainstEvidenceSQL = `
   SELECT o.operation_id, e.kind || ' of success at ' || e.created_at || ', concluded by ' || coalesce(o.resolved_by, '(none)')
@@ -99,7 +100,11 @@ const failureAgainstEvidenceSQL = `
       WHEN e.kind = 'contradiction' OR o.resolved_by = 'operator' THEN
         o.settled_at IS NULL AND NOT o.capabilities @> '{"read_only":true}' AND NOT EXISTS (
         SELECT FROM leasehold.operation_journal c
-        WHERE c.operation_id = o.operation_id AND c.kind = 'ask_cancel' AND c.revision >= e.claim_revision)
+        WHERE c.operation_id = o.operation_id AND c.kind = 'ask_cancel' AND c.revision > e.claim_revision
+          AND (o.resolved_by IN ('query','callback') OR EXISTS (
+            SELECT FROM leasehold.operation_journal r
+            WHERE r.operation_id = o.operation_id AND r.claim_revision = c.revision AND r.owner = c.owner
+              AND r.trusted AND r.basis = 'rejected')))
       ELSE true END`
 
 const trustedWithoutClaimSQL = `

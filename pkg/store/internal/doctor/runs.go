@@ -107,10 +107,6 @@ const skippedEffectSQL = `
   SELECT j.run_id::text, 'ended without reaching ' || (j.payload #>> '{note,skipped}')
   FROM checked_run_journal j WHERE j.kind = 'note' AND j.payload -> 'note' ? 'skipped'
   UNION
-  SELECT r.run_id::text, 'ended while blocked at ' || (j.payload #>> '{blocked,recorded}')
-  FROM checked_runs r JOIN leasehold.run_journal j ON j.run_id = r.run_id AND j.revision = r.revision - 1
-  WHERE r.status IN ('failed','cancelled') AND j.kind = 'park' AND j.payload ? 'blocked'
-  UNION
   SELECT x.run_id::text, x.operation_id || ' may repeat ' || CASE
       WHEN x.step_before = 'succeeded' THEN 'an earlier version of its step'
       WHEN x.step_before = 'failed_final' THEN 'the fallback that an earlier run took after its rejection'
