@@ -140,10 +140,12 @@ func TestEachContinueGivesACrashedRunOneAttempt(t *testing.T) {
 	}
 
 	// The fix may be wrong in another way. That is no decision to undo either.
-	b.continueRun(run)
-	b.attempt(run, ttl).must(store.WriteRetry, nil)
-	b.crashLoop(run)
-	b.wantFate(run, "blocked")
+	for range 3 {
+		b.continueRun(run)
+		b.attempt(run, ttl).must(store.WriteRetry, nil)
+		b.crashLoop(run)
+		b.wantFate(run, "blocked")
+	}
 
 	b.continueRun(run)
 	b.attempt(run, ttl).must(store.WriteComplete, nil)

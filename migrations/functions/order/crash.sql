@@ -16,6 +16,17 @@ BEGIN
   needs_operator := crashed AND NOT v_detail ? 'retrying';
 END $$;
 
+-- has_lost_an_attempt reports whether an attempt since the run's last progress has lost its lease. lost_leases would not do: it
+-- reads only as many acquisitions as the run has attempts, and parks and blocks add more. A lease that made progress was no attempt.
+CREATE OR REPLACE FUNCTION leasehold.has_lost_an_attempt(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  v_progressed bigint := (SELECT j.epoch FROM run_journal j WHERE j.run_id = p_run AND is_progress(entry_action(j.kind, j.step_id), j.payload)
+                          ORDER BY j.revision DESC LIMIT 1);
+BEGIN
+  RETURN EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.epoch > coalesce(v_progressed + 1, 0) AND j.previous_owner IS NOT NULL);
+END $$;
+
 -- crashed_runs returns those of p_runs that must be blocked. The runs have no attempts or time left, and the caller has just taken
 -- their leases. retrying is true if a run with RetryInsteadOfUndo has lost only one lease since its last error. Such a run may
 -- wait out a long outage, and a worker that happens to die meanwhile is no reason to call an operator.
@@ -27,9 +38,7 @@ BEGIN
     WITH family AS MATERIALIZED (
       SELECT array_agg(r.run_id) AS runs FROM agent_runs r
       WHERE r.run_id = ANY (p_runs) AND (r.deadline <= p_at) IS NOT TRUE AND r.workflow <> 'compensation'
-        -- One is added for the lease that the caller has taken, which is not counted as an attempt.
-        AND CASE WHEN lost_leases(r.run_id, r.attempts + 1) > 0 OR (last_attempt_end(r.run_id)).crashed
-                 THEN edition_of(r.journal_format) >= 2 OR has_retry_option(r.task_id) END
+        AND CASE WHEN has_lost_an_attempt(r.run_id) THEN edition_of(r.journal_format) >= 2 OR has_retry_option(r.task_id) END
       GROUP BY root_task(r.run_id)
     ), at_stake AS MATERIALIZED (
       SELECT unnest(f.runs) AS id FROM family f WHERE has_undos_at_stake(f.runs[1], '')
