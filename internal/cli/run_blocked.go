@@ -11,7 +11,7 @@ import (
 
 func (e *env) runBlocked() *cobra.Command {
 	return &cobra.Command{
-		Use: "blocked", Short: "List up to 1,000 runs whose code does not fit their journal", Example: `  leasehold run blocked`,
+		Use: "blocked", Short: "List up to 1,000 blocked runs", Example: `  leasehold run blocked`,
 		Args: noArgs,
 		RunE: e.withLedger(func(ctx context.Context, st ledger, _ []string) error {
 			runs, err := st.ListBlockedRuns(ctx)

@@ -13,7 +13,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// BlockedRun is a run whose code does not fit its journal.
+// BlockedRun is a run that must neither go on nor fail, such as one whose code does not fit its journal.
 type BlockedRun struct {
 	RunID    protocol.RunID    `json:"run_id"`
 	TaskID   protocol.TaskID   `json:"task_id"`

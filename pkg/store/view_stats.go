@@ -31,7 +31,7 @@ type LedgerStats struct {
 	// pause.
 	PausedQueues map[string]time.Duration
 	PausedTools  map[string]time.Duration
-	// BlockedRuns counts runs whose code does not fit their journal.
+	// BlockedRuns counts the blocked runs.
 	BlockedRuns int64
 	// ReadyRuns counts the runs that a worker may take now, for up to 200 pairs of workflow and queue.
 	ReadyRuns []ReadyRuns

@@ -26,7 +26,7 @@ func list() []kind {
 		{store.CauseReview, "manual review", never},
 		{store.CauseApproval, "approval", never},
 		{store.CauseQuestion, "question", never},
-		{store.CauseBlocked, "blocked code", never},
+		{store.CauseBlocked, "blocked", never},
 		{store.CauseNoWorker, "no worker", 5 * time.Minute},
 		{store.CausePaused, "paused", time.Hour},
 		{store.CauseNoDispatcher, "no dispatcher", 5 * time.Minute},
