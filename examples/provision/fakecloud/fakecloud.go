@@ -24,18 +24,15 @@ type Options struct {
 	Now func() time.Time
 	// Boot is the longest time that a server takes to boot, and Delay the time of each response.
 	Boot, Delay time.Duration
-	// Delete is the time that a server takes to disappear.
-	Delete time.Duration
+	// Action is the time that a volume takes to change, and Delete the time that a server takes to disappear.
+	Action, Delete time.Duration
 	// PerSecond throttles the requests beyond that many in a second.
 	PerSecond int
 	// LoseEvery loses the response of every Nth write.
 	LoseEvery int
 }
 
-const (
-	listLag    = 3 * time.Second
-	actionTime = 3 * time.Second
-)
+const listLag = 3 * time.Second
 
 // resource is a server, a volume or a DNS record.
 type resource struct {

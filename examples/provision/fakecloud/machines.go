@@ -99,7 +99,7 @@ func (c *cloud) createVolume(w http.ResponseWriter, r *http.Request) {
 		c.refuse(w, http.StatusUnprocessableEntity, "no_space_left_in_location", "there is no volume space left in the location")
 		return
 	}
-	respond(w, "volume", c.volumeOf(c.create(&resource{kind: "volume", name: in.Name, labels: in.Labels, lockedUntil: c.now.Add(actionTime)})))
+	respond(w, "volume", c.volumeOf(c.create(&resource{kind: "volume", name: in.Name, labels: in.Labels, lockedUntil: c.now.Add(c.Action)})))
 }
 
 func (c *cloud) attach(w http.ResponseWriter, r *http.Request, volume *resource) {
@@ -113,7 +113,7 @@ func (c *cloud) attach(w http.ResponseWriter, r *http.Request, volume *resource)
 	case c.resources[volume.server] != nil:
 		c.refuse(w, http.StatusConflict, "volume_already_attached", "the volume is attached")
 	case server.serverType == Unattachable:
-		volume.formerServer, volume.lockedUntil = 0, c.now.Add(actionTime)
+		volume.formerServer, volume.lockedUntil = 0, c.now.Add(c.Action)
 		a := c.start("attach_volume", volume)
 		a.failure = &schema.ActionError{Code: "action_failed", Message: "the device could not be added"}
 		respond(w, "action", a.Action)
@@ -124,7 +124,7 @@ func (c *cloud) attach(w http.ResponseWriter, r *http.Request, volume *resource)
 
 // move starts the action that attaches or detaches a volume.
 func (c *cloud) move(w http.ResponseWriter, volume *resource, server int64, verb string) {
-	volume.formerServer, volume.server, volume.lockedUntil = volume.server, server, c.now.Add(actionTime)
+	volume.formerServer, volume.server, volume.lockedUntil = volume.server, server, c.now.Add(c.Action)
 	fmt.Fprintln(c.Log, verb+"ed volume", volume.name)
 	respond(w, "action", c.start(verb+"_volume", volume).Action)
 }

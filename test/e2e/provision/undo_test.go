@@ -80,7 +80,7 @@ func withoutRateLimit(config string) string {
 
 func TestRefusedDeleteDelaysNoOtherMachine(t *testing.T) {
 	t.Parallel()
-	f := setup(t, "-boot=0", "-delay=0", "-rate=0")
+	f := setup(t, "-boot=0", "-action=0", "-delay=0", "-rate=0")
 	f.createFleet(12, true)
 	f.age()
 	f.awaitDeleted(11, lab.Limit) // ten, and the one that has failed

@@ -17,6 +17,7 @@ func main() {
 	address := flag.String("listen", "127.0.0.1:8072", "the address to listen on")
 	options := fakecloud.Options{Log: os.Stdout, Now: time.Now}
 	flag.DurationVar(&options.Boot, "boot", 20*time.Second, "the longest time that a server takes to boot")
+	flag.DurationVar(&options.Action, "action", 3*time.Second, "how long a volume takes to change")
 	flag.DurationVar(&options.Delete, "delete", 0, "how long a server takes to disappear")
 	flag.DurationVar(&options.Delay, "delay", 200*time.Millisecond, "how long each response takes")
 	flag.IntVar(&options.PerSecond, "rate", 40, "throttle the requests beyond this many in a second")
