@@ -86,14 +86,14 @@ func pythonGuide(t *testing.T, release *tree) string {
 }
 
 // frameworksGuide returns the guide's commands, which copy its code from the example. They install the
-// versions that the release has pinned, and a free port replaces the model's.
+// versions that the release has pinned, and free ports replace those of the model and the console.
 func frameworksGuide(t *testing.T, release *tree) string {
 	page := "docs/guides/frameworks-python.md"
 	if _, err := os.Stat(filepath.Join(release.Root, page)); err != nil {
 		page = "docs/guides/frameworks.md" // up to 0.7, this page was for Python
 	}
 	guide := readFile(t, release.Root, page)
-	blocks := doctest.Blocks(guide, "sh")
+	blocks := doctest.Blocks(strings.ReplaceAll(guide, "127.0.0.1:8088", pythontest.ReserveAddress(t)), "sh")
 	fixtures := filepath.Join(release.Root, "test/python/testdata")
 	_, port, err := net.SplitHostPort(pythontest.ReserveAddress(t))
 	check(t, err)
