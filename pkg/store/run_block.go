@@ -53,7 +53,7 @@ func (s *Store) ContinueRunWithRepeat(ctx context.Context, run protocol.RunID, s
 func (s *Store) continueRun(ctx context.Context, run protocol.RunID, seen protocol.Mismatch, repeat bool, by Actor) error {
 	verb := "continue run " + run.String()
 	if seen.Recorded == "" && seen.Requested != "" {
-		return fmt.Errorf("%s: %w: only corrected code can continue it: %s", verb, protocol.ErrNotAllowed, seen)
+		return fmt.Errorf("%s: %w: only corrected code, or the end of its error, lets it go on: %s", verb, protocol.ErrNotAllowed, seen)
 	}
 	mismatch, err := json.Marshal(seen)
 	if err != nil {
