@@ -58,7 +58,8 @@ func modelled() []mutant {
 		},
 		{
 			"model: deleted job in Go", "a reconciler asks to resend a job whose record may have been deleted",
-			replace(convergeGo, " && !f.MayForgetID", ""), test{"./pkg/tools", "TestConvergeOnlyPollsAJobWhoseIDMayBeForgotten"},
+			replace(convergeGo, " && !f.MayForgetID", ""),
+			test{"./pkg/tools", "TestConvergeOnlyPollsAJobWhoseIDMayBeForgotten"},
 		},
 	}
 }
