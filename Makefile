@@ -114,7 +114,7 @@ programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: th
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedPrograms(InMemory)?$$' ./test/property/replay
 
 .PHONY: operators
-operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed; ONLY=advice, changes, idle, inputs or paste: one kind of seed)
+operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed; ONLY=advice, changes, idle, inputs, paste or undos: one kind of seed)
 	@.ci/setup.sh demo
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedOperators$$' ./test/property/operator
 

@@ -65,6 +65,11 @@ var jobActions = map[string]jobAction{
 	"send":             {0, (*activeJob).send},
 	"send-again":       {0, (*activeJob).sendAgain},
 
+	// Only the seeds of generateUndos have these.
+	keepEffects: {0, unlessSucceeded(onRun(keepEffects, run.isRoot, run.live))},
+	"fix":       {0, (*activeJob).fix},
+	"continue":  {0, (*activeJob).continueCrashed},
+
 	"erase": {1, (*activeJob).erase},
 	// A fixed case puts this after an action that Leasehold must refuse.
 	"refused": {0, func(j *activeJob) bool { return j.lastRefusal != "" }},
@@ -165,7 +170,13 @@ func (j *activeJob) actOnTask(verb, task string) bool {
 	e := event{verb: verb, task: task}
 	switch verb {
 	case "cancel":
+		// While the operator catches up, a plain cancellation must not take the place of one that kept the effects.
+		if j.mustKeepEffects(task) {
+			return j.actOnTask(keepEffects, task)
+		}
 		return j.do(e, "run cancel", task)
+	case keepEffects:
+		return j.previewsCancel && j.cancelAfterPreview(e, "task cancel --keep-effects")
 	case "cancel-own":
 		return j.cancelOwn(task)
 	case "cancel-by-filter":

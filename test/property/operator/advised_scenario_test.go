@@ -75,15 +75,10 @@ func (g *generator) adaptSteps(kind string, steps []script.Step) {
 	}
 }
 
-// judgeAdvice adds the undos that no failure explains. It drops what callers were told after a failure that a
-// restore has lost, because such a call can succeed the second time. A repeat always counts.
+// judgeAdvice drops what callers were told after a failure that a restore has lost,
+// because such a call can succeed the second time. A repeat always counts.
 func (j *activeJob) judgeAdvice(found []violation) []violation {
 	failures := filter(j.events(), func(e event) bool { return e.kind == rejected || e.is("deny", "cancel") })
-	undo, undone := find(j.events(), func(e event) bool { return e.kind == executed && e.ofCompensation() })
-	timed, _ := j.path(undo.request)
-	if undone && timed == "" && (len(failures) == 0 || undo.index < failures[0].index) {
-		found = append(found, violation{rule: undoHasCause, event: undo})
-	}
 	return filter(found, func(v violation) bool {
 		return !slices.Contains([]string{successHolds, undoneHolds, noEffectHolds}, v.rule) || !slices.ContainsFunc(failures, func(f event) bool {
 			return slices.ContainsFunc(j.events(), func(e event) bool { return e.kind == executed && e.request == f.request && f.lostBefore(e) })

@@ -23,7 +23,7 @@ func (j *activeJob) setLost(events []event) {
 // whether there may be more to do.
 func (j *activeJob) catchUp() bool {
 	if j.reapplyEarly() || slices.ContainsFunc(j.operations, j.denySettledUndo) || slices.ContainsFunc(j.operations, j.settleAgain) ||
-		len(filter(j.operations, j.confirmLost)) > 0 {
+		len(filter(j.operations, j.confirmLost)) > 0 || j.behind() && j.continueFixed() {
 		return true
 	}
 	for len(j.lost) > 0 {
@@ -55,7 +55,7 @@ func (j *activeJob) wasCompensated() bool {
 // cannot be settled, and may let a cancelled run succeed.
 func (j *activeJob) reapplyEarly() bool {
 	i := slices.IndexFunc(j.lost, func(e event) bool { return !e.is("signal") })
-	if i < 0 || !j.lost[i].is("settle", "cancel", "cancel-by-filter") {
+	if i < 0 || !j.lost[i].is("settle", "cancel", "cancel-by-filter", keepEffects) {
 		return false
 	}
 	next := j.lost[i]
@@ -131,6 +131,8 @@ func (j *activeJob) reapply(e event) bool {
 		cancels := slices.ContainsFunc(j.Steps, func(s script.Step) bool { return s.Kind == script.Abandon })
 		late := j.Slow && !cancels && len(j.lost) == 0 && len(j.unauditable()) == 0
 		return j.cancelBeforeLastStep(e) || !late && j.signal()
+	case e.is(keepEffects):
+		return j.repeatKeepingCancel(e.task)
 	case e.is("cancel", "cancel-by-filter", "withdraw"):
 		return j.actOnTask("cancel", e.task)
 	case e.is("retry-by-filter"):
@@ -225,7 +227,7 @@ func (j *activeJob) prepare(e event) bool {
 	switch {
 	case isRetry(e):
 		return j.closeEndedCalls() || j.taskIsLive(e.task) && j.actOnTask("cancel", e.task)
-	case e.is("cancel", "cancel-by-filter") && len(j.lostEffects()) > 0:
+	case e.is("cancel", "cancel-by-filter", keepEffects) && len(j.lostEffects()) > 0:
 		return j.closeEndedCalls() // the run may wait for a cancelled child before it makes its next call
 	case e.is("settle") && open:
 		return j.cancelCaller(o) // only a call of an ended run is settled

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/leasehold/leasehold/test/property/operator/internal/script"
 )
@@ -91,6 +92,12 @@ func (j *activeJob) submit() bool {
 		task = fmt.Sprint(j.name, "-", len(j.events()))
 	case familyJob:
 		workflow, input = script.Name, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
+		// The suite hurries the timers of script.Name, and would so continue a run that has crashed.
+		if j.Retrying {
+			workflow = script.RetryingName
+		} else if j.Attempts > 0 {
+			workflow = script.TimedName
+		}
 	case timedJob:
 		workflow, input = script.TimedName, toJSON(script.Input{Steps: j.Steps})
 	case scheduleJob:
@@ -107,8 +114,16 @@ func (j *activeJob) submit() bool {
 		workflow = "agent"
 		input = fmt.Sprintf(`{"model": "main", "prompt": %q, "tools": %s, "approve": %s}`, j.name, toJSON(callTools), toJSON(approve))
 	}
-	file := j.File(fmt.Sprintf(`{"task_id": %q, "tenant": %q, "workflow": %q, "input": %s}`, task, j.name, workflow, input))
-	return j.do(event{verb: "submit", task: task}, "task create", "-f", file)
+	e, limits := event{verb: "submit", task: task}, ""
+	if j.Attempts > 0 {
+		limits = fmt.Sprintf(`, "max_attempts": %d`, j.Attempts)
+	}
+	if j.DeadlineSeconds > 0 {
+		e.deadline = time.Now().Add(time.Duration(j.DeadlineSeconds) * time.Second).Truncate(time.Millisecond)
+		limits += `, "deadline": ` + toJSON(e.deadline)
+	}
+	file := j.File(fmt.Sprintf(`{"task_id": %q, "tenant": %q, "workflow": %q, "input": %s%s}`, task, j.name, workflow, input, limits))
+	return j.do(e, "task create", "-f", file)
 }
 
 // cancelOwn lets the client cancel its task twice, as after a lost response. Where it has no such right, the operator cancels.
@@ -116,7 +131,7 @@ func (j *activeJob) cancelOwn(task string) bool {
 	if j.Kind == mcpJob || j.programs.Prebuilt {
 		return j.actOnTask("cancel", task)
 	}
-	cancelled := j.do(event{verb: "cancel", task: task}, "task cancel", task)
+	cancelled := j.cancelAfterPreview(event{verb: "cancel", task: task}, "task cancel")
 	if cancelled {
 		j.must("task cancel", task)
 	}
@@ -211,6 +226,7 @@ func (j *activeJob) readOutcome() {
 // is then undone, unless the run reports its effect as standing, or the audit has led the operator to it.
 func (j *activeJob) readFailure(root run) {
 	var standing []operation
+	kept := j.readKeptEffects(root)
 	for _, r := range filter(j.runs, run.failed) {
 		standing = append(standing, fromJSON[struct {
 			Effects []operation `json:"standing_effects"`
@@ -220,7 +236,7 @@ func (j *activeJob) readFailure(root run) {
 		stands := slices.ContainsFunc(j.operations, func(o operation) bool {
 			return o.Request.Step == s.ID && slices.ContainsFunc(standing, func(effect operation) bool { return effect.ID == o.ID })
 		})
-		if s.Undo != "" && !stands && !j.gaveUp(s.ID) && !j.foundLater(s.ID) {
+		if s.Undo != "" && !stands && !slices.Contains(kept, s.ID) && !j.gaveUp(s.ID) && !j.foundLater(s.ID) {
 			j.history.tell(j.name, submitter, script.Report{Step: s.ID, Outcome: script.Undone})
 		}
 	}

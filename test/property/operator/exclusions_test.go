@@ -19,7 +19,7 @@ type exception struct {
 var exclusions = []exception{
 	// A rejection or a timeout leaves no effect for an audit to find, so its call can still be sent.
 	{"lost-failure-is-sent", func(v violation) bool {
-		return v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) && (v.lostFailure() || v.lostCancellation())
+		return v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) && (v.lostFailure() || v.lostCancellation() || v.lostExhaustion())
 	}},
 	// A call that had been rejected now times out while it is held, so its run goes on to steps that it had never reached.
 	{"timeout-takes-another-path", func(v violation) bool {
@@ -74,5 +74,17 @@ func (v violation) lostFailure() bool {
 		return r.kind == rejected && r.index < v.earlier.index && slices.ContainsFunc(v.events, func(e event) bool {
 			return e.kind == executed && e.tool == r.tool && e.request.Step == r.request.Step && v.earlier.lostBefore(e) && e.index <= v.event.index
 		})
+	})
+}
+
+// lostExhaustion reports whether the earlier statement is about a child that had used up its attempts in the lost
+// period. Its fault has since been fixed, so the restored child goes on.
+func (v violation) lostExhaustion() bool {
+	tasks := v.job.ancestry(v.earlier.request.Step)
+	return v.earlier.caller == parent && slices.ContainsFunc(v.events, func(fault event) bool {
+		below := v.job.ancestry(fault.request.Step)
+		return fault.is(crash, outage) && fault.lostAt == v.earlier.lostAt && fault.index < v.earlier.index &&
+			len(tasks) > 1 && len(below) > 1 && tasks[1] == below[1] &&
+			v.between(func(e event) bool { return e.is("fix") && e.request == fault.request })
 	})
 }

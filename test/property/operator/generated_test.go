@@ -47,6 +47,8 @@ type tally struct {
 	mu                            sync.Mutex // guards all below
 	commands, actions, exceptions map[string]int
 	effects, lostEffects          int
+	// undos counts by decision, and previews by the verb of the cancellation.
+	undos, previews map[string]int
 }
 
 func (c *tally) add(t *trial) {
@@ -65,6 +67,15 @@ func (c *tally) add(t *trial) {
 	for _, v := range t.violations() {
 		c.exceptions[cmp.Or(v.exception(), "none")]++
 	}
+	for _, j := range t.jobs {
+		for _, undo := range j.undos() {
+			c.undos[cmp.Or(j.decisionBehind(undo).kind, "none")]++
+		}
+	}
+	for _, e := range t.history.where(func(e event) bool { return e.preview != nil }) {
+		c.previews[e.verb]++
+		c.previews["listed by "+e.verb] += len(e.preview.steps)
+	}
 	c.effects += len(t.history.where(event.isEffect))
 	c.lostEffects += len(t.history.where(func(e event) bool { return e.isEffect() && e.lostAt > 0 }))
 }
@@ -73,7 +84,7 @@ func (c *tally) add(t *trial) {
 func TestGeneratedOperators(t *testing.T) {
 	duration, shrinkLimit := durationSetting(t, "DURATION", "0s"), durationSetting(t, "SHRINK", "2m")
 	first, count := seeds(t, duration)
-	total := tally{commands: map[string]int{}, actions: map[string]int{}, exceptions: map[string]int{}}
+	total := tally{commands: map[string]int{}, actions: map[string]int{}, exceptions: map[string]int{}, undos: map[string]int{}, previews: map[string]int{}}
 	var running sync.WaitGroup
 	slots, next := make(chan struct{}, parallelism), first
 	for began := time.Now(); ; next++ {
@@ -83,18 +94,28 @@ func TestGeneratedOperators(t *testing.T) {
 		}
 		seed := next
 		running.Go(func() {
-			t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { runSeed(t, seed, shrinkLimit, &total) })
+			for _, kind := range kindsOf(seed) {
+				t.Run(strings.TrimSpace(fmt.Sprint("seed ", seed, " ", kind)), func(t *testing.T) { runSeed(t, seed, kind, shrinkLimit, &total) })
+			}
 			<-slots
 		})
 	}
 	running.Wait()
-	t.Logf("%d seeds from %d: %d effects, %d of them in a lost history\nactions: %v\nexceptions: %v",
-		next-first, first, total.effects, total.lostEffects, total.actions, total.exceptions)
+	t.Logf("%d seeds from %d: %d effects, %d of them in a lost history\nactions: %v\nundos: %v\npreviews: %v\nexceptions: %v",
+		next-first, first, total.effects, total.lostEffects, total.actions, total.undos, total.previews, total.exceptions)
 	if count != fixedSeeds || os.Getenv("ONLY") != "" || t.Failed() {
 		return
 	}
 	if total.lostEffects < total.effects/10 {
 		t.Error("the restores lost too few effects")
+	}
+	for _, kind := range []string{byCompensate, byFail, byCallError, byCancel, byDeadline} {
+		if total.undos[kind] == 0 {
+			t.Errorf("no undo followed the decision %q", kind)
+		}
+	}
+	if total.previews["listed by cancel"] == 0 || total.previews["listed by "+keepEffects] == 0 {
+		t.Error("the previews of one kind of cancellation listed nothing")
 	}
 	for _, c := range changes {
 		if c.omitted == "" && c.command != "" && total.commands[c.command] == 0 {
@@ -103,10 +124,22 @@ func TestGeneratedOperators(t *testing.T) {
 	}
 }
 
+// kindsOf returns the kinds of scenario that a seed gives. The default kind is "".
+func kindsOf(seed uint64) []string {
+	if only := os.Getenv("ONLY"); only != "" {
+		return []string{only}
+	}
+	kinds := []string{map[uint64]string{6: "advice", 7: "changes", 8: idleOperator, 9: pastingOperator, 0: "inputs"}[seed%fixedSeeds]}
+	if n := seed % fixedSeeds; n == 3 || n == 4 {
+		kinds = append(kinds, "undos")
+	}
+	return kinds
+}
+
 // runSeed reports the first violation of each job, and shrinks that of the first.
-func runSeed(t *testing.T, seed uint64, shrinkLimit time.Duration, total *tally) {
+func runSeed(t *testing.T, seed uint64, kind string, shrinkLimit time.Duration, total *tally) {
 	var s scenario
-	switch only := cmp.Or(os.Getenv("ONLY"), map[uint64]string{6: "advice", 7: "changes", 8: idleOperator, 9: pastingOperator, 0: "inputs"}[seed%fixedSeeds]); only {
+	switch kind {
 	case "":
 		s = generate(seed)
 	case "advice":
@@ -115,10 +148,12 @@ func runSeed(t *testing.T, seed uint64, shrinkLimit time.Duration, total *tally)
 		s = generateChanges(seed)
 	case "inputs":
 		s = generateInputs(seed)
+	case "undos":
+		s = generateUndos(seed)
 	case idleOperator, pastingOperator:
-		s = generateCareless(seed, only)
+		s = generateCareless(seed, kind)
 	default:
-		t.Fatalf("ONLY must be advice, changes, idle, inputs or paste, not %q", only)
+		t.Fatalf("ONLY must be advice, changes, idle, inputs, paste or undos, not %q", kind)
 	}
 	if os.Getenv("JOB") != "" {
 		s = s.only(os.Getenv("JOB"))

@@ -52,6 +52,12 @@ type event struct {
 	shown, command string
 	// caller was told outcome.
 	caller, outcome string
+	// run is the one that has made a visit.
+	run string
+	// deadline is that of a submitted task, or zero.
+	deadline time.Time
+	// preview is what the product had said that a cancellation would do, or nil.
+	preview *preview
 
 	index int
 	at    time.Time
@@ -65,6 +71,8 @@ type event struct {
 
 func (e event) is(verbs ...string) bool { return e.kind == acted && slices.Contains(verbs, e.verb) }
 func (e event) isEffect() bool          { return e.kind == executed && e.request.Undoes == "" }
+
+func (e event) isRequest() bool { return e.kind != acted && e.kind != told }
 
 // ofCompensation reports whether a compensation run made the request, and not the workflow itself.
 func (e event) ofCompensation() bool {
@@ -81,6 +89,9 @@ func (e event) String() string {
 	}
 	if e.request.Undoes != "" {
 		words = append(words, "undoes "+e.request.Undoes)
+	}
+	if e.preview != nil {
+		words = append(words, fmt.Sprint("after a preview of ", e.preview.steps))
 	}
 	if e.recovery {
 		words = append(words, "(runbook)")
@@ -115,6 +126,12 @@ func (h *history) add(e event) event {
 
 func (h *history) tell(job, caller string, r script.Report) {
 	h.add(event{kind: told, job: job, caller: caller, request: script.Request{Step: r.Step}, outcome: r.Outcome, effect: r.Effect})
+}
+
+func (h *history) length() int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return len(h.events)
 }
 
 // attempt records an action before it is made, because its consequences can precede its response.

@@ -30,12 +30,14 @@ type release struct {
 	recovers bool
 	// datesSignals is set if it has "run signal --accepted-at".
 	datesSignals bool
+	// previewsCancel is set if it has "task cancel --dry-run" and "--keep-effects".
+	previewsCancel bool
 }
 
 var buildRelease = sync.OnceValues(func() (release, error) {
 	source := os.Getenv(lab.SourceVariable)
 	if source == "" {
-		return release{programs, true, true, true, true}, nil
+		return release{programs, true, true, true, true, true}, nil
 	}
 	built, err := programs.BuildIn(context.Background(), source, packageDir+"/internal", programs.Extra...)
 	if err != nil {
@@ -54,10 +56,14 @@ var buildRelease = sync.OnceValues(func() (release, error) {
 	if err != nil {
 		return release{}, err
 	}
+	cancel, err := exec.Command(node, "task", "cancel", "--help").Output()
+	if err != nil {
+		return release{}, err
+	}
 	keys, err := exec.Command(node, "config", "print").Output()
 	return release{
 		built, bytes.Contains(help, []byte("--apply")), bytes.Contains(keys, []byte("edition")),
-		bytes.Contains(commands, []byte("questions")), bytes.Contains(signal, []byte("--accepted-at")),
+		bytes.Contains(commands, []byte("questions")), bytes.Contains(signal, []byte("--accepted-at")), bytes.Contains(cancel, []byte("--keep-effects")),
 	}, err
 })
 

@@ -79,7 +79,7 @@ func (t *trial) loseHistory(late bool) {
 		j.signalled, j.outcomeRead = "", ""
 		j.setLost(filter(j.events(), func(e event) bool {
 			return e.index > point.index && (e.kind == rejected || e.is(retryVerbs...) ||
-				e.is("signal", "deny", "amend", "settle", "give-up", "cancel", "cancel-by-filter", "withdraw"))
+				e.is("signal", "deny", "amend", "settle", "give-up", "cancel", "cancel-by-filter", keepEffects, "withdraw"))
 		}))
 	}
 }
@@ -204,7 +204,7 @@ func (j *activeJob) repeatErasures() {
 
 // resubmit submits a lost task again, unless it has an orphan effect or is no longer wanted.
 func (j *activeJob) resubmit() {
-	if len(j.runs) == 0 && j.has("submit") && !j.clientRepeats() && len(j.unrecorded()) == 0 && !j.has("erase", "cancel", "cancel-by-filter", "deny") {
+	if len(j.runs) == 0 && j.has("submit") && !j.clientRepeats() && len(j.unrecorded()) == 0 && !j.has("erase", "cancel", "cancel-by-filter", keepEffects, "deny") {
 		j.submit()
 	}
 }

@@ -41,6 +41,12 @@ type job struct {
 	Resends bool `json:"resends,omitempty"`
 	// Dated means that the operator repeats each signal with its time, without being asked for that.
 	Dated bool `json:"dated,omitempty"`
+	// Attempts, if set, limits those of each run of a family. A job with a script.Read needs it.
+	Attempts int `json:"attempts,omitempty"`
+	// Retrying gives the root of such a family RetryInsteadOfUndo.
+	Retrying bool `json:"retrying,omitempty"`
+	// DeadlineSeconds is the time from the submission to the task's deadline, or 0.
+	DeadlineSeconds int `json:"deadline_seconds,omitempty"`
 }
 
 func (j job) call(id string) script.Step {
@@ -151,7 +157,9 @@ func generate(seed uint64) scenario {
 }
 
 func (g *generator) verbs() (list string) {
-	verbs := filter(slices.Sorted(maps.Keys(jobActions)), func(verb string) bool { return !slices.Contains(advisedVerbs, verb) })
+	verbs := filter(slices.Sorted(maps.Keys(jobActions)), func(verb string) bool {
+		return !slices.Contains(advisedVerbs, verb) && !slices.Contains(attemptVerbs, verb)
+	})
 	for _, i := range g.Perm(len(verbs)) {
 		if g.chance(jobActions[verbs[i]].percent) {
 			list += " " + verbs[i]

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,7 +33,9 @@ const (
 type service struct {
 	jobs    map[string]job
 	history *history
-	mu      sync.Mutex // serializes calls
+	// site is set once it exists.
+	site *atomic.Pointer[site]
+	mu   sync.Mutex // serializes calls
 }
 
 // record is a response, and an entry of a list.
@@ -50,14 +53,15 @@ func jobOf(operation string) string {
 	return tenant
 }
 
-func startService(t *testing.T, jobs map[string]job, h *history) string {
-	s := &service{jobs: jobs, history: h}
+func startService(t *testing.T, jobs map[string]job, h *history, site *atomic.Pointer[site]) string {
+	s := &service{jobs: jobs, history: h, site: site}
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /tools/{tool}", s.call)
 	mux.HandleFunc("POST /v2/tools/{tool}", s.call)
 	mux.HandleFunc("GET /tools/{tool}", s.list)
 	mux.HandleFunc("GET /tools/{tool}/find", s.query)
 	mux.HandleFunc("POST /reports/{job}", s.report)
+	mux.HandleFunc("POST /reports/{job}/visits", s.visit)
 	server := httptest.NewServer(mux)
 	t.Cleanup(server.Close)
 	return server.URL

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -78,11 +79,13 @@ func (j *activeJob) has(verbs ...string) bool {
 
 func newTrial(t *testing.T, s scenario) *trial {
 	h := &history{superseded: map[string]bool{}}
+	var started atomic.Pointer[site]
 	tr := &trial{
-		test: t, serviceURL: startService(t, s.Jobs, h), history: h, taken: scenario{Jobs: s.Jobs, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless},
+		test: t, serviceURL: startService(t, s.Jobs, h, &started), history: h, taken: scenario{Jobs: s.Jobs, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless},
 		requests: map[string]script.Request{}, recorded: map[string]bool{}, paused: map[string]bool{},
 	}
 	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h), s)
+	started.Store(tr.site)
 	for _, name := range slices.Sorted(maps.Keys(s.Jobs)) {
 		tr.jobs = append(tr.jobs, &activeJob{trial: tr, job: s.Jobs[name], name: name, withoutResult: map[string]bool{}, acceptedAt: map[script.Request]time.Time{}})
 	}
@@ -99,6 +102,7 @@ func runTrial(t *testing.T, s scenario) *trial {
 		tr.finish()
 	}
 	tr.killRoles()
+	tr.runDoctor()
 	return tr
 }
 
@@ -175,7 +179,7 @@ func (j *activeJob) followAdvice(inbox []operation) bool {
 	listed := func(o operation) bool {
 		return slices.ContainsFunc(inbox, func(entry operation) bool { return entry.ID == o.ID && entry.Revision == o.Revision })
 	}
-	if j.signal() || onOperation(listed, (*activeJob).decide)(j) {
+	if j.signal() || j.fix() || j.continueFixed() || onOperation(listed, (*activeJob).decide)(j) {
 		return true
 	}
 	if j.keepsEffects() && onOperation(operation.hasFailedUndo, (*activeJob).giveUpAgain)(j) {
@@ -193,6 +197,7 @@ func (t *trial) violations() (all []violation) {
 		if t.taken.Advised {
 			found = append(j.judgeAdvice(found), j.judgeInputs()...)
 		}
+		found = slices.Concat(found, j.judgeUndos(), j.judgeCancellations(), j.judgeAttempts())
 		if j.Kind == scheduleJob {
 			found = append(found, j.judgeTicks()...)
 		}

@@ -18,7 +18,7 @@ type run struct {
 	Task          string `json:"task_id"`
 	Job           string `json:"tenant_id"`
 	Status, Error string
-	Cause         struct{ Kind, Summary string }
+	Cause         struct{ Kind, Summary, Advice string }
 	Result        json.RawMessage
 }
 
@@ -28,9 +28,20 @@ func (r run) isChild() bool { return strings.HasPrefix(r.Task, "child/") }
 func (r run) isUndo() bool  { return strings.HasPrefix(r.Task, "compensate/") }
 func (r run) isRoot() bool  { return !r.isChild() && !r.isUndo() }
 
+// crashed reports whether the run waits for "run continue" after a crash.
+func (r run) crashed() bool {
+	return r.Cause.Kind == "blocked" && strings.Contains(r.Cause.Advice, "Find the crash")
+}
+
+// awaitsService reports whether the run is past its attempts, and needs only the end of an outage.
+func (r run) awaitsService() bool {
+	return strings.Contains(r.Cause.Advice, "It is still retried") &&
+		(strings.Contains(r.Cause.Summary, script.ErrUnavailable.Error()) || strings.Contains(r.Cause.Summary, "a worker died"))
+}
+
 // needsCancelling reports whether the run's cause advises that.
 func (r run) needsCancelling() bool {
-	return r.Cause.Kind == "blocked" || strings.Contains(r.Cause.Summary, "was undone in the lost period")
+	return r.Cause.Kind == "blocked" && !r.crashed() && !r.awaitsService() || strings.Contains(r.Cause.Summary, "was undone in the lost period")
 }
 
 type operation struct {

@@ -14,7 +14,7 @@ import (
 const TimedName = "timed"
 
 // NewTimed returns the workflow under [TimedName].
-func NewTimed() workflow.Workflow { return define(TimedName) }
+func NewTimed() workflow.Workflow { return define(TimedName, TimedName) }
 
 // await runs an [Expect] or a [Delegate], and notes whether it has timed out.
 func (e execution) await(ctx context.Context, s Step) (err error) {

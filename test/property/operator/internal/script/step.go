@@ -1,5 +1,5 @@
 // Package script is a Go workflow that executes generated steps, and reports what it is told about
-// them. It uses only released API, so it also builds in the source tree of an earlier release.
+// them. It names only released API, so it also builds in the source tree of an earlier release.
 package script
 
 // Kinds of [Step]. A call has none.
@@ -20,6 +20,10 @@ const (
 	Loop = "loop"
 	// Tick calls Tool with a request that names the tick of a scheduled task.
 	Tick = "tick"
+	// Read is a local step that depends on the service, and meets Fault there.
+	Read = "read"
+	// Fail fails the run on purpose.
+	Fail = "fail"
 )
 
 // Signal is the name of the signal without data.
@@ -56,8 +60,10 @@ type Step struct {
 	// Revert compensates the call as soon as it has succeeded.
 	Revert bool `json:"revert,omitempty"`
 	// Rollback makes the workflow compensate its previous call when this one fails, and return an error of its own with the failure.
-	Rollback bool   `json:"rollback,omitempty"`
-	Steps    []Step `json:"steps,omitempty"`
+	Rollback bool `json:"rollback,omitempty"`
+	// Independent starts a child with IndependentUndo.
+	Independent bool   `json:"independent,omitempty"`
+	Steps       []Step `json:"steps,omitempty"`
 }
 
 // Calls returns the calls among steps and their descendants.

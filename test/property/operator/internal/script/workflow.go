@@ -45,11 +45,11 @@ func (s Step) stepID() workflow.StepID {
 }
 
 // New returns the workflow.
-func New() workflow.Workflow { return define(Name) }
+func New() workflow.Workflow { return define(Name, Name) }
 
-func define(name string) workflow.Workflow {
+func define(name, childName string) workflow.Workflow {
 	return workflow.Define(name, func(ctx context.Context, run *workflow.Run, in Input) (Receipts, error) {
-		return execution{run, in.ReportURL, map[string]Receipt{}, name, map[string]bool{}}.execute(ctx, in)
+		return execution{run, in.ReportURL, map[string]Receipt{}, childName, map[string]bool{}}.execute(ctx, in)
 	})
 }
 
@@ -57,7 +57,7 @@ type execution struct {
 	run       *workflow.Run
 	reportURL string
 	receipts  map[string]Receipt
-	workflow  string
+	childName string
 	// late holds the ids of the waits that have timed out.
 	late map[string]bool
 }
@@ -82,6 +82,10 @@ func (e execution) execute(ctx context.Context, in Input) (Receipts, error) {
 			err = e.loop(ctx, s)
 		case Tick:
 			err = e.tick(ctx, s)
+		case Read:
+			err = e.read(ctx, s)
+		case Fail:
+			err = e.fail(ctx, s)
 		case Continue:
 			err = workflow.ContinueAsNew(Input{in.ReportURL, in.Steps[i+1:], e.receipts})
 		default:
@@ -146,7 +150,7 @@ func (e execution) send(ctx context.Context, s Step) (Receipt, error) {
 }
 
 func (e execution) start(ctx context.Context, s Step) workflow.Future[Receipts] {
-	return workflow.Child[Input, Receipts](e.workflow).Start(ctx, e.run, workflow.StepID(s.ID), Input{ReportURL: e.reportURL, Steps: s.Steps})
+	return workflow.Child[Input, Receipts](e.childName).StartWith(ctx, e.run, workflow.StepID(s.ID), Input{ReportURL: e.reportURL, Steps: s.Steps}, s.childOptions())
 }
 
 func (e execution) child(ctx context.Context, s Step) error {
@@ -193,19 +197,26 @@ func (e execution) compensate(ctx context.Context, s Step) error {
 // report is a step, so that neither a replay nor a rehearsal repeats it.
 func (e execution) report(ctx context.Context, id string, reports []Report) error {
 	_, err := workflow.Do(ctx, e.run, workflow.StepID(id), func(ctx context.Context) (bool, error) {
-		body, err := json.Marshal(reports)
-		if err != nil {
-			return false, err
-		}
-		req, err := http.NewRequestWithContext(ctx, http.MethodPost, e.reportURL, bytes.NewReader(body))
-		if err != nil {
-			return false, err
-		}
-		resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
-		if err != nil {
-			return false, err
-		}
-		return true, resp.Body.Close()
+		return true, post(ctx, e.reportURL, reports)
 	})
 	return err
+}
+
+func post[T []Report | Visit](ctx context.Context, url string, value T) error {
+	body, err := json.Marshal(value)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	resp, err := (&http.Client{Timeout: time.Minute}).Do(req)
+	if err != nil {
+		return err
+	}
+	if err := resp.Body.Close(); err != nil || resp.StatusCode == http.StatusOK {
+		return err
+	}
+	return ErrUnavailable
 }

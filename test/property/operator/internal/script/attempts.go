@@ -1,0 +1,59 @@
+package script
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+
+	"github.com/leasehold/leasehold/pkg/workflow"
+)
+
+// RetryingName is the name of the workflow with RetryInsteadOfUndo. Its children have [TimedName], so they only inherit the option.
+const RetryingName = "retrying"
+
+// ErrUnavailable is the error of a request that the test's service has not accepted.
+var ErrUnavailable = errors.New("the service is unavailable")
+
+// Visit tells the service that a run executes a [Read] or a [Fail].
+type Visit struct {
+	Step, Run string
+}
+
+// NewRetrying returns the workflow under [RetryingName]. In an earlier release it has no option.
+func NewRetrying() workflow.Workflow {
+	type withOption interface {
+		RetryInsteadOfUndo() workflow.Definition[Input, Receipts]
+	}
+	plain := define(RetryingName, TimedName)
+	if w, ok := plain.(withOption); ok {
+		return w.RetryInsteadOfUndo()
+	}
+	return plain
+}
+
+// childOptions sets the field through JSON, because an earlier release does not have it.
+func (s Step) childOptions() (options workflow.ChildOptions) {
+	if s.Independent {
+		_ = json.Unmarshal([]byte(`{"IndependentUndo": true}`), &options) // the text is valid
+	}
+	return options
+}
+
+func (e execution) read(ctx context.Context, s Step) error {
+	_, err := workflow.Do(ctx, e.run, workflow.StepID(s.ID), func(ctx context.Context) (bool, error) {
+		return true, e.visit(ctx, s)
+	})
+	return err
+}
+
+// fail makes its visit outside a step, so that the service also sees the decision of a retry.
+func (e execution) fail(ctx context.Context, s Step) error {
+	if err := e.visit(ctx, s); err != nil {
+		return err
+	}
+	return workflow.Fail(errors.New("the script fails"))
+}
+
+func (e execution) visit(ctx context.Context, s Step) error {
+	return post(ctx, e.reportURL+"/visits", Visit{s.ID, e.run.RunID().String()})
+}
