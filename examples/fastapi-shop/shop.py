@@ -35,7 +35,7 @@ class Receipt(BaseModel):
 @app.workflow(retry_instead_of_undo=True)
 async def checkout(run: leasehold.Run, order: Order) -> Receipt:
     await reserve(order)
-    cents = await run.do("price", read_price, order).retry(attempts=5, backoff=1, timeout=10)
+    cents = await run.do("price", read_price, order)  # a retry policy would give up in an outage
     await run.publish("quote", "cents", cents)
     async with run.timeout("pay-by", timedelta(hours=1)):
         payment = await run.signal("payment", "authorized", str)
