@@ -83,7 +83,7 @@ func (a *adapter) send(ctx context.Context, req tools.Request) tools.Outcome {
 	if o.Kind == tools.Unknown {
 		a.addEnding(&o, x)
 	}
-	a.markJob(&o, x)
+	verdict.MarkJob(&o, a.caps)
 	if a.poll != nil && o.Kind == tools.InProgress {
 		a.poll.remember(&o, hreq.URL, x.Header)
 		a.poll.rememberResource(&o, x, v)
@@ -127,18 +127,10 @@ func (a *adapter) ask(
 	}
 	o := a.withPythonWait(e.judgeQuery(x, v, http), x.Header)
 	if e == a.query {
-		a.markJob(&o, x)
+		verdict.MarkJob(&o, a.caps)
 	}
 	o.Answer = a.answer(hreq, x)
 	return a.redact(o)
-}
-
-// markJob takes a 202 for a job. Another response that means "in progress" may only show the state of a resource, which a resend
-// must create if it is missing.
-func (a *adapter) markJob(o *tools.Outcome, x response) {
-	if x.Status == http.StatusAccepted {
-		verdict.MarkJob(o, a.caps)
-	}
 }
 
 // trace adds the Traceparent header, unless the configuration sets it.

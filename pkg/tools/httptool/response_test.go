@@ -223,7 +223,7 @@ func TestEvidenceOfBinaryResponseIsValidJSONB(t *testing.T) {
 	}
 }
 
-func TestStatus202UnderADeterministicIDIsAnAcceptedJob(t *testing.T) {
+func TestWorkInProgressUnderADeterministicIDIsAnAcceptedJob(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		capabilities, body string
@@ -233,7 +233,7 @@ func TestStatus202UnderADeterministicIDIsAnAcceptedJob(t *testing.T) {
 		"a job":                 {"class: deterministic_id", `{}`, 202, true},
 		"absence is proof":      {"class: deterministic_id, absence_is_proof: true", `{}`, 202, false},
 		"a key":                 {"class: idempotency_key", `{}`, 202, false},
-		"a resource's progress": {"class: deterministic_id", `{"provisioningState":"Creating"}`, 200, false},
+		"a resource's progress": {"class: deterministic_id", `{"provisioningState":"Creating"}`, 200, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

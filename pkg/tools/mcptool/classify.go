@@ -159,8 +159,9 @@ type evidence struct {
 
 const keptResult = 4 << 10
 
-// finish adds the evidence and redacts secrets.
+// finish marks a job as accepted, adds the evidence and redacts secrets.
 func (a *adapter) finish(x exchange, o tools.Outcome, brief bool) tools.Outcome {
+	verdict.MarkJob(&o, a.caps)
 	known := a.server.known
 	e := evidence{Tool: x.tool, Status: x.status, Shared: x.shared, Took: float64(x.took.Microseconds()) / 1000}
 	if !brief {

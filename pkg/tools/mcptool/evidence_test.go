@@ -204,3 +204,15 @@ func TestBriefEvidenceOmitsResponseThatEqualsResult(t *testing.T) {
 		}
 	}
 }
+
+func TestWorkInProgressUnderADeterministicIDIsAnAcceptedJob(t *testing.T) {
+	t.Parallel()
+	s := serve(t, func(_ int, m message, w http.ResponseWriter, _ *http.Request) {
+		answerJSON(w, rawResult(m, `{"isError":true,"content":[{"type":"text","text":"running"}]}`))
+	})
+	made := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}\noperation_id_argument: id\nerrors: [{contains: [running], means: in_progress}]\n"+
+		"query: {tool: find, found: /id}\ncapabilities: {class: deterministic_id}")
+	if o := made.Call(within(t), request()); o.Kind != tools.InProgress || !o.Accepted {
+		t.Errorf("%s (%s), accepted: %t", o.Kind, o.Detail, o.Accepted)
+	}
+}

@@ -33,8 +33,9 @@ func OptionalFaults() []Fault {
 // optionalScenarios check that an ambiguous code or state is not read as a verdict.
 func optionalScenarios() []scenario {
 	unconfirmed := func(c tools.Capabilities) []Final {
-		if c.Polls && repeats(c) {
-			return []Final{Succeeded, Person} // accepted work is polled, not resent
+		// Accepted work is polled, not resent. Under a deterministic id, a job that left nothing looks like one whose record was deleted.
+		if repeats(c) && (c.Polls || c.Class == tools.ClassDeterministicID && !c.AbsenceIsProof) {
+			return []Final{Succeeded, Person}
 		}
 		return unheard(c)
 	}

@@ -19,8 +19,8 @@ func Accepted(remoteID string, retryAfter time.Duration, hasQuery bool) tools.Ou
 	return o
 }
 
-// MarkJob marks o as accepted if it reports a job that a resend could repeat. It is for adapters that infer a job from a status
-// or an exit code. Their tool's absence_is_proof promises that a query finds the job, so it stays in force.
+// MarkJob marks o as accepted if it reports a job that a resend could repeat. It is for adapters that infer a job from a
+// response. Their tool's absence_is_proof promises that a query finds the job, so it stays in force.
 func MarkJob(o *tools.Outcome, c tools.Capabilities) {
 	if o.Kind == tools.InProgress && c.Class == tools.ClassDeterministicID && !c.AbsenceIsProof {
 		o.Accepted = true
