@@ -183,11 +183,12 @@ BEGIN
       CROSS JOIN LATERAL (SELECT * FROM stored_operations(ARRAY[f.run_id]) OFFSET 0) o
       WHERE p_all AND NOT o.capabilities @> '{"read_only":true}' AND o.operation_id NOT IN (SELECT unnest(c.undone_by || c.operation_id) FROM registered c)
     ), taken AS MATERIALIZED (
-      -- Only a compensation of an effect's own task or of an ancestor can undo it.
+      -- Only a compensation of an effect's own task or of an ancestor can undo it. Read that of a descendant whole: searching each
+      -- for all effects of the family would take quadratic time.
       SELECT r.run_id, e.* FROM (
-        SELECT f.run_id FROM family_runs(p_task, NULL, CASE p_through WHEN 'none' THEN 'none' ELSE 'all' END) f
-        UNION ALL SELECT a.run_id FROM parent_edges(p_task) p, task_runs(p.parent) a) r,
-        taken_effects(r.run_id, ARRAY(SELECT c.operation_id FROM registered c)) e
+        SELECT f.run_id, f.task_id <> p_task AS is_below FROM family_runs(p_task, NULL, CASE p_through WHEN 'none' THEN 'none' ELSE 'all' END) f
+        UNION ALL SELECT a.run_id, false FROM parent_edges(p_task) p, task_runs(p.parent) a) r,
+        taken_effects(r.run_id, CASE WHEN NOT r.is_below THEN ARRAY(SELECT c.operation_id FROM registered c) END) e
       WHERE EXISTS (SELECT FROM registered)
     )
     SELECT c.task_id, c.line, o.operation_id, o.step_id, o.tool_name, o.status, o.created_at,

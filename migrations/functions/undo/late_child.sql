@@ -103,7 +103,8 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.is_discharged(p_child text, p_parent text) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  RETURN EXISTS (SELECT FROM task_runs(p_parent) r, call_entries(r.run_id, NULL) j WHERE j.payload ->> 'discharged_child' = p_child);
+  RETURN EXISTS (SELECT FROM task_runs(p_parent) r, call_entries(r.run_id, split_part(p_child, '/', 3)) j
+                 WHERE j.payload ->> 'discharged_child' = p_child);
 END $$;
 
 -- compensation_cause returns the run whose end has caused the compensation of p_run. That is the parent's run if p_run
