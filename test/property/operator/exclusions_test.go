@@ -17,7 +17,7 @@ type exception struct {
 
 // exclusions are what no design can prevent after a loss. docs/guarantees.md states them.
 var exclusions = []exception{
-	// A rejection or a timeout leaves no effect for an audit to find, so its call can still be sent.
+	// A rejection, a timeout or a failed attempt leaves no effect for an audit to find, so its call can still be sent.
 	{"lost-failure-is-sent", func(v violation) bool {
 		return v.event.isEffect() && v.earlier.kind == told && v.earlier.lostBefore(v.event) && (v.lostFailure() || v.lostCancellation() || v.lostExhaustion())
 	}},
