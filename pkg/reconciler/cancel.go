@@ -10,20 +10,20 @@ import (
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
 
-// onCancel returns the on_cancel that applies to the operation. If an operator has kept the effects of its run, the remote job is
-// left to finish. The database would refuse to grant its cancellation.
-func (r *Reconciler) onCancel(ctx context.Context, rd round) (string, error) {
-	declared := rd.capabilities.OnCancel
-	if declared != tools.OnCancelCancel || rd.op.RunLive || r.store.db == nil {
-		return declared, nil
+// capabilitiesInForce returns the operation's capabilities, without cancellation if an operator has kept the effects of its run.
+// The remote job is then followed to its end. The database would refuse to grant its cancellation.
+func (r *Reconciler) capabilitiesInForce(ctx context.Context, rd round) (tools.Capabilities, error) {
+	c := rd.capabilities
+	if c.OnCancel != tools.OnCancelCancel || rd.op.RunLive || r.store.db == nil {
+		return c, nil
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
 	keeps, err := dbquery.KeepsEffect(ctx, r.store.db, rd.op.Claim.OperationID)
 	if keeps {
-		return tools.OnCancelPerson, nil
+		c.Cancel, c.OnCancel = false, tools.OnCancelPerson
 	}
-	return declared, err
+	return c, err
 }
 
 // cancel sends a cancellation request to the tool, if the database grants it. The request may remove the effect, so after the

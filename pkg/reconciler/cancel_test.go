@@ -5,7 +5,6 @@ package reconciler_test
 import (
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -79,22 +78,31 @@ func TestCancelledRunCancelsOperationAtTool(t *testing.T) {
 	}
 }
 
-func TestJobOfARunWithKeptEffectsIsNotCancelled(t *testing.T) {
+func TestJobOfARunWithKeptEffectsIsFollowedToItsEnd(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	var cancels atomic.Int64
-	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { cancels.Add(1) }))
+	var cancels, polls atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/cancel" {
+			cancels.Add(1)
+		} else if polls.Add(1) < 3 {
+			w.WriteHeader(http.StatusAccepted)
+		}
+		_, _ = w.Write([]byte(`{"id":"r-1"}`))
+	}))
 	t.Cleanup(server.Close)
-	capabilities, change := cancellable(unkeyed(), server.URL)
-	id := b.unknownOperation(t, "pay", capabilities, tools.Unknown, false)
+	capabilities, change := cancellable(queried(), server.URL+"/cancel")
+	id := b.unknownOperation(t, "pay", capabilities, tools.InProgress, false)
 	if _, err := b.Operator.CancelKeepingEffects(t.Context(), "task-1", store.Actor{Name: "ann", Reason: "in use"}); err != nil {
 		t.Fatal(err)
 	}
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", capabilities, 4, change)))
-	b.awaitReview(id)
-	// The database refuses the cancellation too, but a reconciler that asked for one would stop following the job.
-	if attention := b.Column(id, "attention"); cancels.Load() != 0 || strings.Contains(attention, "cancelling") {
-		t.Errorf("asked %d times: %s", cancels.Load(), attention)
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", capabilities, 4, func(cfg *httptool.Config) {
+		change(cfg)
+		cfg.Query.URL = server.URL + "/jobs/1"
+	})))
+	b.finalOrFlagged(id)
+	if cancels.Load() != 0 || b.Status(id) != protocol.OperationSucceeded {
+		t.Errorf("the call is %s after %d cancellations: %s", b.Status(id), cancels.Load(), b.Column(id, "attention"))
 	}
 }
 

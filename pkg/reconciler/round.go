@@ -84,7 +84,7 @@ func (r *Reconciler) runRound(ctx context.Context, rd round) (conclusion, bool) 
 	if rd.delivered, err = r.countDelivered(ctx, rd); err != nil {
 		return rd.unresolved().asUnknown("the earlier attempts could not be read", err, "", r.backoff(rd)), true
 	}
-	if rd.capabilities.OnCancel, err = r.onCancel(ctx, rd); err != nil {
+	if rd.capabilities, err = r.capabilitiesInForce(ctx, rd); err != nil {
 		return rd.unresolved().asUnknown("its run's cancellation could not be read", err, "", r.backoff(rd)), true
 	}
 	late := cmp.Or(rd.op.Late, &store.LateAnswer{})
