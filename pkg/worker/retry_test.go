@@ -113,6 +113,24 @@ func TestResultThatTheDatabaseRefusesUndoesNothing(t *testing.T) {
 	}
 }
 
+func TestRetryingRunPausesNoLongerThanTheCap(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, store.NewTask{})
+	s.cfg.RetryCap = 2 * time.Second
+	s.deploy(afterCharge(new(stock).read).RetryInsteadOfUndo())
+	s.blocked()
+	var pause time.Duration
+	eventually(t, "a pause after a day", func() bool {
+		s.exec(`UPDATE leasehold.run_journal SET payload = payload || jsonb_build_object('aged', true, 'since', now() - interval '1 day')
+		  WHERE payload ? 'blocked' AND (payload ->> 'since')::timestamptz > now() - interval '1 hour'`)
+		return s.admin.QueryRow(t.Context(), `SELECT (payload ->> 'pause_ms')::bigint * interval '1 ms' FROM leasehold.run_journal
+		  WHERE NOT payload ? 'aged' AND (payload ->> 'since')::timestamptz < now() - interval '1 hour'`).Scan(&pause) == nil
+	}, func() any { return s.kinds(t, s.id) })
+	if pause > s.cfg.RetryCap {
+		t.Errorf("the run pauses for %s", pause)
+	}
+}
+
 func TestRetryingRunKeepsTheBackoffOfItsLastAttempt(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, store.NewTask{})
