@@ -2,6 +2,7 @@ package store_test
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -158,6 +159,19 @@ func TestRetryKeepsOldEffectsAndUndoesNewOnes(t *testing.T) {
 		b.cancel(h.lease.RunID)
 		b.wantUndoing(h, added)
 	}
+}
+
+func TestCodeMayStillUndoAKeptEffectAfterARetry(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.runningAs("t").effect("deposit", compensated)
+	b.noError(b.keep("t", "ann"))
+	b.resumed("t").call("deposit.undo", `"undoes": "deposit"`, protocol.OperationPrepared)
+	b.wantStates("t", "deposit:being_undone")
+	if found := b.findings("operator"); slices.ContainsFunc(found, func(f store.Finding) bool { return f.Severity == "error" }) {
+		t.Errorf("the doctor reports %+v", found)
+	}
+	b.wantPlan("t", false, "")
 }
 
 func TestKeepingEffectsLetsStartedUndosGoOn(t *testing.T) {

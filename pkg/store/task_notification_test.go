@@ -45,7 +45,7 @@ func TestEachEventIsAnnouncedOnce(t *testing.T) {
 
 	want := []string{
 		"Task `a` needs approval to call `pay` https://c.example/operations/" + string(op.ID),
-		"Task `b` is blocked by a code change: `changed request` https://c.example/runs/" + blocked.lease.RunID.String(),
+		"Task `b` is blocked: `changed request` https://c.example/runs/" + blocked.lease.RunID.String(),
 		"Task `f` failed: `card declined` https://c.example/runs/",
 		"Task `q` has a question: `Which card?` https://c.example/runs/",
 		"Task `" + review.task + "` needs manual review of a call to ",

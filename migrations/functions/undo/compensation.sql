@@ -34,7 +34,8 @@ BEGIN
     SELECT e.task_id, e.line = v_own, e.operation_id, e.step_id, e.tool, e.status, e.call, e.undos, e.place
     FROM effect_states(run_task(p_run), earlier_lines(p_run) || v_own, p_through, false) e
     WHERE e.call IS NOT NULL AND e.taken_by IS NULL AND e.state NOT IN ('undone','given_up')
-      AND (e.state <> 'possible' OR settlement_of(e.operation_id) IS NULL);
+      -- These two states hide that an undo is given up.
+      AND (e.state NOT IN ('possible','being_undone') OR settlement_of(e.operation_id) IS NULL);
 END $$;
 
 -- due_undos lists the undos that the end of p_run starts, from its own effects and those of its succeeded descendants.

@@ -73,7 +73,7 @@ func (e event) message() string {
 	case "review":
 		what = "needs manual review of a call to " + literal(e.Subject)
 	case "blocked":
-		what = "is blocked by a code change"
+		what = "is blocked"
 	case "stuck":
 		what = "is stuck: " + literal(e.Subject)
 	}
