@@ -232,3 +232,25 @@ func TestContinuedRunsAreTriedOneAtATime(t *testing.T) {
 		}
 	}
 }
+
+// A retry keeps its run's edition, but a run that no worker has executed has none yet.
+func TestRetryOfAnUnstartedRunGetsItsWorkersEdition(t *testing.T) {
+	t.Parallel()
+	for executed, want := range map[bool]int{false: 2, true: 1} {
+		b := setup(t)
+		run := b.task(nil)
+		if executed {
+			b.acquire(run, ttl)
+		}
+		for range 2 {
+			b.cancel(b.activeRun("task-1"))
+			b.noError(b.retry(store.RetryTask{TaskID: "task-1"}))
+		}
+		got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
+			Owners: newOwners(1), Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl, Edition: 2,
+		})
+		if err != nil || len(got) != 1 || got[0].Edition != want {
+			t.Errorf("executed before: %t; acquired %+v, %v; want edition %d", executed, got, err, want)
+		}
+	}
+}

@@ -12,10 +12,20 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT p_format >= 5 $$;
 CREATE OR REPLACE FUNCTION leasehold.extended_format(p_format integer) RETURNS integer
 LANGUAGE sql IMMUTABLE AS $$ SELECT greatest(p_format, 4 + leasehold.edition_of(p_format)) $$;
 
--- acquired_format is the journal format of p after a worker of p_edition has acquired it. It is inlined.
+-- never_executed reports whether a run, and every run that it resumes, ended before a worker had executed it.
+CREATE OR REPLACE FUNCTION leasehold.never_executed(p_run uuid) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN NOT EXISTS (
+    SELECT FROM run_ancestry(p_run) a, LATERAL (SELECT x.attempts FROM agent_runs x WHERE x.run_id = a.run_id OFFSET 0) r
+    WHERE r.attempts > 0 OR EXISTS (SELECT FROM run_journal j WHERE j.run_id = a.run_id AND j.kind NOT IN ('start','cancel','fail')));
+END $$;
+
+-- acquired_format is the journal format of p after a worker of p_edition has acquired it. A run gets its edition at its first
+-- execution, and a run that resumes it keeps that edition. The function is inlined.
 CREATE OR REPLACE FUNCTION leasehold.acquired_format(p leasehold.agent_runs, p_edition integer) RETURNS integer
-LANGUAGE sql IMMUTABLE AS $$
-  SELECT CASE WHEN p_edition >= 2 AND p.revision <= 1 AND p.attempts = 0 AND p.resumed_from IS NULL
+LANGUAGE sql STABLE AS $$
+  SELECT CASE WHEN p_edition >= 2 AND p.revision <= 1 AND p.attempts = 0 AND (p.resumed_from IS NULL OR leasehold.never_executed(p.resumed_from))
               THEN CASE WHEN leasehold.is_extended(p.journal_format) THEN 6 ELSE 4 END ELSE p.journal_format END
 $$;
 

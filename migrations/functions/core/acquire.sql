@@ -9,7 +9,7 @@
 -- The caller then notifies workers.
 --
 -- keyed says that the run has a concurrency slot. A run gets p_edition at its first acquisition, unless it resumes
--- another. p_turns has the tenant that the worker served last at each priority (order/run_fairness.sql).
+-- a run that was executed. p_turns has the tenant that the worker served last at each priority (order/run_fairness.sql).
 -- p_skip_large leaves out the runs that a worker has returned for lack of memory (release_large_run).
 --
 -- A mark is a cursor that lets the next poll read only the queue rows that have changed, and so skip dead index entries
