@@ -107,7 +107,7 @@ func TestInvalidBulkRequestChangesNothing(t *testing.T) {
 		{"cli", "run cancel --workflow w", "--reason must be given"},
 		{"cli", "run cancel --status live --workflow= --reason r", "--workflow must not be empty"},
 		{"cli", "run cancel --since=-1h --reason r", "--since"},
-		{"cli", "run cancel --dry-run " + s.activeRun("t0"), "cannot be combined with an id"},
+		{"cli", "run cancel --dry-run --workflow w " + s.activeRun("t0"), "cannot be combined with an id"},
 		{"cli", "task retry --workflow w --fresh --reason r", "--fresh cannot be combined"},
 		{"api", `/bulk/cancel {"label":" ","reason":"r"}`, "another filter"},
 		{"api", `/bulk/cancel {"workflow":"w"}`, "body.reason"},

@@ -18,6 +18,7 @@ var leaseFunctions = []string{
 	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
 	"read_events_v3", "read_compensated_v2",
 	"report_steps", "release_large_run", "read_recorded_request", "read_live_writer_shape", "failure_may_undo", "is_last_attempt",
+	"retries_instead_of_undo",
 }
 
 func TestStaleLeaseChangesNoRow(t *testing.T) {
@@ -65,10 +66,11 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			"read_runs_operations": {`SELECT count(*) FROM leasehold.read_runs_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"finished_operations":  {`SELECT count(*) FROM leasehold.finished_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4])`, []any{run, owner, l.Epoch, string(op.ID)}},
 
-			"read_recorded_request":  {`SELECT count(*) FROM leasehold.read_recorded_request($1, $2, $3, $4)`, []any{run, owner, l.Epoch, string(op.ID)}},
-			"read_live_writer_shape": {`SELECT count(*) FROM leasehold.read_live_writer_shape($1, $2, $3, 'reader')`, []any{run, owner, l.Epoch}},
-			"is_last_attempt":        {`SELECT count(*) FROM leasehold.is_last_attempt($1, $2, $3)`, []any{run, owner, l.Epoch}},
-			"failure_may_undo":       {`SELECT count(*) FROM leasehold.failure_may_undo($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"read_recorded_request":   {`SELECT count(*) FROM leasehold.read_recorded_request($1, $2, $3, $4)`, []any{run, owner, l.Epoch, string(op.ID)}},
+			"read_live_writer_shape":  {`SELECT count(*) FROM leasehold.read_live_writer_shape($1, $2, $3, 'reader')`, []any{run, owner, l.Epoch}},
+			"is_last_attempt":         {`SELECT count(*) FROM leasehold.is_last_attempt($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"retries_instead_of_undo": {`SELECT count(*) FROM leasehold.retries_instead_of_undo($1, $2, $3, true)`, []any{run, owner, l.Epoch}},
+			"failure_may_undo":        {`SELECT count(*) FROM leasehold.failure_may_undo($1, $2, $3)`, []any{run, owner, l.Epoch}},
 		}
 		for _, name := range []string{"read_runs", "read_runs_operations", "finished_operations", "read_events"} {
 			c := calls[name]
