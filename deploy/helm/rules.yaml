@@ -38,7 +38,6 @@ spec:
           labels: {severity: page}
           annotations:
             summary: '{{ $value }} runs are blocked because their code does not match their journal.'
-            description: 'The count includes runs with a bug, and runs that have used up their attempts and have something to undo.'
             runbook_url: https://github.com/leasehold/leasehold/blob/main/docs/operations/runbooks.md#leaseholdrunsblocked
         - alert: LeaseholdRunsStuck
           expr: >-
