@@ -95,6 +95,10 @@ func (u *upgrade) releaseHalf(calls map[protocol.TaskID]protocol.OperationID) {
 		u.old.signal(task, "proceed", `"go"`)
 		u.old.checkHolds(calls[task], "failover")
 	}
+	// A run that the stopping worker still holds becomes runnable, and `failover release` leaves out its task.
+	for task := range calls {
+		u.old.awaitParked(u.old.ActiveRun(task))
+	}
 	stop(u.t, worker...)
 	u.old.cli("run", "cancel", u.old.ActiveRun("withdrawn").String(), "--reason", "test")
 	u.old.cli("failover", "open", "--reason", "test")
