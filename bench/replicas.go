@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 )
 
@@ -81,6 +82,19 @@ func (f *fleet) callRate(ctx context.Context) (float64, error) {
 	return got.rate(), err
 }
 
+// callStatements saturates the fleet, and returns the statements of all its roles for each call.
+func (f *fleet) callStatements(ctx context.Context) (float64, error) {
+	var calls atomic.Int64
+	used, err := f.costOf(ctx, "", func() error {
+		_, err := closedLoop(ctx, f.opts.size(stepClients, 8), f.opts.load(), func(ctx context.Context, _ int) (int, error) {
+			calls.Add(stepsEach)
+			return stepsEach, f.runCalls(ctx, stepsEach)
+		})
+		return err
+	})
+	return used.statements / float64(calls.Load()), err
+}
+
 func replicaExperiment() experiment {
 	e := experiment{Name: "replicas", Row: "saturated fleets of three sizes"}
 	for _, size := range fleetSizes {
@@ -95,6 +109,9 @@ func replicaExperiment() experiment {
 	e.Figures = append(e.Figures, figure{
 		Name: "large_fleet_calls", Unit: "x calls", Baseline: previousName,
 		What: "`calls_20_10` against `calls_1_1`; all replicas share one machine",
+	}, figure{
+		Name: "large_fleet_statements", Unit: "statements/call", Baseline: previousName, Goal: ratioAtMost(1),
+		What: "all statements of 20+10 under that load, including the console's",
 	}, figure{
 		Name: "session_memory", Unit: "MiB", Baseline: previousName, Goal: valueAtMost(12),
 		What: "mean private memory of a PostgreSQL session after that load on 20+10",
@@ -122,7 +139,8 @@ func measureReplicas(ctx context.Context, f *fleet) (measures, error) {
 		}
 	}
 	m["large_fleet_calls"] = m["calls_"+largeFleet.suffix()] / m["calls_"+smallFleet.suffix()]
+	statements, loadErr := f.callStatements(ctx)
 	sessions, mib, err := f.sessions(ctx)
-	m["session_memory"], m["sessions"] = mib/sessions, sessions
-	return m, err
+	m["large_fleet_statements"], m["session_memory"], m["sessions"] = statements, mib/sessions, sessions
+	return m, firstOf(loadErr, err)
 }
