@@ -39,6 +39,9 @@ type laneMark struct {
 const (
 	// maxLanes bounds the lanes remembered for a tool. Each costs a claim one index probe.
 	maxLanes = 8
+	// maxLanesWithFloor replaces maxLanes while the tool has a floor. The floor saves reading the dead rows of the other lanes,
+	// but a claim still passes their index entries, which soon costs more than a probe.
+	maxLanesWithFloor = 32
 	// priorityLen is the length of the priority at the start of a lane's name.
 	priorityLen = 8
 	// slack is how far before laneMark.head a claim starts to read, to find operations that committed late. At 10,000 operations
@@ -136,7 +139,11 @@ func (l *laneMarks) served(tool, lane string, head time.Time) {
 	}
 	l.serial++
 	t.lanes[i] = laneMark{name: lane, head: head, lastServed: l.serial, last: true}
-	if len(t.lanes) > maxLanes {
+	limit := maxLanes
+	if t.floor.Valid {
+		limit = maxLanesWithFloor
+	}
+	for len(t.lanes) > limit {
 		t.evict()
 	}
 }
