@@ -46,7 +46,7 @@ func hourPlot(samples []hourSample) ([]byte, error) {
 			p.Add(line)
 			p.Legend.Add(name, line)
 		}
-		p.X.Min = -10 // room for the legend
+		p.X.Min, p.X.Max = -16, hourMinutes+2 // room for the legend and the last label
 		p.X.Tick.Marker = plot.ConstantTicks{{Value: 0, Label: "0"}, {Value: 20, Label: "20"}, {Value: 40, Label: "40"}, {Value: 60, Label: "60"}}
 		return nil
 	}
