@@ -126,10 +126,13 @@ func TestEachEndOfARunIsCountedOnceByWorkflow(t *testing.T) {
 		expect(reconciler, `runs_failed_total{workflow="order"} 4`, `runs_undone_total{workflow="order"} 1`,
 			`runs_cancelled_total{workflow="order"} 1`, `runs_cancelled_total{workflow="other"} 2`)
 		awaitSurvey(t, reconciler, func(page string) bool {
-			if strings.Contains(page, "typo") {
-				t.Fatalf("a submitter's name has become a label:\n%s", page)
+			// runs_ready names any workflow while it has a ready run. A loop of its own reads it, which may lag behind the survey.
+			for line := range strings.Lines(page) {
+				if strings.Contains(line, "typo") && !strings.HasPrefix(line, "leasehold_runs_ready{") {
+					t.Fatalf("a submitter's name has become a label: %s", line)
+				}
 			}
-			return !strings.Contains(page, "leasehold_workflow_runs_stuck{")
+			return !strings.Contains(page, "leasehold_workflow_runs_stuck{") && !strings.Contains(page, "leasehold_runs_ready{")
 		})
 	}
 }
