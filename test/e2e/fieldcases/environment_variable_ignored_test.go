@@ -131,6 +131,9 @@ func TestEveryEnvironmentVariableAppliesWithOrWithoutFile(t *testing.T) {
 			if strings.HasPrefix(key, "contract.witness_") { // the two witnesses exclude each other too
 				hasText, hasFile = true, true
 			}
+			if strings.HasPrefix(key, "senders.") { // and so do the two lists of tools
+				hasText, hasFile, isFile = true, true, key == "senders.only_tools"
+			}
 			if !hasText || !hasFile || isFile == (leftOut == "") {
 				text, printed := s.nonDefault()
 				environ, want[key] = append(environ, s.Env+"="+text), printed
