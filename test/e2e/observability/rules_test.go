@@ -19,7 +19,7 @@ const (
 )
 
 type rule struct {
-	Alert, Expr         string
+	Alert, Record, Expr string
 	Labels, Annotations map[string]string
 }
 
@@ -98,7 +98,7 @@ var (
 	grouping  = regexp.MustCompile(`\b(by|without|on|ignoring|group_left|group_right)\s*\([^)]*\)`)
 	functions = regexp.MustCompile(`[a-zA-Z_]\w*\s*\(`)
 	words     = regexp.MustCompile(`\b[a-zA-Z_][\w:]*\b`)
-	operators = []string{"and", "or", "unless", "bool", "offset"}
+	operators = []string{"and", "or", "unless", "bool", "offset", "group_left", "group_right"}
 )
 
 // metricsOf returns the metric names in a PromQL expression. It treats any unrecognised word as a

@@ -91,18 +91,14 @@ func TestRunHasOneTraceAcrossTakeoverAndReconciliation(t *testing.T) {
 	})
 	w.Until("the unserved queue is measured", func() bool {
 		_, body := all[0].Get("/metrics")
-		return strings.Contains(body, `leasehold_runs_ready{queue="unserved",workflow="plan"} 1`)
+		return strings.Contains(body, `leasehold_runs_ready{queue="unserved",workflow="plan"} 1`) && strings.Contains(body, "leasehold_workflow_runs_stuck{")
 	})
-	exported := map[string]bool{}
+	pages := []string{consoleMetrics(t, w)}
 	for _, p := range []*lab.Process{all[0], all[3], all[4]} {
 		_, body := p.Get("/metrics")
-		for line := range strings.Lines(body) {
-			if name, ok := strings.CutPrefix(line, "# TYPE "); ok {
-				exported[strings.Fields(name)[0]] = true
-			}
-		}
+		pages = append(pages, body)
 	}
-	checkMetrics(t, exported)
+	checkMetrics(t, pages)
 	checkExemplars(t, run, map[string]*lab.Process{
 		"leasehold_dispatch_duration_seconds_bucket": all[3], "leasehold_reconcile_call_duration_seconds_bucket": all[0],
 		"workflow_takeover_duration_seconds_bucket": all[4],
@@ -198,39 +194,6 @@ func checkExemplars(t *testing.T, run protocol.RunID, of map[string]*lab.Process
 		}
 		if !found {
 			t.Errorf("%s: no bucket of %s has the trace as an exemplar", p.Name, series)
-		}
-	}
-}
-
-// checkMetrics compares the metrics that dashboards and alerts use with the exported ones.
-func checkMetrics(t *testing.T, exported map[string]bool) {
-	t.Helper()
-	shown := map[string]bool{}
-	ask := func(who, expr string) {
-		for _, name := range metricsOf(expr) {
-			family := name
-			for _, suffix := range []string{"_bucket", "_sum", "_count"} {
-				if base, is := strings.CutSuffix(name, suffix); is && exported[base] {
-					family = base
-				}
-			}
-			if !exported[family] {
-				t.Errorf("%s: no process exports %s", who, name)
-			}
-			shown[family] = true
-		}
-	}
-	for _, d := range dashboards(t) {
-		for _, e := range d.expressions() {
-			ask(d.file, e)
-		}
-	}
-	for _, r := range rules(t) {
-		ask(r.Alert, r.Expr)
-	}
-	for name := range exported {
-		if !shown[name] && !strings.HasPrefix(name, "go_") && !strings.HasPrefix(name, "process_") && !strings.HasPrefix(name, "pgxpool_") {
-			t.Errorf("%s is exported, but on no dashboard", name)
 		}
 	}
 }
