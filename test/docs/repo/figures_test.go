@@ -33,7 +33,7 @@ func TestPerformancePageMatchesTheResults(t *testing.T) {
 	t.Parallel()
 	page := strings.ReplaceAll(doctest.Read(t, "docs/reference/performance.md"), ",", "")
 	results := doctest.Read(t, "bench/RESULTS.md")
-	rows := regexp.MustCompile(`<!-- (\w+) --> \| ([0-9.]+) [^|]*\|[^0-9|]*([0-9.]*)`).FindAllStringSubmatch(page, -1)
+	rows := regexp.MustCompile(`<!-- (\w+) --> \| ([0-9.]+) [^|]*\|[^0-9|\n]*([0-9.]*)`).FindAllStringSubmatch(page, -1)
 	if len(rows) == 0 {
 		t.Fatal("the page has no figure")
 	}
