@@ -152,7 +152,7 @@ func TestHeartbeatCancelsImmediatelyWhenTheLeaseIsLost(t *testing.T) {
 				w := startHeartbeat(t, timing, first(1, granted, fails(why)), granted)
 				w.at(10 * time.Second)
 				if cause := context.Cause(w.ctx); !errors.Is(cause, why) || errors.Is(cause, ErrRenewalUnconfirmed) {
-					t.Errorf("cause %v, want %v", cause, why)
+					t.Fatalf("cause %v, want %v", cause, why)
 				}
 				if err := <-w.ended; !errors.Is(err, why) {
 					t.Errorf("returned %v", err)
