@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -79,6 +80,10 @@ func TestMetricSeriesDoNotGrowWithWork(t *testing.T) {
 		})
 	}
 	push(20)
+	w.Until("the reconciler counts outcomes for the workers' workflows", func() bool {
+		shown := series(t, pods["reconciler"])
+		return shown[`leasehold_runs_failed_total{workflow="plan"}`] != "" && shown[`leasehold_runs_failed_total{workflow="compensation"}`] != ""
+	})
 	// One worker may have done all the work, so merge the series of both.
 	before := map[string]bool{}
 	for name, p := range pods {
@@ -95,6 +100,17 @@ func TestMetricSeriesDoNotGrowWithWork(t *testing.T) {
 	pods["worker 1"].Kill()
 	pods["worker 1"] = w.Start("worker", append(fast, lab.Named("worker-3"))...)
 	push(120)
+	// The gauges of ready and stuck runs have series only while such runs exist. The reconciler drops
+	// them when it next measures, which on a busy machine can take two minutes.
+	w.Within(2*lab.Limit, 100*time.Millisecond, "the reconciler has no series for ready or stuck runs", func() bool {
+		for series := range series(t, pods["reconciler"]) {
+			if strings.HasPrefix(series, "leasehold_runs_ready{") || strings.HasPrefix(series, "leasehold_workflow_runs_stuck{") {
+				checkLabels(t, "reconciler", series)
+				return false
+			}
+		}
+		return true
+	})
 
 	total := 0
 	for name, p := range pods {
@@ -153,9 +169,6 @@ func checkLabels(t *testing.T, process, series string) {
 
 // occasional reports whether a series is one of the fixed set that appears only on a busy machine.
 func occasional(series string) bool {
-	if series == `leasehold_runs_ready{queue="default",workflow="plan"}` { // only while runs wait
-		return true
-	}
 	for _, m := range label.FindAllStringSubmatch(series, -1) {
 		if slices.Contains([]string{"busy", "error", "unknown", "lost", "retry", "not_sent", "other", "attempt", "person", "late_response", "absent", "in_progress", "resend", "query"}, m[1]) {
 			return true
