@@ -173,6 +173,7 @@ linters:
             - {pkg: math/rand$, desc: "use math/rand/v2, which needs no seed"}
             - {pkg: github.com/pkg/errors, desc: use fmt.Errorf with %w}
             - {pkg: gopkg.in/yaml, desc: "use go.yaml.in/yaml/v3, the maintained module"}
+            - {pkg: go.yaml.in/yaml/v4, desc: "use v3; v4 refuses or misreads files that releases accept, such as [python3, -]"}
             - {pkg: github.com/lib/pq, desc: "use pgx; drivers differ in how they report a lost response"}
             - {pkg: github.com/stretchr/testify, desc: "use testing and go-cmp; assertions that continue hide the first failure"}
             - {pkg: github.com/golang/mock, desc: &mock tests use real PostgreSQL and real HTTP servers}

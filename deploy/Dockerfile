@@ -5,7 +5,7 @@
 #   docker build -f deploy/Dockerfile --target worker --build-arg VERSION=v1.2.3 \
 #     --build-arg REVISION=$(git rev-parse HEAD) -t leasehold-worker:v1.2.3 .
 
-FROM --platform=$BUILDPLATFORM golang:1.26.10 AS build
+FROM --platform=$BUILDPLATFORM golang:1.27.5 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

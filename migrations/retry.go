@@ -19,7 +19,6 @@ const shortLockTimeoutSQL = `SET lock_timeout = '100ms'`
 // retryOnContention repeats a step that gave way to other sessions, for up to Options.Wait.
 func (r run) retryOnContention(ctx context.Context, step func() error) error {
 	backoff := retry.WithJitterPercent(30, retry.WithCappedDuration(2*time.Second, retry.NewExponential(200*time.Millisecond)))
-	// Newer versions of go-retry have no WithMaxDuration, and an application may require one.
 	limit := time.Now().Add(r.opts.Wait)
 	again := func(err error) error {
 		if time.Now().After(limit) {

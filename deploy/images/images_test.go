@@ -25,7 +25,7 @@ import (
 func smallProgram(t *testing.T, source string) string {
 	t.Helper()
 	dir := t.TempDir()
-	for file, text := range map[string]string{"go.mod": "module shop\n\ngo 1.26\n", "main.go": source} {
+	for file, text := range map[string]string{"go.mod": "module shop\n\ngo 1.27\n", "main.go": source} {
 		if err := os.WriteFile(filepath.Join(dir, file), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}

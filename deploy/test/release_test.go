@@ -18,7 +18,7 @@ mkdir -p .ci clients/python internal/app cmd/{dispatcher,leasehold,reconciler,wo
 cp "$ROOT"/{.gitignore,.goreleaser.yaml,LICENSE,README.md,SECURITY.md,config.example.yaml} .
 cp "$ROOT"/.ci/{release,venv,wheel,with}.sh .ci
 cp -R "$ROOT"/clients/python/{src,pyproject.toml,requirements-wheel.txt} clients/python
-printf 'module github.com/leasehold/leasehold\ngo 1.26\ntoolchain go1.26.0\n' >go.mod
+printf 'module github.com/leasehold/leasehold\ngo 1.27\ntoolchain go1.27.0\n' >go.mod
 echo 'package app; var Version string' >internal/app/app.go
 for dir in cmd/*; do
 	echo 'package main; import "github.com/leasehold/leasehold/internal/app"; func main() { println(app.Version) }' >"$dir/main.go"

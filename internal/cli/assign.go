@@ -120,5 +120,5 @@ func proposed(p *store.Proposal) string {
 	if p == nil {
 		return ""
 	}
-	return fmt.Sprintf("by %s: %s %s (%s), until %s", p.Actor, p.Decision, p.Content, p.Reason, stamp(p.Until))
+	return fmt.Sprintf("by %s: %s %s (%s), until %s", p.Actor, p.Decision, string(p.Content), p.Reason, stamp(p.Until))
 }

@@ -178,7 +178,7 @@ func (e *env) printOperation(o store.OperationView, preview control.Preview, eve
 	_, _ = fmt.Fprintln(e.Out, "\nhistory")
 	for _, ev := range events {
 		e.printLine(fmt.Sprintf("  %4d %s  %-13s %-26s %-13s %s", ev.Revision, stamp(ev.CreatedAt), ev.Kind,
-			ev.From+" -> "+ev.To, ev.Basis, ev.Evidence))
+			ev.From+" -> "+ev.To, ev.Basis, string(ev.Evidence)))
 	}
 	// These come last, because scripts read the other rows by position.
 	return e.printPairs(nil, []pair{{"last response", o.LastResponse}, unreadPair(o.UnreadMessages)})

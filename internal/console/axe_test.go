@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	axeVersion = "4.14.1"
-	axeDigest  = "29348999450cdf2849a8e70b7912fc2da85a849da39c0d0d5394f51d4a9ed95c"
+	axeVersion = "4.14.2"
+	axeDigest  = "4f9b0b180ddb9182920e95d5ae9cf1c4d55b71b9ceacf1d1cf42b06b13de7e34"
 )
 
 var axeOnce sync.Once //nolint:gochecknoglobals // one download for all tests

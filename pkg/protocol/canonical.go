@@ -2,11 +2,10 @@ package protocol
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Canonical returns the canonical encoding of a JSON value. It follows RFC 8785,

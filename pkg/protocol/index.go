@@ -2,10 +2,9 @@ package protocol
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"strconv"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Index looks up many JSON Pointers in one document. It scans each array or

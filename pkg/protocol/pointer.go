@@ -3,11 +3,10 @@ package protocol
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // ValidatePointer returns an error unless pointer is a JSON Pointer (RFC 6901).

@@ -2,13 +2,12 @@ package protocol
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Substitute replaces each {"$ref": "text"} in template with the exact bytes that

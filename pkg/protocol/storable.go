@@ -3,13 +3,12 @@ package protocol
 import (
 	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"io"
 	"slices"
 	"strconv"
 	"unicode/utf8"
-
-	"github.com/go-json-experiment/json/jsontext"
 )
 
 // Values that jsonb cannot store are encoded with U+001A (SUBSTITUTE) as the escape character:

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"reflect"
 
+	"github.com/leasehold/leasehold/pkg/internal/jsontype"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -88,7 +89,8 @@ func (r *Run) LastCheckpoint(v any) (bool, error) {
 		return false, fmt.Errorf("decode checkpoint: %w", err)
 	}
 	stored := storedValue{noun: "checkpoint", source: "the checkpoint", shape: checkpointShape, data: raw}
-	if err := r.checkFit(stored, valueType{fmt.Sprintf("%T", v), r.shapes.of(reflect.TypeOf(v))}, nil); err != nil {
+	t := reflect.TypeOf(v)
+	if err := r.checkFit(stored, valueType{jsontype.Name(t), r.shapes.of(t)}, nil); err != nil {
 		return false, err
 	}
 	if r.checkpoints.written == 0 && !r.checkpoints.unsaved && r.checkpoints.earlier == nil {

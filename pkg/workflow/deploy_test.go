@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"encoding/json/jsontext"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -65,8 +66,14 @@ type (
 		Note  string `json:"note"`
 		Due   time.Time
 	}
-	retyped struct{ Lines []struct{ Cents string } }
+	retyped          struct{ Lines []struct{ Cents string } }
+	selfDecoding     struct{ Items []line }
+	embedding[T any] struct {
+		Inner T `json:",embed"`
+	}
 )
+
+func (*selfDecoding) UnmarshalJSONFrom(d *jsontext.Decoder) error { return d.SkipValue() }
 
 const quoteJSON = `{"Lines":[{"Cents":250,"Count":1}]}`
 
@@ -100,6 +107,9 @@ func TestRenamedFieldBlocksTheRun(t *testing.T) {
 		}{
 			{readAs[priced](source), source + ` "quote" with field Lines.*.Cents`},
 			{readAs[retyped](source), "with field Lines.Cents as string"},
+			{readAs[embedding[priced]](source), "with field Lines.*.Cents"},
+			{readAs[embedding[quote]](source), "ok"},
+			{readAs[selfDecoding](source), "ok"},
 			{readAs[fewer](source), "ok"},
 			{readAs[more](source), "ok"},
 		} {

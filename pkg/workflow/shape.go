@@ -7,6 +7,7 @@ import (
 	"encoding"
 	"encoding/hex"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"maps"
@@ -15,6 +16,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
+	"github.com/leasehold/leasehold/pkg/internal/jsontype"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -56,7 +58,7 @@ type valueType struct {
 
 func typeOf[T any](r *Run) valueType {
 	t := reflect.TypeFor[T]()
-	return valueType{t.String(), r.shapes.of(t)}
+	return valueType{jsontype.Name(t), r.shapes.of(t)}
 }
 
 // shapeOfStep returns the shape of a step's result. t is nil for a record that does not define it.
@@ -132,9 +134,10 @@ func (s *shapes) attach(rec *record, own shape) (written func()) {
 
 // appendFields adds the paths below a value of type t. outer has the structs that enclose it.
 func appendFields(fields []string, prefix string, t reflect.Type, outer []reflect.Type) []string {
-	pointer := reflect.PointerTo(t)
-	if len(fields) >= maxShapeFields || slices.Contains(outer, t) ||
-		pointer.Implements(reflect.TypeFor[json.Unmarshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
+	decoders := []reflect.Type{
+		reflect.TypeFor[json.Unmarshaler](), reflect.TypeFor[jsonv2.UnmarshalerFrom](), reflect.TypeFor[encoding.TextUnmarshaler](),
+	}
+	if len(fields) >= maxShapeFields || slices.Contains(outer, t) || slices.ContainsFunc(decoders, reflect.PointerTo(t).Implements) {
 		return fields
 	}
 	outer = append(outer, t)
@@ -147,7 +150,7 @@ func appendFields(fields []string, prefix string, t reflect.Type, outer []reflec
 		for f := range t.Fields() {
 			name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 			switch {
-			case f.Anonymous && name == "":
+			case jsontype.IsEmbedded(f):
 				fields = appendFields(fields, prefix, f.Type, outer)
 			case f.IsExported() && f.Tag.Get("json") != "-":
 				path := prefix + cmp.Or(name, f.Name)
@@ -220,8 +223,8 @@ func (r *Run) checkFit(v storedValue, t valueType, err error) error {
 		m := v.mismatch()
 		m.Requested = fmt.Sprintf("%s as %s", v.source, t.name)
 		// The error's text may quote the value.
-		if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && e.Field != "" {
-			m.Requested += fmt.Sprintf(", with field %s as %s", e.Field, e.Type)
+		if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && e.Field != "" && e.Type != nil {
+			m.Requested += fmt.Sprintf(", with field %s as %s", e.Field, jsontype.Name(e.Type))
 		}
 		if e, ok := errors.AsType[*hosting.MisfitError](err); ok && e.Field != "" {
 			m.Requested += ", with field " + e.Field

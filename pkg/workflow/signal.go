@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/jsontype"
 	"github.com/leasehold/leasehold/pkg/internal/reply"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -114,7 +115,7 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		if question != "" {
 			dec.DisallowUnknownFields()
 		}
-		return dec.Decode(new(T))
+		return jsontype.KeepStructFields(dec.Decode(new(T)), reflect.TypeFor[T]())
 	}
 	name := run.journal.waits[id].signal
 	if src.recorded != nil {

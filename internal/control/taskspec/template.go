@@ -2,13 +2,13 @@ package taskspec
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"errors"
 	"fmt"
 	"io"
 	"time"
 
-	jsonv2 "github.com/go-json-experiment/json"
-	"github.com/go-json-experiment/json/jsontext"
+	jsonv2 "encoding/json/v2"
 
 	"github.com/leasehold/leasehold/internal/text/document"
 	"github.com/leasehold/leasehold/pkg/protocol"

@@ -42,7 +42,7 @@ func Install(t *testing.T, packages ...string) string {
 	defer cancel()
 	args := append([]string{"install", "--prefix", dir, "--save-exact", "--no-audit", "--no-fund"}, packages...)
 	if out, err := exec.CommandContext(ctx, "npm", args...).CombinedOutput(); err != nil {
-		t.Fatalf("install %s (.ci/setup.sh test installs npm): %v\n%s", packages, err, out)
+		t.Fatalf("install %s with npm: %v\n%s", packages, err, out)
 	}
 	// Write the marker last, so that an interrupted installation is repeated.
 	if err := os.WriteFile(done, nil, 0o600); err != nil {

@@ -2,11 +2,11 @@ package document
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"regexp"
 	"slices"
 	"strconv"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"go.yaml.in/yaml/v3"
 )
 

@@ -45,6 +45,7 @@ func TestValuesReadsExactly(t *testing.T) {
 		{"empty-list.json", `[]`, ``},
 		{"trailing-comma.json", "{\"a\": [1,], # note\n b: 'c',}", `{"a":[1],"b":"c"}`},
 		{"flow", "{a: b, c: , d:\n}", `{"a":"b","c":null,"d":null}`},
+		{"flow-punctuation", "a: [python3, -, order:]", `{"a":["python3","-","order:"]}`},
 		{"documents", "---\na: 1\n---\n- a: 2\n---\n", `{"a":1} {"a":2}`},
 		{"alias", "- &t {a: &k b, *k : [*k]}\n- *t", `{"a":"b","b":["b"]} {"a":"b","b":["b"]}`},
 		{"merge", "<<: [{a: 1, b: 1}, {<<: {c: 2}, b: 2}]\na: 0", `{"a":0,"b":1,"c":2}`},

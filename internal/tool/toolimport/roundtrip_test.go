@@ -251,6 +251,9 @@ func validate(ctx context.Context, route *routers.Route, r received) error {
 	for i, name := range variable.FindAllStringSubmatch(quoted, -1) {
 		params[strings.ReplaceAll(name[1], `\`, "")] = must(url.PathUnescape(values[i+1]))
 	}
+	if len(r.body) == 0 {
+		r.Header.Del("Content-Type") // a tool sends an omitted form with its type, which the validator takes for a body
+	}
 	var unchecked error
 	r.Body = io.NopCloser(bytes.NewReader(r.body))
 	err := openapi3filter.ValidateRequest(ctx, &openapi3filter.RequestValidationInput{

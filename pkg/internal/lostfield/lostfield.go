@@ -6,7 +6,7 @@ package lostfield
 
 import (
 	"encoding"
-	"encoding/json"
+	"encoding/json/v2"
 	"log/slog"
 	"reflect"
 	"runtime/debug"
@@ -72,8 +72,10 @@ func (w *Warner) isRisky(t reflect.Type) bool {
 
 // mayLose reports whether any value of t can have a lost field. Most types cannot, and their values are not walked.
 func mayLose(t reflect.Type, seen map[reflect.Type]bool) bool {
-	pointer := reflect.PointerTo(t)
-	if seen[t] || pointer.Implements(reflect.TypeFor[json.Marshaler]()) || pointer.Implements(reflect.TypeFor[encoding.TextMarshaler]()) {
+	encoders := []reflect.Type{
+		reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[encoding.TextMarshaler](),
+	}
+	if seen[t] || slices.ContainsFunc(encoders, reflect.PointerTo(t).Implements) {
 		return false
 	}
 	seen[t] = true

@@ -2,6 +2,7 @@ package lostfield_test
 
 import (
 	"bytes"
+	"encoding/json/jsontext"
 	"log/slog"
 	"reflect"
 	"strings"
@@ -21,6 +22,10 @@ type money struct{ text string }
 
 func (m money) MarshalText() ([]byte, error) { return []byte(m.text), nil }
 
+type code struct{ text string }
+
+func (c code) MarshalJSONTo(e *jsontext.Encoder) error { return e.WriteToken(jsontext.String(c.text)) }
+
 func TestWarnsOnceOfEachLostField(t *testing.T) {
 	t.Parallel()
 	lost := quote{discount: "private"}
@@ -35,6 +40,7 @@ func TestWarnsOnceOfEachLostField(t *testing.T) {
 		"zero":           {reflect.ValueOf(quote{}), 0},
 		"tagged":         {reflect.ValueOf(quote{cache: "x"}), 0},
 		"marshaler":      {reflect.ValueOf(money{"1"}), 0},
+		"streaming":      {reflect.ValueOf(code{"1"}), 0},
 		"time":           {reflect.ValueOf(time.Now()), 0},
 		"another module": {reflect.ValueOf(bytes.NewBufferString("x")), 0},
 		"nil":            {reflect.Value{}, 0},

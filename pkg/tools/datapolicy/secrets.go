@@ -2,9 +2,8 @@ package datapolicy
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
 	"slices"
-
-	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/pkg/protocol"

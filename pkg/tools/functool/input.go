@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/engine"
+	"github.com/leasehold/leasehold/pkg/internal/jsontype"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -47,7 +48,7 @@ func writeShape(w io.Writer, t reflect.Type, seen map[reflect.Type]int) {
 	}
 	seen[t] = len(seen)
 	if p := reflect.PointerTo(t); p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]()) {
-		fmt.Fprint(w, t, " decodes ")
+		fmt.Fprint(w, jsontype.Name(t), " decodes ")
 	}
 	fmt.Fprint(w, t.Kind(), "{")
 	switch t.Kind() {
@@ -139,7 +140,7 @@ func decode[In any](body []byte) (in In, err error) {
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.DisallowUnknownFields()
 	d.UseNumber()
-	if err = d.Decode(&in); err == nil {
+	if err = jsontype.KeepStructFields(d.Decode(&in), reflect.TypeFor[In]()); err == nil {
 		return in, nil
 	}
 	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {

@@ -2,6 +2,7 @@ package functool_test
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 
@@ -16,6 +17,14 @@ func signatureOf[T any](request string) string {
 	input, _ := functool.New("tool", functool.Options{}, identity[T]).Config().(engine.InputType)
 	signature, _ := input.Signature([]byte(request))
 	return signature
+}
+
+// Stored requests carry their signature, so the same type must keep it under a newer Go.
+func TestSignatureIsThatOfEarlierReleases(t *testing.T) {
+	t.Parallel()
+	if got, want := signatureOf[struct{ Note json.RawMessage }](`{}`), "133d2714c2de464e"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
 }
 
 func TestOnlyARequestOfAnotherSignatureWaits(t *testing.T) {

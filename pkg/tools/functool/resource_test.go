@@ -173,7 +173,7 @@ func (r *rotating) expect(want string) {
 	for len(r.closed) > 0 {
 		closed = append(closed, <-r.closed)
 	}
-	if got := fmt.Sprintf("%s %s, closed %s", v.Kind, v.Result, closed); got != want {
+	if got := fmt.Sprintf("%s %s, closed %s", v.Kind, string(v.Result), closed); got != want {
 		r.t.Errorf("got %s, want %s", got, want)
 	}
 }

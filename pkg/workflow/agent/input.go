@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
 	"slices"
-	"strings"
 )
 
 // AskUser is the built-in tool that puts a question into the operator's inbox. A configured tool of
@@ -85,9 +83,6 @@ type storedInput struct {
 func (in *Input) UnmarshalJSON(data []byte) error {
 	stored := storedInput{inputFields: (*inputFields)(in)}
 	err := decodeStrictly(data, &stored)
-	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
-		e.Field = strings.TrimPrefix(e.Field, "inputFields.")
-	}
 	in.continued = stored.Continued
 	in.inherited = stored.Inherited
 	return err

@@ -26,7 +26,7 @@ func TestSignalStepFeedsLaterCallsOrTimesOut(t *testing.T) {
 		workflowtest.Stub(env, "t", func(n int) (int, error) { return n, nil })
 		workflowtest.Send(env, after, "amount", map[string]int{"cents": 5})
 		result, err := env.RunJSON(plan.New(), []byte(input))
-		if got := fmt.Sprintf("%s %s %v", env.Calls(), result, err); !strings.HasPrefix(got, want) {
+		if got := fmt.Sprintf("%s %s %v", env.Calls(), string(result), err); !strings.HasPrefix(got, want) {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -6,10 +6,10 @@ import (
 	"encoding/json"
 	"os"
 
-	"github.com/openai/openai-go/v3"
-	"github.com/openai/openai-go/v3/option"
-	"github.com/openai/openai-go/v3/packages/param"
-	"github.com/openai/openai-go/v3/responses"
+	"github.com/openai/openai-go/v4"
+	"github.com/openai/openai-go/v4/option"
+	"github.com/openai/openai-go/v4/packages/param"
+	"github.com/openai/openai-go/v4/responses"
 
 	"github.com/leasehold/leasehold/pkg/workflow/framework"
 	"github.com/leasehold/leasehold/test/frameworks/internal/billing"

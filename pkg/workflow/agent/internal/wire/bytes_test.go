@@ -72,6 +72,7 @@ func describeRequest(r *http.Request) string {
 }
 
 // The files were recorded with the providers' official Go clients, from the same conversations.
+// Only U+FFFD was changed afterwards, from an escape to the character itself, which is how encoding/json writes it.
 func TestRequestBytesAreStable(t *testing.T) {
 	t.Parallel()
 	tools := []agent.Function{
