@@ -18,6 +18,7 @@ new=$(mktemp -d)
 trap 'rm -rf "$new"' EXIT
 go run ../test/clients/internal/schemas >"$new/openapi.json"
 openapi-typescript "$new/openapi.json" --root-types --root-types-no-schema-prefix --default-non-nullable=false >"$new/types.ts"
+# A newer target would write `type` statements, whose values programs cannot read with typing.get_args.
 # shellcheck disable=SC2016 # the backquotes are text
 (cd python && datamodel-codegen --input "$new/openapi.json" --input-file-type openapi --output-model-type typing.TypedDict \
 	--target-python-version 3.11 --enum-field-as-literal all --no-use-closed-typed-dict --strict-nullable \
@@ -53,7 +54,7 @@ if [[ $1 == lint ]]; then
 		"${agents[@]}" ../test/e2e/mcpendpoint/testdata/client.py || failed=1
 	docs=$(../.ci/venv.sh ../tools/docs/requirements.txt)
 	mypy --config-file python/pyproject.toml --python-executable "$docs/bin/python" ../tools/docs || failed=1
-	(cd typescript && tsc && eslint --max-warnings 0) || failed=1
+	(cd typescript && node_modules/@typescript/native/bin/tsc && eslint --max-warnings 0) || failed=1
 	# The console's script, and the JavaScript of examples and tests.
 	(cd .. && eslint --max-warnings 0 --config clients/typescript/eslint.scripts.js examples internal test) || failed=1
 fi

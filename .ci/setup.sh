@@ -3,14 +3,13 @@
 #
 #   .ci/setup.sh demo    a PostgreSQL server
 #   .ci/setup.sh lint    ShellCheck
-#   .ci/setup.sh docs    Python 3.11 with venv
+#   .ci/setup.sh docs    Python 3.15
 #   .ci/setup.sh k8s     PostgreSQL and openssl
-#   .ci/setup.sh bench   PostgreSQL and Python 3.11 with venv
-#   .ci/setup.sh clients PostgreSQL, git, curl, openssl, npm (with Node 20) and Python 3.11 with venv
+#   .ci/setup.sh bench   PostgreSQL and Python 3.15
+#   .ci/setup.sh clients PostgreSQL, git, curl, openssl, Node.js 26 and Python 3.15
 #   .ci/setup.sh test    all of those, and:
 #                          redis-server  to test the prefilter
 #                          a C compiler  for the race detector
-#                          npm           to fetch MCP servers, MCP clients (they need Node 20) and a page checker
 #                          pgbouncer     to test through a connection pooler
 #                          Prometheus    to check alerts and dashboards
 #                          jq            to test the chart's recipe for a secret store
@@ -20,6 +19,7 @@
 #
 # It installs only as root with apt-get. Otherwise it lists the missing programs and fails.
 # It does not fail if only PostgreSQL is missing, because the tests and the demo can download it.
+# Debian's Python and Node.js are too old, so it only checks those two.
 set -euo pipefail
 goal=${1:-test}
 
@@ -33,26 +33,34 @@ have_server() {
 	compgen -G '/usr/local/opt/postgresql@*/bin/postgres' >/dev/null
 }
 
+# need WHAT COMMAND... fails unless the command succeeds.
+need() { "${@:2}" 2>/dev/null || { echo "setup: install $1, and put it on PATH" >&2 && exit 1; }; }
+
+case $goal in test | clients | bench | docs)
+	need 'Python 3.15 or later with venv' python3 -c 'import ensurepip, sys; sys.exit(sys.version_info < (3, 15))'
+	;;
+esac
+case $goal in test | clients)
+	need 'Node.js 26 or later' node -e 'process.exit(parseInt(process.versions.node) < 26 ? 1 : 0)'
+	need npm have npm
+	;;
+esac
+
 missing=()
 [[ $goal == lint || $goal == docs ]] || have_server || missing+=(postgresql)
 [[ $goal != lint && $goal != test ]] || have shellcheck || missing+=(shellcheck)
 [[ $goal != k8s ]] || have openssl || missing+=(openssl)
 if [[ $goal == test || $goal == clients ]]; then
 	have git || missing+=(git)
-	have npm || missing+=(npm)
 	# The documented commands use these.
 	have curl || missing+=(curl ca-certificates)
 	have openssl || missing+=(openssl)
-fi
-if [[ $goal == test || $goal == clients || $goal == bench || $goal == docs ]]; then
-	python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv)
 fi
 if [[ $goal == test ]]; then
 	have gcc || have clang || missing+=(gcc libc6-dev)
 	have redis-server || missing+=(redis-server)
 	have jq || missing+=(jq)
 	have ps || missing+=(procps)
-	[[ $(id -u) != 0 ]] || /usr/bin/python3 -c 'import ensurepip' 2>/dev/null || missing+=(python3-venv) # for a user without privileges
 	have promtool || missing+=(prometheus)
 	have pg_dump || missing+=(postgresql-client)
 	have chromium || missing+=(chromium)

@@ -34,15 +34,19 @@ jobs:
     runs-on: ubuntu-latest
     timeout-minutes: 60
     container:
-      image: golang:1.26-bookworm # .ci/run installs the rest, as root on Debian
+      image: python:3.15-bookworm # .ci/run installs the rest, as root on Debian
       options: --init --shm-size 1g # tests leave orphans to reap, and run several PostgreSQL servers
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the compatibility tests build a release from the history
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: go.mod
+          cache: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v2 # tests fetch Helm and PostgreSQL 18 from conda-forge
         with:
           init-shell: none

@@ -1,6 +1,6 @@
 # Build this in a folder with your code, leasehold.yaml, requirements.txt, one Leasehold wheel for Linux,
 # and the .dockerignore beside this file.
-FROM python:3.13-slim
+FROM python:3.15-slim
 WORKDIR /app
 COPY leasehold-*.whl requirements.txt ./
 RUN pip install --no-cache-dir "$(echo leasehold-*.whl)[app]" -r requirements.txt

@@ -29,8 +29,8 @@ cp -R "$TESTS/clients/python/tests" .
 cp "$TESTS"/clients/typescript/test/*.test.ts .
 `
 	// The test is compiled against the installed declarations.
-	nodeCompile = ` typescript@5.9.3 @types/node@20
-npx tsc --strict --skipLibCheck --module nodenext ./*.test.ts`
+	nodeCompile = ` typescript@7.1.2 @types/node@26
+npx tsc --strict --skipLibCheck --types node --module nodenext ./*.test.ts`
 	nodeTest   = "node client.test.js"
 	nodeReview = "node review.test.js"
 )

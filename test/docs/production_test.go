@@ -23,7 +23,9 @@ func TestProductionPageServesTheQuickStartsAppFromTheWheel(t *testing.T) {
 		}
 	}
 	const (
-		venv   = "```sh\ncd \"$FOLDER\"; umask 0; ${PYTHON:-python3} -m venv venv; . venv/bin/activate\n```\n"
+		// Another user runs this interpreter, and cannot follow a link through root's home folder.
+		python = `"$(python3 -c 'import os, sys; print(os.path.realpath(sys.executable))')"`
+		venv   = "```sh\ncd \"$FOLDER\"; umask 0; " + python + " -m venv venv; . venv/bin/activate\n```\n"
 		checks = "```sh\ntest \"$(grep -c inv-8 charges.log)\" = 1\nleasehold serve drop-logins\n" +
 			"psql \"$DSN\" -c 'GRANT CONNECT ON DATABASE shop TO PUBLIC'\nleasehold serve exec doctor\n```\n"
 	)
@@ -33,7 +35,6 @@ func TestProductionPageServesTheQuickStartsAppFromTheWheel(t *testing.T) {
 	folder := lab.SharedDir(t)
 	environ := managedEnviron(t, labtest.NewManaged(t, labtest.ManagedOptions{}))
 	if os.Geteuid() == 0 {
-		environ = append(environ, "PYTHON=/usr/bin/python3") // root's own may be in its home folder
 		start = strings.Replace(start, "leasehold serve &", "chmod a+rwx .; TMPDIR=$PWD setpriv --reuid 65532 --regid 65532 --clear-groups leasehold serve &", 1)
 	}
 	out := doctest.Run(t, createShop(t)+venv+buildWheel+files.String()+start+deploy+checks, append(environ,

@@ -14,5 +14,5 @@
 //     and for the guide's example and snippets.
 //   - `make slow-tools` (tag slowtools) waits through long calls and outages, with default settings.
 //
-// They need Linux and Python 3.11. The tests in clients/python cover misuse, types and the pytest fixture.
+// They need Linux and Python 3.15. The tests in clients/python cover misuse, types and the pytest fixture.
 package python

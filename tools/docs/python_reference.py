@@ -78,8 +78,8 @@ def signature(path: str, member: griffe.Object) -> str:
         return f"async with {call}"
     if "contextlib.contextmanager" in decorators:
         return f"with {call}"
-    returns = str((member.overloads or [member])[0].returns).replace("api.", "types.").replace("T_co", "T")
-    return f"{'async ' if 'async' in member.labels else ''}{call} -> {returns.replace('_T', 'T')}"
+    returns = str((member.overloads or [member])[0].returns).replace("api.", "types.")
+    return f"{'async ' if 'async' in member.labels else ''}{call} -> {returns}"
 
 
 def sections(member: griffe.Object, text: str) -> Iterator[str]:

@@ -5,13 +5,11 @@ import inspect
 import unittest
 from collections.abc import Awaitable
 from decimal import Decimal
-from typing import TypeVar
 from unittest.mock import patch
 
 from leasehold import AsyncClient, Client, TimedOutError
 from leasehold.types import NewTask
 
-T = TypeVar("T")
 Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
 
 TASK: NewTask = {"task_id": "t", "workflow": "w"}
@@ -20,7 +18,7 @@ PROBLEM = b"HTTP/1.1 409 \r\nContent-Type: application/problem+json\r\n\r\n{"
 STREAM = b'HTTP/1.1 200 \r\nContent-Type: text/event-stream\r\n\r\ndata: {"id": "1", "type": "run"}\n\n'
 
 
-async def soon(call: Awaitable[T]) -> T:
+async def soon[T](call: Awaitable[T]) -> T:
     async with asyncio.timeout(10):
         return await call
 

@@ -13,7 +13,6 @@ import unittest
 import uuid
 from collections.abc import Callable
 from pathlib import Path
-from typing import TypeVar
 from unittest import mock
 from urllib.parse import quote
 
@@ -21,10 +20,8 @@ import db
 import httpx
 import shop
 
-T = TypeVar("T")
 
-
-def until(read: Callable[[], T]) -> T:
+def until[T](read: Callable[[], T]) -> T:
     deadline = time.monotonic() + 90
     while not (value := read()):
         assert time.monotonic() < deadline, f"timed out, with the effects {effects()}"

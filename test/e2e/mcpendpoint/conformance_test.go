@@ -18,8 +18,7 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/npmtest"
 )
 
-// suite is the last version that runs on Node.js 20.
-const suite = "@modelcontextprotocol/conformance@0.1.13"
+const suite = "@modelcontextprotocol/conformance@0.1.16"
 
 const addressSchema = `{"$schema":"https://json-schema.org/draft/2020-12/schema","type":"object",
 "$defs":{"address":{"$anchor":"addressDef","type":"object","properties":{"street":{"type":"string"},"city":{"type":"string"}}}},

@@ -21,16 +21,15 @@ import (
 
 const (
 	example    = "../../../examples/mcp-agent/"
-	oldestNode = 20
+	oldestNode = 26
 )
 
 // packages returns the pinned clients. The OpenAI Agents SDK has the example's version.
 func packages(t *testing.T) []string {
 	t.Helper()
-	// Version 7 of the Vercel AI SDK needs Node.js 22.
 	list := []string{
 		"@modelcontextprotocol/client@2.6.0", "@modelcontextprotocol/sdk@1.32.3",
-		"ai@6.0.347", "@ai-sdk/mcp@1.0.102", "@ai-sdk/openai-compatible@2.0.92",
+		"ai@7.1.25", "@ai-sdk/mcp@2.0.122", "@ai-sdk/openai-compatible@3.0.111",
 	}
 	var manifest struct{ Dependencies map[string]string }
 	check(t, json.Unmarshal([]byte(doctest.Read(t, example+"package.json")), &manifest))

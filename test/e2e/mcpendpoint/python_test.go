@@ -36,7 +36,7 @@ func python(t *testing.T) string {
 	cmd.Stderr, cmd.WaitDelay = t.Output(), time.Second
 	venv, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("install %s, which needs Python 3.11 or later with venv: %v", requirements, err)
+		t.Fatalf("install %s, which needs Python 3.15 or later with venv: %v", requirements, err)
 	}
 	return strings.TrimSpace(string(venv)) + "/bin/python"
 }

@@ -23,7 +23,7 @@ class Statement:
     attempts: int = 0
     signal: str = ""
     child: str = ""
-    body: list["Statement"] = field(default_factory=list)
+    body: list[Statement] = field(default_factory=list)
 
 
 @dataclass

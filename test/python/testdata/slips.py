@@ -4,17 +4,16 @@ import contextlib
 import math
 import os
 import uuid
-from typing import TypeVar, cast
+from typing import cast
 
 import leasehold
 import service
 
-T = TypeVar("T")
 FIXED = "FIXED" in os.environ
 app = leasehold.App()
 
 
-def pick(wrong: T, right: T) -> T:
+def pick[T](wrong: T, right: T) -> T:
     return right if FIXED else wrong
 
 

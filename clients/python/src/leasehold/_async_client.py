@@ -3,7 +3,7 @@ import math
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import aclosing, asynccontextmanager
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Self, Unpack, cast, overload
 
 import httpx
 
@@ -13,12 +13,11 @@ from ._base_client import FAILURES, BaseClient, check_response, is_problem
 from ._call import SILENCE, Call
 from ._errors import ApiError
 from ._handle import AsyncTaskHandle
-from ._methods import StartOptions, T
+from ._methods import StartOptions
 
 if TYPE_CHECKING:
     from ._app.run import Run
 
-In = TypeVar("In")
 
 # Only the blocking transport of httpx wraps a TLS error that follows the handshake.
 _FAILURES = (*FAILURES, ssl.SSLError)
@@ -58,9 +57,9 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         await self.aclose()
 
     @overload
-    async def start(
+    async def start[In, T](
         self,
-        workflow: Callable[["Run", In], Awaitable[T]],
+        workflow: Callable[[Run, In], Awaitable[T]],
         input: In,
         *,
         id: str,
@@ -68,15 +67,15 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         **options: Unpack[StartOptions],
     ) -> AsyncTaskHandle[T]: ...
     @overload
-    async def start(
+    async def start[T](
         self,
-        workflow: Callable[["Run"], Awaitable[T]],
+        workflow: Callable[[Run], Awaitable[T]],
         *,
         id: str,
         timeout: float | None = None,
         **options: Unpack[StartOptions],
     ) -> AsyncTaskHandle[T]: ...
-    async def start(
+    async def start[T](
         self,
         workflow: Callable[..., Awaitable[T]],
         input: object = None,
@@ -109,7 +108,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         await self._run(handle._methods.start(input, options), timeout)
         return handle
 
-    def handle(self, workflow: Callable[..., Awaitable[T]], id: str) -> AsyncTaskHandle[T]:
+    def handle[T](self, workflow: Callable[..., Awaitable[T]], id: str) -> AsyncTaskHandle[T]:
         """Get the handle of a task that was started elsewhere. This sends no request.
 
         Args:
@@ -185,7 +184,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
 
     async def events(
         self, task_id: str, *, after: str | None = None, timeout: float | None = None
-    ) -> AsyncGenerator[api.TaskEvent, None]:
+    ) -> AsyncGenerator[api.TaskEvent]:
         """Follow a task, and reconnect as needed.
 
         Args:
@@ -265,7 +264,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
 
     def tasks(
         self, *, labels: Mapping[str, str] | None = None, timeout: float | None = None
-    ) -> AsyncGenerator[api.TaskView, None]:
+    ) -> AsyncGenerator[api.TaskView]:
         """List tasks. The token needs the role viewer.
 
         Args:
@@ -277,7 +276,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         """
         return self._list(methods.tasks(labels or {}), timeout)
 
-    def approvals(self, *, tool: str | None = None, timeout: float | None = None) -> AsyncGenerator[api.Approval, None]:
+    def approvals(self, *, tool: str | None = None, timeout: float | None = None) -> AsyncGenerator[api.Approval]:
         """List the calls that wait for approval. The token needs the role viewer.
 
         Args:
@@ -323,13 +322,13 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         """
         await self._run(methods.decide("deny", operation_id, request_digest, reason), timeout)
 
-    async def _list(self, pages: methods.Pages[T], timeout: float | None) -> AsyncGenerator[T, None]:
+    async def _list[T](self, pages: methods.Pages[T], timeout: float | None) -> AsyncGenerator[T]:
         call = Call(self._retry_for, timeout)
         while not pages.ended:
             for item in pages.feed(await self._json(call, pages.request())):
                 yield item
 
-    async def _run(self, method: methods.Method[T], timeout: float | None) -> T:
+    async def _run[T](self, method: methods.Method[T], timeout: float | None) -> T:
         call = Call(self._retry_for, timeout)
         request = next(method)
         try:

@@ -1,6 +1,5 @@
 import json
 import re
-from typing import Generic, TypeVar
 from urllib.parse import urlsplit
 
 import httpx
@@ -11,10 +10,8 @@ from ._methods import Request
 # The errors of one attempt. Call.failed decides whether another follows.
 FAILURES = (ApiError, httpx.RequestError, json.JSONDecodeError)
 
-_Http = TypeVar("_Http", httpx.Client, httpx.AsyncClient)
 
-
-class BaseClient(Generic[_Http]):
+class BaseClient[Http: (httpx.Client, httpx.AsyncClient)]:
     """The settings of Client and AsyncClient."""
 
     def __init__(self, server: str, token: str, *, retry_for: float = 60, plain_http: bool = False) -> None:
@@ -31,13 +28,13 @@ class BaseClient(Generic[_Http]):
             raise ValueError("retry_for must be zero or more")
         self._api = server.rstrip("/") + "/api/v1"
         self._retry_for = retry_for
-        self._http: _Http = self._http_class()(
+        self._http: Http = self._http_class()(
             headers={"Authorization": f"Bearer {token.strip()}", "Content-Type": "application/json"},
             limits=httpx.Limits(max_connections=None, max_keepalive_connections=20),  # each wait holds one
             trust_env=url.scheme == "https",  # HTTP_PROXY would get the token in plain text
         )
 
-    def _http_class(self) -> type[_Http]:
+    def _http_class(self) -> type[Http]:
         raise NotImplementedError
 
     def _build(self, request: Request, limit: float) -> httpx.Request:

@@ -1,7 +1,7 @@
 import time
 from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, Any, Self, TypeVar, Unpack, cast, overload
+from typing import TYPE_CHECKING, Any, Self, Unpack, cast, overload
 
 import httpx
 
@@ -11,12 +11,10 @@ from ._base_client import FAILURES, BaseClient, check_response, is_problem
 from ._call import Call
 from ._errors import ApiError
 from ._handle import TaskHandle
-from ._methods import StartOptions, T
+from ._methods import StartOptions
 
 if TYPE_CHECKING:
     from ._app.run import Run
-
-In = TypeVar("In")
 
 
 class Client(BaseClient[httpx.Client]):
@@ -51,9 +49,9 @@ class Client(BaseClient[httpx.Client]):
         self.close()
 
     @overload
-    def start(
+    def start[In, T](
         self,
-        workflow: Callable[["Run", In], Awaitable[T]],
+        workflow: Callable[[Run, In], Awaitable[T]],
         input: In,
         *,
         id: str,
@@ -61,15 +59,15 @@ class Client(BaseClient[httpx.Client]):
         **options: Unpack[StartOptions],
     ) -> TaskHandle[T]: ...
     @overload
-    def start(
+    def start[T](
         self,
-        workflow: Callable[["Run"], Awaitable[T]],
+        workflow: Callable[[Run], Awaitable[T]],
         *,
         id: str,
         timeout: float | None = None,
         **options: Unpack[StartOptions],
     ) -> TaskHandle[T]: ...
-    def start(
+    def start[T](
         self,
         workflow: Callable[..., Awaitable[T]],
         input: object = None,
@@ -102,7 +100,7 @@ class Client(BaseClient[httpx.Client]):
         self._run(handle._methods.start(input, options), timeout)
         return handle
 
-    def handle(self, workflow: Callable[..., Awaitable[T]], id: str) -> TaskHandle[T]:
+    def handle[T](self, workflow: Callable[..., Awaitable[T]], id: str) -> TaskHandle[T]:
         """Get the handle of a task that was started elsewhere. This sends no request.
 
         Args:
@@ -192,7 +190,7 @@ class Client(BaseClient[httpx.Client]):
 
     def events(
         self, task_id: str, *, after: str | None = None, timeout: float | None = None
-    ) -> Generator[api.TaskEvent, None, None]:
+    ) -> Generator[api.TaskEvent]:
         """Follow a task, and reconnect as needed.
 
         Args:
@@ -287,7 +285,7 @@ class Client(BaseClient[httpx.Client]):
 
     def tasks(
         self, *, labels: Mapping[str, str] | None = None, timeout: float | None = None
-    ) -> Generator[api.TaskView, None, None]:
+    ) -> Generator[api.TaskView]:
         """List tasks. The token needs the role viewer.
 
         Args:
@@ -303,9 +301,7 @@ class Client(BaseClient[httpx.Client]):
         """
         return self._list(methods.tasks(labels or {}), timeout)
 
-    def approvals(
-        self, *, tool: str | None = None, timeout: float | None = None
-    ) -> Generator[api.Approval, None, None]:
+    def approvals(self, *, tool: str | None = None, timeout: float | None = None) -> Generator[api.Approval]:
         """List the calls that wait for approval. The token needs the role viewer.
 
         Args:
@@ -357,12 +353,12 @@ class Client(BaseClient[httpx.Client]):
         """
         self._run(methods.decide("deny", operation_id, request_digest, reason), timeout)
 
-    def _list(self, pages: methods.Pages[T], timeout: float | None) -> Generator[T, None, None]:
+    def _list[T](self, pages: methods.Pages[T], timeout: float | None) -> Generator[T]:
         call = Call(self._retry_for, timeout)
         while not pages.ended:
             yield from pages.feed(self._json(call, pages.request()))
 
-    def _run(self, method: methods.Method[T], timeout: float | None) -> T:
+    def _run[T](self, method: methods.Method[T], timeout: float | None) -> T:
         call = Call(self._retry_for, timeout)
         request = next(method)
         try:

@@ -1,17 +1,14 @@
 """Handles of the tasks of Python workflows."""
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any, Generic, TypeVar, Unpack, cast, overload
+from typing import Any, Unpack, cast, overload
 
 from . import types as api
 from ._methods import StartOptions
 
-if TYPE_CHECKING:
-    from ._async_client import AsyncClient
-    from ._client import Client
-
-T_co = TypeVar("T_co", covariant=True)
-V = TypeVar("V")
+# The clients import this module.
+lazy from ._async_client import AsyncClient
+lazy from ._client import Client
 
 
 class _Handle:
@@ -26,7 +23,7 @@ class _Handle:
         self.versions: Mapping[str, str] = self._methods.versions
 
 
-class TaskHandle(_Handle, Generic[T_co]):
+class TaskHandle[T](_Handle):
     """A task with a typed result. Get one from `Client.start` or `Client.handle`.
 
     Attributes:
@@ -37,11 +34,11 @@ class TaskHandle(_Handle, Generic[T_co]):
         task = client.handle(checkout, "order-17")
     """
 
-    def __init__(self, client: "Client", workflow: Callable[..., object], id: str) -> None:
+    def __init__(self, client: Client, workflow: Callable[..., object], id: str) -> None:
         super().__init__(workflow, id)
         self._client = client
 
-    def result(self, *, timeout: float | None = None) -> T_co:
+    def result(self, *, timeout: float | None = None) -> T:
         """Wait until the task has succeeded.
 
         Args:
@@ -58,7 +55,7 @@ class TaskHandle(_Handle, Generic[T_co]):
         Example:
             receipt = task.result(timeout=60)
         """
-        return cast(T_co, self._client._run(self._methods.result(), timeout))
+        return cast(T, self._client._run(self._methods.result(), timeout))
 
     def status(self, *, timeout: float | None = None) -> api.TaskResult:
         """Read the task's state without waiting.
@@ -126,7 +123,7 @@ class TaskHandle(_Handle, Generic[T_co]):
         return self._client._run(self._methods.signal_with_start(name, data, key, input, options), timeout)
 
     @overload
-    def request(self, name: str, data: object, type: type[V], *, key: str, timeout: float = 60) -> V: ...
+    def request[V](self, name: str, data: object, type: type[V], *, key: str, timeout: float = 60) -> V: ...
     @overload
     def request(self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60) -> Any: ...
     def request(self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60) -> Any:
@@ -154,7 +151,7 @@ class TaskHandle(_Handle, Generic[T_co]):
         return self._client._run(self._methods.request(name, data, type, key), timeout)
 
     @overload
-    def value(
+    def value[V](
         self, name: str, type: type[V], *, after: str | None = None, timeout: float | None = None
     ) -> V | None: ...
     @overload
@@ -201,7 +198,7 @@ class TaskHandle(_Handle, Generic[T_co]):
         return self._client.cancel(self.id, reason, timeout=timeout)
 
 
-class AsyncTaskHandle(_Handle, Generic[T_co]):
+class AsyncTaskHandle[T](_Handle):
     """A task with a typed result. Get one from `AsyncClient.start` or `AsyncClient.handle`.
 
     Attributes:
@@ -213,11 +210,11 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
         receipt = await task.result(timeout=60)
     """
 
-    def __init__(self, client: "AsyncClient", workflow: Callable[..., object], id: str) -> None:
+    def __init__(self, client: AsyncClient, workflow: Callable[..., object], id: str) -> None:
         super().__init__(workflow, id)
         self._client = client
 
-    async def result(self, *, timeout: float | None = None) -> T_co:
+    async def result(self, *, timeout: float | None = None) -> T:
         """Wait until the task has succeeded.
 
         Args:
@@ -231,7 +228,7 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
             TaskCancelledError: The task was cancelled.
             LeaseholdError: It has succeeded, but its result is masked, purged or of another type.
         """
-        return cast(T_co, await self._client._run(self._methods.result(), timeout))
+        return cast(T, await self._client._run(self._methods.result(), timeout))
 
     async def status(self, *, timeout: float | None = None) -> api.TaskResult:
         """Read the task's state without waiting.
@@ -290,7 +287,7 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
         return await self._client._run(self._methods.signal_with_start(name, data, key, input, options), timeout)
 
     @overload
-    async def request(self, name: str, data: object, type: type[V], *, key: str, timeout: float = 60) -> V: ...
+    async def request[V](self, name: str, data: object, type: type[V], *, key: str, timeout: float = 60) -> V: ...
     @overload
     async def request(
         self, name: str, data: object = None, type: object = Any, *, key: str, timeout: float = 60
@@ -319,7 +316,7 @@ class AsyncTaskHandle(_Handle, Generic[T_co]):
         return await self._client._run(self._methods.request(name, data, type, key), timeout)
 
     @overload
-    async def value(
+    async def value[V](
         self, name: str, type: type[V], *, after: str | None = None, timeout: float | None = None
     ) -> V | None: ...
     @overload

@@ -4,7 +4,7 @@ import hashlib
 import json
 from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Generic, Literal, NotRequired, TypeAlias, TypedDict, TypeVar, cast
+from typing import Literal, NotRequired, TypedDict, cast
 from urllib.parse import quote, urlencode
 
 import httpx
@@ -15,8 +15,8 @@ from ._errors import ApiError, LeaseholdError, TaskCancelledError, TaskFailedErr
 
 _LIVE: tuple[api.RunStatus, ...] = ("pending", "running")
 
-_Dumps: TypeAlias = Callable[[object], str | bytes]
-_Loads: TypeAlias = Callable[[bytes | bytearray], object]
+type _Dumps = Callable[[object], str | bytes]
+type _Loads = Callable[[bytes | bytearray], object]
 
 
 @dataclass(frozen=True)
@@ -27,9 +27,8 @@ class Request:
     loads: _Loads = json.loads
 
 
-T = TypeVar("T")
 # A method yields a request. It is resumed with the decoded response, or with the ApiError of a refusal.
-Method: TypeAlias = Generator[Request, object, T]
+type Method[T] = Generator[Request, object, T]
 
 
 class StartOptions(TypedDict, total=False):
@@ -125,22 +124,22 @@ def decide(verb: Literal["approve", "deny"], operation_id: str, request_digest: 
     yield Request(f"/operations/{_segment('operation_id', operation_id)}/{verb}", _json.dumps(body))
 
 
-def tasks(labels: Mapping[str, str]) -> "Pages[api.TaskView]":
+def tasks(labels: Mapping[str, str]) -> Pages[api.TaskView]:
     return Pages("/tasks", [("label", f"{key}={text}") for key, text in labels.items()])
 
 
-def approvals(tool: str | None) -> "Pages[api.Approval]":
+def approvals(tool: str | None) -> Pages[api.Approval]:
     if tool is not None and not isinstance(tool, str):
         raise TypeError("tool must be the name of a tool")
     return Pages("/inbox/approvals", [("tool", tool or "")])
 
 
-class _Page(TypedDict, Generic[T]):
+class _Page[T](TypedDict):
     items: list[T]
     next: NotRequired[str]
 
 
-class Pages(Generic[T]):
+class Pages[T]:
     """The position in a list. An empty page need not be the last."""
 
     def __init__(self, path: str, filters: list[tuple[str, str]]) -> None:

@@ -14,13 +14,13 @@ if TYPE_CHECKING:
 
 
 @pytest.fixture(scope="session")
-def _leasehold_engines() -> Iterator["Engines"]:
+def _leasehold_engines() -> Iterator[Engines]:
     with contextlib.closing(_import_app("engine").Engines()) as engines:
         yield engines
 
 
 @pytest.fixture
-def leasehold_env(_leasehold_engines: "Engines") -> Iterator["Env"]:
+def leasehold_env(_leasehold_engines: Engines) -> Iterator[Env]:
     """Run workflows on the real engine, with stubbed tools. See leasehold.testing.Env."""
     from .testing import Env
 

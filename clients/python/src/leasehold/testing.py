@@ -7,7 +7,7 @@ import time
 import uuid
 from collections.abc import Awaitable, Callable, Iterator
 from pathlib import Path
-from typing import Any, Generic, ParamSpec, TypeVar, overload
+from typing import Any, overload
 from urllib.parse import quote
 
 from ._app.app import App, find_workflow
@@ -24,11 +24,6 @@ from ._errors import ApiError, TaskCancelledError, TaskFailedError
 from ._methods import as_request
 
 __all__ = ["Env", "Task", "tool_call"]
-
-_P = ParamSpec("_P")
-_T = TypeVar("_T")
-_In = TypeVar("_In")
-_Reply = TypeVar("_Reply")
 
 
 class Env:
@@ -86,12 +81,12 @@ class Env:
         self._timeout = timeout
 
     @overload
-    def stub(
+    def stub[**P, T](
         self,
-        tool: Tool[_P, _T],
-        function: Callable[_P, Awaitable[_T] | _T],
+        tool: Tool[P, T],
+        function: Callable[P, Awaitable[T] | T],
         *,
-        lookup: Callable[_P, object] | None = None,
+        lookup: Callable[P, object] | None = None,
     ) -> None: ...
     @overload
     def stub(self, tool: str, function: Callable[[Any], object]) -> None: ...
@@ -114,10 +109,10 @@ class Env:
             self._stubs[name, True] = lookup
 
     @overload
-    def start(self, workflow: Callable[[Run, _In], Awaitable[_T]], input: _In) -> "Task[_T]": ...
+    def start[In, T](self, workflow: Callable[[Run, In], Awaitable[T]], input: In) -> Task[T]: ...
     @overload
-    def start(self, workflow: Callable[[Run], Awaitable[_T]]) -> "Task[_T]": ...
-    def start(self, workflow: object, input: object = None) -> "Task[Any]":
+    def start[T](self, workflow: Callable[[Run], Awaitable[T]]) -> Task[T]: ...
+    def start(self, workflow: object, input: object = None) -> Task[Any]:
         """Submit a task.
 
         Args:
@@ -177,7 +172,7 @@ class Env:
         self._check()
 
 
-class Task(Generic[_T]):
+class Task[T]:
     """A task under test. Each method that waits fails the test if a run is blocked or needs a review.
 
     Attributes:
@@ -195,7 +190,7 @@ class Task(Generic[_T]):
         self._request = engine.request
         self._result = result
 
-    def result(self) -> _T:
+    def result(self) -> T:
         """Wait for the result. Raise TaskFailedError or TaskCancelledError once the undos have run.
 
         Example:
@@ -210,7 +205,7 @@ class Task(Generic[_T]):
             error = TaskFailedError(state)
             error.add_note(trace)
             raise error
-        result: _T = self._result.decode(state.get("result"))
+        result: T = self._result.decode(state.get("result"))
         return result
 
     def approve(self) -> None:
@@ -249,7 +244,7 @@ class Task(Generic[_T]):
         self._request(f"/tasks/{self.id}/signals", {"name": name, "data": UNTYPED.encode(data)})
 
     @overload
-    def request(self, name: str, data: object, type: type[_Reply], *, key: str | None = None) -> _Reply: ...
+    def request[Reply](self, name: str, data: object, type: type[Reply], *, key: str | None = None) -> Reply: ...
     @overload
     def request(self, name: str, data: object = None, type: object = Any, *, key: str | None = None) -> Any: ...
     def request(self, name: str, data: object = None, type: object = Any, *, key: str | None = None) -> Any:

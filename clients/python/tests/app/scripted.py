@@ -12,7 +12,7 @@ codes: list[Code] = []
 
 
 @app.tool(name="bank.pay")
-def pay(customer: str, cents: "int", note: str = "") -> str:
+def pay(customer: str, cents: "int", note: str = "") -> str:  # noqa: UP037 (quotes must work too)
     """Pay a customer."""
     raise AssertionError("it has a stub")
 

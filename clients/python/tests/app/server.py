@@ -59,7 +59,7 @@ class Unruly(Server):
         with (folder / "log").open("w") as log:
             super().__init__(part, folder, "unruly:app", log)
 
-    def __enter__(self) -> "Unruly":
+    def __enter__(self) -> Unruly:
         return self
 
     def __exit__(self, *_: object) -> None:

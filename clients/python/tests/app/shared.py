@@ -6,12 +6,11 @@ import threading
 import time
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import leasehold
 from leasehold.testing import Env, Task
 
-T = TypeVar("T")
 CONFIG = Path(__file__).with_name("leasehold.yaml")
 
 roles: list[str] = []
@@ -56,7 +55,7 @@ def sent(env: Env) -> list[str]:
     return [f"{tool} {request['to']}" for tool, request in env.calls]
 
 
-def until(condition: Callable[[], T]) -> T:
+def until[T](condition: Callable[[], T]) -> T:
     deadline = time.monotonic() + 60
     while not (value := condition()):
         assert time.monotonic() < deadline

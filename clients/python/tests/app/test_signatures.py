@@ -1,7 +1,6 @@
 """What the tools do with a request that was written for another signature."""
 
 import contextlib
-import sys
 from typing import Any
 
 import pydantic
@@ -89,8 +88,14 @@ class Order(BaseModel):
 """
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="an older Python needs quotes")
 def test_annotation_may_name_a_later_class() -> None:
     module: dict[str, Any] = {"app": leasehold.App(), "BaseModel": pydantic.BaseModel}
     exec(LATER_CLASS, module)
     assert describe(module["app"])["tools"][0]["result_fields"] == result_of(module["load"]).type["fields"] == ["cents"]
+
+
+def test_quoted_result_may_name_a_type_parameter() -> None:
+    def pair[T](item: T) -> "list[T]":  # noqa: UP037 (as under `from __future__ import annotations`)
+        return [item, item]
+
+    assert result_of(pair).decode([1, 1]) == [1, 1]

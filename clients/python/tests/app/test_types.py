@@ -2,12 +2,11 @@ import dataclasses
 import uuid
 from datetime import UTC, datetime
 from decimal import Decimal
-from typing import Annotated, Any
+from typing import Annotated, Any, TypedDict
 
 import pydantic
 import pytest
 from shared import CONFIG, app, body, evict, mail, parked, refund, run_of, until
-from typing_extensions import TypedDict
 
 import leasehold
 from leasehold import Run
@@ -42,7 +41,7 @@ async def file(schema: Account, json: Annotated[int, pydantic.Field(gt=0)] = 1) 
 
 @app.workflow
 async def passes_on(run: Run, account: Account) -> Account:
-    def read() -> "Account":
+    def read() -> "Account":  # noqa: UP037 (quotes must work too)
         return account
 
     return await file(await run.do("read", read))

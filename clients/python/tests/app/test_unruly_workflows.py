@@ -29,7 +29,7 @@ class Worker:
             self._socket.shutdown(socket.SHUT_RDWR)
         return message
 
-    def execute(self, how: str) -> "Worker":
+    def execute(self, how: str) -> Worker:
         self.send(op="start", task_id=how, value=how)
         self.send(op="execute", ref=self.receive()["ref"])
         self._app.wait(how)

@@ -57,3 +57,18 @@ async def retrying(run: leasehold.Run) -> str:
     await run.do("c", price, "order").retry(attempts=3)  # type: ignore[call-overload]  # pyright: ignore[reportCallIssue, reportArgumentType]
     await step.retry(attempts="3")  # type: ignore[arg-type]  # pyright: ignore[reportArgumentType]
     return await step.retry(attempts=3)  # type: ignore[return-value]  # pyright: ignore[reportReturnType]
+
+
+def widening(
+    step: leasehold.Step[int],
+    future: leasehold.Future[int],
+    received: leasehold.Received[int],
+    task: leasehold.TaskHandle[int],
+    async_task: leasehold.AsyncTaskHandle[int],
+) -> None:
+    """The checkers infer variance, so a new member could make one of these invariant."""
+    _step: leasehold.Step[object] = step
+    _future: leasehold.Future[object] = future
+    _received: leasehold.Received[object] = received
+    _task: leasehold.TaskHandle[object] = task
+    _async_task: leasehold.AsyncTaskHandle[object] = async_task

@@ -12,12 +12,11 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from functools import partial
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from typing import TypedDict, TypeVar
+from typing import TypedDict
 
 import httpx2
 
 TIMEOUT = 120  # the machine may be busy
-T = TypeVar("T")
 
 
 class Call(TypedDict):
@@ -41,7 +40,7 @@ class Request:
 Converse = Callable[[Request], Awaitable[str]]
 
 
-async def retrying(retries: int, send: Callable[[], Awaitable[T]]) -> T:
+async def retrying[T](retries: int, send: Callable[[], Awaitable[T]]) -> T:
     """Stands for an application's retry, around a client that has none."""
     try:
         return await send()

@@ -1,17 +1,13 @@
-"""Reads functions whose annotations may name a later class. Python 3.14 allows that without quotes."""
+"""Reads functions whose annotations may name a class that is defined later."""
 
+import annotationlib
 import inspect
-import sys
 from collections.abc import Callable
 from typing import Any
 
 
 def signature_of(function: Callable[..., object]) -> inspect.Signature:
-    if sys.version_info >= (3, 14):
-        import annotationlib
-
-        return inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
-    return inspect.signature(function)
+    return inspect.signature(function, annotation_format=annotationlib.Format.FORWARDREF)
 
 
 def return_annotation(function: Callable[..., object]) -> Any:

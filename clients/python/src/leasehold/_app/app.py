@@ -4,16 +4,13 @@ import inspect
 import re
 import typing
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Literal, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, Literal, Protocol, overload
 
 from .annotations import signature_of
 from .definition import Definition
 from .tool import AsyncTool, SyncTool
 from .values import Codec, codec, result_of
 
-P = ParamSpec("P")
-T = TypeVar("T")
-W = TypeVar("W", bound=Callable[..., Awaitable[object]])
 Role = Literal["tools", "workflows"]
 
 
@@ -42,9 +39,9 @@ declared: dict[object, Workflow] = {}
 
 class _ToolDecorator(Protocol):
     @overload
-    def __call__(self, function: Callable[P, Coroutine[Any, Any, T]], /) -> AsyncTool[P, T]: ...  # type: ignore[overload-overlap]
+    def __call__[**P, T](self, function: Callable[P, Coroutine[Any, Any, T]], /) -> AsyncTool[P, T]: ...  # type: ignore[overload-overlap]
     @overload
-    def __call__(self, function: Callable[P, T], /) -> SyncTool[P, T]: ...
+    def __call__[**P, T](self, function: Callable[P, T], /) -> SyncTool[P, T]: ...
 
 
 class App:
@@ -74,9 +71,11 @@ class App:
         self._tools: dict[str, Definition] = {}
 
     @overload
-    def workflow(self, function: W, /) -> W: ...
+    def workflow[W: Callable[..., Awaitable[object]]](self, function: W, /) -> W: ...
     @overload
-    def workflow(self, /, *, name: str = "", retry_instead_of_undo: bool = False) -> Callable[[W], W]: ...
+    def workflow[W: Callable[..., Awaitable[object]]](
+        self, /, *, name: str = "", retry_instead_of_undo: bool = False
+    ) -> Callable[[W], W]: ...
     def workflow(self, function: Any = None, /, *, name: str = "", retry_instead_of_undo: bool = False) -> Any:
         """Decorate a workflow. Its code runs again at each replay, and must take the same steps.
 
@@ -99,9 +98,9 @@ class App:
         return function
 
     @overload
-    def tool(self, function: Callable[P, Coroutine[Any, Any, T]], /) -> AsyncTool[P, T]: ...  # type: ignore[overload-overlap]
+    def tool[**P, T](self, function: Callable[P, Coroutine[Any, Any, T]], /) -> AsyncTool[P, T]: ...  # type: ignore[overload-overlap]
     @overload
-    def tool(self, function: Callable[P, T], /) -> SyncTool[P, T]: ...
+    def tool[**P, T](self, function: Callable[P, T], /) -> SyncTool[P, T]: ...
     @overload
     def tool(self, /, *, name: str) -> _ToolDecorator: ...
     def tool(self, function: Any = None, /, *, name: str = "") -> Any:

@@ -48,7 +48,7 @@ def has_hung_up(request: Request) -> bool:
     poll = select.poll()
     try:
         poll.register(transport.get_extra_info("socket"), select.POLLIN)
-    except (OSError, TypeError, ValueError):  # the socket is closed
+    except OSError, TypeError, ValueError:  # the socket is closed
         return True
     # is_closing comes last, because another connection may have taken the descriptor of a closed one.
     return bool(poll.poll(0)) or transport.is_closing()

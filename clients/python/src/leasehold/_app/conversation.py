@@ -120,7 +120,7 @@ class Conversation:
             withheld = offers.withheld(body, self._tools.parameters)
         except offers.OfferError as error:
             self.refuse(str(error))
-        except (ValueError, AttributeError, TypeError, RecursionError):
+        except ValueError, AttributeError, TypeError, RecursionError:
             self.refuse("the request is not uncompressed JSON in the form of its API")
         stream = bool(body.get("stream"))
         return {

@@ -113,7 +113,7 @@ class Definition:
             request = {**request, "result": kept["result"]}  # an undo may read only a part of the result
         self.request.refuse_dropped(request, kept)
 
-    def check_undo(self, undo: "Definition") -> None:
+    def check_undo(self, undo: Definition) -> None:
         """Raise if a tool cannot be this one's undo."""
         for name, parameter in undo.signature.parameters.items():
             if name not in ("result", *self.signature.parameters) and parameter.default is parameter.empty:

@@ -18,9 +18,9 @@ from .reporting import Throttle, reporter
 from .request import Origin, Request
 from .values import Codec, MisfitError
 
-current: contextvars.ContextVar["Execution | None"] = contextvars.ContextVar("leasehold_run", default=None)
+current: contextvars.ContextVar[Execution | None] = contextvars.ContextVar("leasehold_run", default=None)
 timeout_id = contextvars.ContextVar("leasehold_timeout", default="")
-_inside: contextvars.ContextVar["Origin | None"] = contextvars.ContextVar("leasehold_step", default=None)
+_inside: contextvars.ContextVar[Origin | None] = contextvars.ContextVar("leasehold_step", default=None)
 _WHILE_STREAMING = ("publish", "do", "now", "try_signal", "signal_parent", "signal_child")
 
 

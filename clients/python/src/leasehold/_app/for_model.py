@@ -94,8 +94,8 @@ async def exchange(execution: Execution, request: Request) -> str:
 def _as_coroutine_function(function: ModelFunction) -> ModelFunction:
     """Have `inspect` take a function that returns a coroutine for an `async def`, as frameworks require.
 
-    A real one could not notice a call that is never awaited. Python 3.11 lacks inspect.markcoroutinefunction, and
-    functools.wraps would copy that mark to a synchronous wrapper.
+    A real one could not notice a call that is never awaited. inspect.markcoroutinefunction does not help:
+    functools.wraps would copy its mark to a synchronous wrapper.
     """
     code = function.__code__.replace(co_flags=function.__code__.co_flags | inspect.CO_COROUTINE)
     return types.FunctionType(code, function.__globals__, closure=function.__closure__)

@@ -2,14 +2,11 @@
 
 import io
 import sys
-from typing import TYPE_CHECKING
-
-if TYPE_CHECKING:
-    from _typeshed import ReadableBuffer
+from collections.abc import Buffer
 
 
 class _LossyFile(io.FileIO):
-    def write(self, data: "ReadableBuffer", /) -> int:
+    def write(self, data: Buffer, /) -> int:
         size = memoryview(data).nbytes
         try:
             return super().write(data) or size  # None means that a non-blocking pipe is full

@@ -5,7 +5,7 @@ T_co = TypeVar("T_co", covariant=True)
 
 
 @dataclass(frozen=True)
-class Received(Generic[T_co]):
+class Received(Generic[T_co]):  # noqa: UP046 (pyright infers that a dataclass is invariant)
     """A signal that `run.try_signal` has found. It is true whatever its data is, even None.
 
     Args:

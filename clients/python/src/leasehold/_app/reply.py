@@ -1,13 +1,11 @@
 from dataclasses import dataclass
-from typing import Annotated, Generic, TypeVar
+from typing import Annotated
 
 import pydantic
 
-T = TypeVar("T")
-
 
 @dataclass
-class Request(Generic[T]):
+class Request[T]:
     """The data of a signal whose sender waits for a reply, as `TaskHandle.request` does.
 
     Args:

@@ -18,7 +18,7 @@ class Origin:
     where: str
 
     @classmethod
-    def here(cls, what: str) -> "Origin":
+    def here(cls, what: str) -> Origin:
         frame = sys._getframe(1)
         while frame.f_back and errors.is_library(frame.f_code.co_filename):
             frame = frame.f_back

@@ -38,7 +38,7 @@ class Room:
         self._measured_with = alive
         try:
             used = max(_memory_share(self._root), _descriptor_share(self._root))
-        except (OSError, ValueError):  # the system is not Linux, or no descriptor is left
+        except OSError, ValueError:  # the system is not Linux, or no descriptor is left
             used = 1
         if used < _GROW_BELOW:
             executions = _PLENTY

@@ -5,7 +5,7 @@ import hashlib
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from datetime import datetime, timedelta
-from typing import Any, NoReturn, ParamSpec, TypeVar, cast, overload
+from typing import Any, NoReturn, cast, overload
 
 import pydantic
 
@@ -22,10 +22,6 @@ from .request import Origin, Request
 from .steps import UNTYPED, Future, Step
 from .tool import Tool
 from .values import Codec, MisfitError, codec, history_of, result_of
-
-P = ParamSpec("P")
-T = TypeVar("T")
-In = TypeVar("In")
 
 _ID = re.compile("[A-Za-z0-9._:-]{1,128}")
 
@@ -58,9 +54,11 @@ class Run:
         self._conversations: dict[str, Conversation] = {}
 
     @overload
-    def do(self, id: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]: ...
+    def do[**P, T](
+        self, id: str, function: Callable[P, Awaitable[T]], /, *args: P.args, **kwargs: P.kwargs
+    ) -> Step[T]: ...
     @overload
-    def do(self, id: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]: ...
+    def do[**P, T](self, id: str, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]: ...
     def do(self, id: str, function: Any, /, *args: Any, **kwargs: Any) -> Step[Any]:
         """Call a function and record its result, whose type is the function's return annotation.
 
@@ -81,9 +79,9 @@ class Run:
         return steps.step(self._execution, request)
 
     @overload
-    def call(self, id: str, tool: Tool[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]: ...
+    def call[**P, T](self, id: str, tool: Tool[P, T], /, *args: P.args, **kwargs: P.kwargs) -> Step[T]: ...
     @overload
-    def call(
+    def call[T](
         self,
         id: str,
         tool: str,
@@ -132,10 +130,10 @@ class Run:
         return self._call_by_name(id, tool, *args, **kwargs)
 
     @overload
-    def child(
+    def child[In, T](
         self,
         id: str,
-        workflow: Callable[["Run", In], Awaitable[T]],
+        workflow: Callable[[Run, In], Awaitable[T]],
         input: In,
         *,
         queue: str = "",
@@ -144,10 +142,10 @@ class Run:
         independent_undo: bool = False,
     ) -> Step[T]: ...
     @overload
-    def child(
+    def child[T](
         self,
         id: str,
-        workflow: Callable[["Run"], Awaitable[T]],
+        workflow: Callable[[Run], Awaitable[T]],
         *,
         queue: str = "",
         concurrency_key: str = "",
@@ -292,7 +290,7 @@ class Run:
         return self._step(wire.Sleep(op="sleep", id=id, ms=self._millis(id, duration)))
 
     @overload
-    def signal(self, id: str, name: str, type: type[T], *, question: str = "") -> Step[T]: ...
+    def signal[T](self, id: str, name: str, type: type[T], *, question: str = "") -> Step[T]: ...
     @overload
     def signal(self, id: str, name: str, type: object = Any, *, question: str = "") -> Step[Any]: ...
     def signal(self, id: str, name: str, type: object = Any, *, question: str = "") -> Step[Any]:
@@ -312,7 +310,7 @@ class Run:
         return self._step(message, data)
 
     @overload
-    def try_signal(self, id: str, name: str, type: type[T]) -> Step[Received[T] | None]: ...
+    def try_signal[T](self, id: str, name: str, type: type[T]) -> Step[Received[T] | None]: ...
     @overload
     def try_signal(self, id: str, name: str, type: object = Any) -> Step[Received[Any] | None]: ...
     def try_signal(self, id: str, name: str, type: object = Any) -> Step[Received[Any] | None]:
@@ -382,7 +380,7 @@ class Run:
         )
         return self._step(message)
 
-    def start(self, step: Step[T]) -> Step[Future[T]]:
+    def start[T](self, step: Step[T]) -> Step[Future[T]]:
         """Start a call, child, sleep or signal without waiting for its outcome.
 
         Args:
@@ -395,7 +393,7 @@ class Run:
         """
         return self._compose("run.start", (step,), lambda _: steps.start(step))
 
-    def all(self, *items: Step[T] | Future[T]) -> Step[list[T]]:
+    def all[T](self, *items: Step[T] | Future[T]) -> Step[list[T]]:
         """Start the steps, and wait for all, even if some fail. Their errors come as an ExceptionGroup.
 
         Args:
@@ -432,7 +430,7 @@ class Run:
 
         return self._compose("run.all", items, join, takes_local=True)
 
-    def all_or_error(self, id: str, *items: Step[T] | Future[T]) -> Step[list[T]]:
+    def all_or_error[T](self, id: str, *items: Step[T] | Future[T]) -> Step[list[T]]:
         """Like `all`, but raise the error of the first step that fails, without waiting for the others.
 
         Unsent calls are then cancelled. Children go on, unless the workflow fails or cancels them. The error's `sent`
@@ -463,7 +461,7 @@ class Run:
 
         return self._compose("run.all_or_error", items, join)
 
-    def first(self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
+    def first[T](self, id: str, *items: Step[T] | Future[T]) -> Step[Future[T]]:
         """Start the steps, and return the future that is ready first. The others go on.
 
         Cancel a call that has lost and must not be sent.
@@ -620,7 +618,7 @@ class Run:
         steps.check_startable(self._execution, origin, items, takes_local)
         return Step(self._execution, origin, lambda: begin(origin))
 
-    async def _wait(self, origin: Origin, message: wire.Join | wire.First, futures: list[Future[T]]) -> object:
+    async def _wait[T](self, origin: Origin, message: wire.Join | wire.First, futures: list[Future[T]]) -> object:
         idles = any(future._request.idles for future in futures)
         return await self._execution.perform(Request(origin, message, UNTYPED, idles))
 

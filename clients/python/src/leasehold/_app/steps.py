@@ -3,7 +3,7 @@ import dataclasses
 import math
 from collections.abc import Callable, Collection, Coroutine, Generator
 from datetime import timedelta
-from typing import Any, Generic, Self, TypeGuard, TypeVar
+from typing import Any, Self, TypeGuard
 
 from . import wire
 from .errors import PermanentError
@@ -11,7 +11,6 @@ from .execution import Execution
 from .request import Origin, Request
 from .values import codec
 
-T_co = TypeVar("T_co", covariant=True)
 UNTYPED = codec(Any)
 _LONGEST = timedelta(days=36500).total_seconds()
 
@@ -27,7 +26,7 @@ def millis(id: str, duration: float | timedelta, speed: float) -> int:
     return math.ceil(max(seconds, 0) * 1000 / speed)
 
 
-class Step(Coroutine[Any, Any, T_co]):
+class Step[T](Coroutine[Any, Any, T]):
     """A step that has yet to begin. Await it, or pass a call, child, sleep or signal to `run.start`.
 
     Example:
@@ -39,14 +38,14 @@ class Step(Coroutine[Any, Any, T_co]):
         self,
         execution: Execution,
         origin: Origin,
-        begin: Callable[[], Coroutine[Any, Any, T_co]],
+        begin: Callable[[], Coroutine[Any, Any, T]],
         request: Request | None = None,
     ) -> None:
         self._execution = execution
         self._origin = origin
         self._begin = begin
         self._request = request
-        self._coroutine: Coroutine[Any, Any, T_co] | None = None
+        self._coroutine: Coroutine[Any, Any, T] | None = None
         execution.admit(origin)
         execution.unawaited[origin] = None
 
@@ -93,7 +92,7 @@ class Step(Coroutine[Any, Any, T_co]):
         if self._origin in self._execution.unawaited:
             self._execution.dropped = self._execution.dropped or self._origin
 
-    def __await__(self) -> Generator[Any, None, T_co]:
+    def __await__(self) -> Generator[Any, None, T]:
         return self._begun().__await__()
 
     def send(self, value: Any, /) -> Any:
@@ -116,7 +115,7 @@ class Step(Coroutine[Any, Any, T_co]):
         """Discard a step that has not begun."""
         self._begun().close()
 
-    def _begun(self) -> Coroutine[Any, Any, T_co]:
+    def _begun(self) -> Coroutine[Any, Any, T]:
         if self._coroutine is None:
             del self._execution.unawaited[self._origin]
             self._coroutine = self._begin()
@@ -127,7 +126,7 @@ def step(execution: Execution, request: Request) -> Step[Any]:
     return Step(execution, request.origin, lambda: execution.perform(request), request)
 
 
-class Future(Generic[T_co]):
+class Future[T]:
     """A call, child, sleep or signal that has started. Await it for its outcome, as often as you like.
 
     Attributes:
@@ -143,9 +142,9 @@ class Future(Generic[T_co]):
         self._execution = execution
         self._request = request
 
-    def __await__(self) -> Generator[Any, None, T_co]:
+    def __await__(self) -> Generator[Any, None, T]:
         wait = dataclasses.replace(self._request, message=wire.Get(op="get", id=self.id))
-        value: T_co = yield from self._execution.perform(wait).__await__()
+        value: T = yield from self._execution.perform(wait).__await__()
         self._request.idles = False
         return value
 
@@ -160,7 +159,7 @@ class Future(Generic[T_co]):
         return step(self._execution, Request(origin, {"op": "cancel", "id": self.id}, UNTYPED))
 
 
-async def start(item: Step[T_co] | Future[T_co]) -> Future[T_co]:
+async def start[T](item: Step[T] | Future[T]) -> Future[T]:
     if isinstance(item, Future):
         return item
     request = item._request
@@ -177,9 +176,9 @@ def is_local(item: Step[object]) -> bool:
     return bool(item._request and item._request.function)
 
 
-async def run_together(items: Collection[Step[T_co]]) -> dict[object, asyncio.Task[T_co]]:
+async def run_together[T](items: Collection[Step[T]]) -> dict[object, asyncio.Task[T]]:
     """Run steps of `run.do` beside each other, and return the finished task of each."""
-    tasks: dict[object, asyncio.Task[T_co]] = {}
+    tasks: dict[object, asyncio.Task[T]] = {}
     group = ""
     for item in items:
         assert item._request and item._request.message["op"] == "do"

@@ -5,20 +5,17 @@ import concurrent.futures
 import functools
 import threading
 from collections.abc import Callable
-from typing import Any, ParamSpec, TypeVar
+from typing import Any
 
 from . import leftovers
 from .execution import Execution
 from .request import Request
 from .thread_pool import ThreadPool
 
-P = ParamSpec("P")
-T = TypeVar("T")
-
 _thread = threading.local()
 
 
-class _Job(concurrent.futures.Future[T]):
+class _Job[T](concurrent.futures.Future[T]):
     """A thread cannot be cancelled. Its call would go on unnoticed, beside whatever the code does instead."""
 
     abandoned = False
@@ -54,7 +51,9 @@ class _Executor(concurrent.futures.ThreadPoolExecutor):
         super().__init__()
         self._pool = ThreadPool()
 
-    def submit(self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs) -> concurrent.futures.Future[T]:
+    def submit[**P, T](
+        self, function: Callable[P, T], /, *args: P.args, **kwargs: P.kwargs
+    ) -> concurrent.futures.Future[T]:
         job: _Job[T] = _Job()
         self._pool.start(functools.partial(job.run, lambda: function(*args, **kwargs)))
         leftovers.track(job)

@@ -3,7 +3,7 @@ import copy
 import functools
 import typing
 from collections.abc import Awaitable, Callable, Coroutine
-from typing import Any, Generic, ParamSpec, Self, TypeVar, overload
+from typing import Any, Self, overload
 
 from . import for_model, threads
 from .annotations import signature_of
@@ -13,12 +13,8 @@ from .for_model import ModelFunction
 from .request import Origin, Request
 from .steps import UNTYPED, Step, step
 
-P = ParamSpec("P")
-T = TypeVar("T")
-U = TypeVar("U", bound="Tool[..., Any]")
 
-
-class Tool(Generic[P, T]):
+class Tool[**P, T]:
     """A function with `@app.tool`. Only a workflow can call it, and each call is a step.
 
     Two equal calls are two effects. Call the tool of a plain `def` with `run.call`.
@@ -36,7 +32,7 @@ class Tool(Generic[P, T]):
         self._version = 1
 
     @overload
-    def lookup(self: "Tool[P, None]", function: Callable[P, object]) -> Callable[P, Any]: ...
+    def lookup(self: Tool[P, None], function: Callable[P, object]) -> Callable[P, Any]: ...
     @overload
     def lookup(self, function: Callable[P, Awaitable[T] | T]) -> Callable[P, Any]: ...
     def lookup(self, function: Callable[P, object]) -> Callable[P, Any]:
@@ -65,7 +61,7 @@ class Tool(Generic[P, T]):
         own.lookup = function
         return function
 
-    def undo(self, tool: U) -> U:
+    def undo[U: Tool[..., Any]](self, tool: U) -> U:
         """Decorate the tool that undoes this one if a Python workflow fails or is cancelled after calling it.
 
         The undo's entry gets the data rules of the values that it takes.
@@ -92,7 +88,7 @@ class Tool(Generic[P, T]):
         self,
         *,
         approval: bool | None = None,
-        undo: "Undo | Tool[..., Any] | bool | None" = None,
+        undo: Undo | Tool[..., Any] | bool | None = None,
         inherited: bool | None = None,
         version: int | None = None,
     ) -> Self:
@@ -172,7 +168,7 @@ class Tool(Generic[P, T]):
         return Request(origin, message, own.result, shares_type=True)
 
 
-class AsyncTool(Tool[P, T]):
+class AsyncTool[**P, T](Tool[P, T]):
     """The tool of an `async def`."""
 
     __wrapped__: Callable[P, Coroutine[Any, Any, T]]
@@ -181,7 +177,7 @@ class AsyncTool(Tool[P, T]):
         return step(caller_of(self._definition.name), self._request("", args, kwargs))
 
 
-class SyncTool(Tool[P, T]):
+class SyncTool[**P, T](Tool[P, T]):
     """The tool of a plain `def`. A call blocks its thread."""
 
     __wrapped__: Callable[P, T]

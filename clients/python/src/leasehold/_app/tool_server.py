@@ -94,7 +94,7 @@ class ToolServer:
         try:
             async with asyncio.timeout(outcomes.limit):
                 body = await _read(request)
-        except (ClientDisconnect, TimeoutError):
+        except ClientDisconnect, TimeoutError:
             return outcomes.not_started("its caller has stopped waiting")
         if len(body) > _MAX_REQUEST:
             return fail(413, "", "the request exceeds the limit of 64 MiB")

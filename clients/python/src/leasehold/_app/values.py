@@ -44,7 +44,7 @@ class UnstorableError(MisfitError):
         self.problem = problem
 
     @staticmethod
-    def of(error: Exception) -> "UnstorableError":
+    def of(error: Exception) -> UnstorableError:
         """Convert any error of encoding. The text of a serializer or a validator is dropped: it may quote the value."""
         if isinstance(error, UnstorableError):
             return error
@@ -323,7 +323,8 @@ def result_of(function: Callable[..., object]) -> Codec:
     annotation = return_annotation(function)
     if not isinstance(annotation, type):
         # The annotations of the parameters may name types that only a type checker imports.
-        alone = types.SimpleNamespace(__annotations__={"return": annotation})
+        type_params = getattr(function, "__type_params__", ())
+        alone = types.SimpleNamespace(__annotations__={"return": annotation}, __type_params__=type_params)
         annotation = typing.get_type_hints(alone, getattr(function, "__globals__", {}), include_extras=True)["return"]
         if typing.get_origin(annotation) in (Awaitable, Coroutine):
             annotation = typing.get_args(annotation)[-1]

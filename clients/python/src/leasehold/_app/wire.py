@@ -447,6 +447,6 @@ def decode_order(line: bytearray) -> Order | None:
 def _decode(line: bytearray) -> dict[str, object] | None:
     try:
         members = exact.loads(line)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return None
     return members if isinstance(members, dict) else None
