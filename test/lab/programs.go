@@ -29,6 +29,8 @@ type Programs struct {
 	Fast bool
 	// Prebuilt means that Dir already has the programs.
 	Prebuilt bool
+	// BuildEnviron has more variables for the go command.
+	BuildEnviron []string
 
 	mu   sync.Mutex // guards done, and serializes builds
 	done map[string]error
@@ -87,7 +89,7 @@ func (p *Programs) build(ctx context.Context, name string) error {
 		to += name // the default name would come from the module path
 	}
 	// Linking dominates the build, and debug information dominates linking.
-	_, err = goCommand(ctx, dir, exectest.HasRaceDetector() && !p.Fast, "build", append([]string{"-ldflags=-w", "-o", to}, folders...)...)
+	_, err = goCommand(ctx, dir, p.BuildEnviron, exectest.HasRaceDetector() && !p.Fast, "build", append([]string{"-ldflags=-w", "-o", to}, folders...)...)
 	if err != nil {
 		err = fmt.Errorf("build %v: %w", names, err)
 	}
@@ -99,7 +101,7 @@ func (p *Programs) build(ctx context.Context, name string) error {
 
 // goCommand runs go build or go list in dir, and returns its output. It uses the compiler
 // settings of the Makefile, so that it finds the packages in the build cache.
-func goCommand(ctx context.Context, dir string, race bool, verb string, args ...string) (string, error) {
+func goCommand(ctx context.Context, dir string, environ []string, race bool, verb string, args ...string) (string, error) {
 	flags, cgo := []string{verb, "-trimpath", "-buildvcs=false"}, "CGO_ENABLED=0"
 	if race {
 		flags, cgo = append(flags, "-race"), "CGO_ENABLED=1"
@@ -107,7 +109,7 @@ func goCommand(ctx context.Context, dir string, race bool, verb string, args ...
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, "go", append(flags, args...)...)
 	cmd.Dir, cmd.Stderr = dir, &stderr
-	cmd.Env = append(cmd.Environ(), cgo)
+	cmd.Env = slices.Concat(cmd.Environ(), []string{cgo}, environ)
 	out, err := cmd.Output()
 	if err != nil {
 		return "", fmt.Errorf("go %s: %w\n%s", verb, err, &stderr)

@@ -38,7 +38,7 @@ func (p *Programs) BuildIn(ctx context.Context, source, shared string, folders .
 		return nil, err
 	}
 	for _, folder := range folders {
-		if _, err := goCommand(ctx, source, false, "build", "-ldflags=-w", "-overlay", overlay, "-o", filepath.Join(dir, path.Base(folder)), folder); err != nil {
+		if _, err := goCommand(ctx, source, nil, false, "build", "-ldflags=-w", "-overlay", overlay, "-o", filepath.Join(dir, path.Base(folder)), folder); err != nil {
 			return nil, fmt.Errorf("build in %s: %w", source, err)
 		}
 	}

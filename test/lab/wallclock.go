@@ -91,7 +91,7 @@ func (p *Programs) buildAdjustable(ctx context.Context, dir string) error {
 	// No race detector: the programs without an adjustable clock have it.
 	folders := slices.Concat(stockFolders(), p.Extra)
 	const line = `{{if and .Export (ne .ImportPath "time")}}packagefile {{.ImportPath}}={{.Export}}{{end}}`
-	packages, err := goCommand(ctx, p.Root, false, "list", append([]string{"-deps", "-export", "-f", line}, folders...)...)
+	packages, err := goCommand(ctx, p.Root, nil, false, "list", append([]string{"-deps", "-export", "-f", line}, folders...)...)
 	if err != nil {
 		return err
 	}
@@ -109,13 +109,13 @@ func (p *Programs) buildAdjustable(ctx context.Context, dir string) error {
 		return err
 	}
 	args := []string{"-overlay", overlay, "-ldflags=-w -importcfg '" + importcfg + "'", "-o", dir + string(filepath.Separator)}
-	_, err = goCommand(ctx, p.Root, false, "build", append(args, folders...)...)
+	_, err = goCommand(ctx, p.Root, nil, false, "build", append(args, folders...)...)
 	return err
 }
 
 // compilePatchedTime returns the archive of a package time whose Now calls main.adjustedNow.
 func compilePatchedTime(ctx context.Context, dir string) (string, error) {
-	source, err := goCommand(ctx, dir, false, "list", "-f", "{{.Dir}}/time.go", "time")
+	source, err := goCommand(ctx, dir, nil, false, "list", "-f", "{{.Dir}}/time.go", "time")
 	if err != nil {
 		return "", err
 	}
@@ -132,7 +132,7 @@ func compilePatchedTime(ctx context.Context, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return goCommand(ctx, dir, false, "list", "-overlay", overlay, "-export", "-f", "{{.Export}}", "time")
+	return goCommand(ctx, dir, nil, false, "list", "-overlay", overlay, "-export", "-f", "{{.Export}}", "time")
 }
 
 // writeOverlay returns a file for the go command's -overlay flag that gives each path its

@@ -3,7 +3,7 @@ import math
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import aclosing, asynccontextmanager
-from typing import TYPE_CHECKING, Any, Self, Unpack, cast, overload
+from typing import Any, Self, Unpack, cast, overload
 
 import httpx
 
@@ -13,11 +13,8 @@ from ._base_client import FAILURES, BaseClient, check_response, is_problem
 from ._call import SILENCE, Call
 from ._errors import ApiError
 from ._handle import AsyncTaskHandle
-from ._methods import StartOptions
-
-if TYPE_CHECKING:
-    from ._app.run import Run
-
+from ._methods import StartOptions, T
+lazy from ._app.run import Run  # it needs the extra `app`
 
 # Only the blocking transport of httpx wraps a TLS error that follows the handshake.
 _FAILURES = (*FAILURES, ssl.SSLError)
@@ -67,7 +64,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         **options: Unpack[StartOptions],
     ) -> AsyncTaskHandle[T]: ...
     @overload
-    async def start[T](
+    async def start(
         self,
         workflow: Callable[[Run], Awaitable[T]],
         *,
@@ -75,7 +72,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         timeout: float | None = None,
         **options: Unpack[StartOptions],
     ) -> AsyncTaskHandle[T]: ...
-    async def start[T](
+    async def start(
         self,
         workflow: Callable[..., Awaitable[T]],
         input: object = None,
@@ -108,7 +105,7 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         await self._run(handle._methods.start(input, options), timeout)
         return handle
 
-    def handle[T](self, workflow: Callable[..., Awaitable[T]], id: str) -> AsyncTaskHandle[T]:
+    def handle(self, workflow: Callable[..., Awaitable[T]], id: str) -> AsyncTaskHandle[T]:
         """Get the handle of a task that was started elsewhere. This sends no request.
 
         Args:
@@ -322,13 +319,13 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         """
         await self._run(methods.decide("deny", operation_id, request_digest, reason), timeout)
 
-    async def _list[T](self, pages: methods.Pages[T], timeout: float | None) -> AsyncGenerator[T]:
+    async def _list(self, pages: methods.Pages[T], timeout: float | None) -> AsyncGenerator[T]:
         call = Call(self._retry_for, timeout)
         while not pages.ended:
             for item in pages.feed(await self._json(call, pages.request())):
                 yield item
 
-    async def _run[T](self, method: methods.Method[T], timeout: float | None) -> T:
+    async def _run(self, method: methods.Method[T], timeout: float | None) -> T:
         call = Call(self._retry_for, timeout)
         request = next(method)
         try:

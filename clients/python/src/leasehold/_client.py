@@ -1,7 +1,7 @@
 import time
 from collections.abc import Awaitable, Callable, Generator, Iterator, Mapping
 from contextlib import closing, contextmanager
-from typing import TYPE_CHECKING, Any, Self, Unpack, cast, overload
+from typing import Any, Self, Unpack, cast, overload
 
 import httpx
 
@@ -11,10 +11,8 @@ from ._base_client import FAILURES, BaseClient, check_response, is_problem
 from ._call import Call
 from ._errors import ApiError
 from ._handle import TaskHandle
-from ._methods import StartOptions
-
-if TYPE_CHECKING:
-    from ._app.run import Run
+from ._methods import StartOptions, T
+lazy from ._app.run import Run  # it needs the extra `app`
 
 
 class Client(BaseClient[httpx.Client]):
@@ -59,7 +57,7 @@ class Client(BaseClient[httpx.Client]):
         **options: Unpack[StartOptions],
     ) -> TaskHandle[T]: ...
     @overload
-    def start[T](
+    def start(
         self,
         workflow: Callable[[Run], Awaitable[T]],
         *,
@@ -67,7 +65,7 @@ class Client(BaseClient[httpx.Client]):
         timeout: float | None = None,
         **options: Unpack[StartOptions],
     ) -> TaskHandle[T]: ...
-    def start[T](
+    def start(
         self,
         workflow: Callable[..., Awaitable[T]],
         input: object = None,
@@ -100,7 +98,7 @@ class Client(BaseClient[httpx.Client]):
         self._run(handle._methods.start(input, options), timeout)
         return handle
 
-    def handle[T](self, workflow: Callable[..., Awaitable[T]], id: str) -> TaskHandle[T]:
+    def handle(self, workflow: Callable[..., Awaitable[T]], id: str) -> TaskHandle[T]:
         """Get the handle of a task that was started elsewhere. This sends no request.
 
         Args:
@@ -353,12 +351,12 @@ class Client(BaseClient[httpx.Client]):
         """
         self._run(methods.decide("deny", operation_id, request_digest, reason), timeout)
 
-    def _list[T](self, pages: methods.Pages[T], timeout: float | None) -> Generator[T]:
+    def _list(self, pages: methods.Pages[T], timeout: float | None) -> Generator[T]:
         call = Call(self._retry_for, timeout)
         while not pages.ended:
             yield from pages.feed(self._json(call, pages.request()))
 
-    def _run[T](self, method: methods.Method[T], timeout: float | None) -> T:
+    def _run(self, method: methods.Method[T], timeout: float | None) -> T:
         call = Call(self._retry_for, timeout)
         request = next(method)
         try:

@@ -4,7 +4,7 @@ import hashlib
 import json
 from collections.abc import Callable, Generator, Iterator, Mapping
 from dataclasses import dataclass
-from typing import Literal, NotRequired, TypedDict, cast
+from typing import Literal, NotRequired, TypedDict, TypeVar, cast
 from urllib.parse import quote, urlencode
 
 import httpx
@@ -26,6 +26,9 @@ class Request:
     accept: str = "application/json"
     loads: _Loads = json.loads
 
+
+# Both clients use this variable, so that their methods have equal parameters.
+T = TypeVar("T")
 
 # A method yields a request. It is resumed with the decoded response, or with the ApiError of a refusal.
 type Method[T] = Generator[Request, object, T]
