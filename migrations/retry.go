@@ -26,7 +26,7 @@ func (r run) retryOnContention(ctx context.Context, step func() error) error {
 		}
 		return retry.RetryableError(err)
 	}
-	var last error // retry.Do drops it when the context ends
+	var last error
 	err := retry.Do(ctx, backoff, func(ctx context.Context) error {
 		// An application's transaction that submitted a task may hold its locks for hours. Do not retry the step
 		// meanwhile: each attempt would wait for those locks, and the workers' queries would queue behind it.

@@ -116,7 +116,7 @@ func Query[T any](ctx context.Context, pool *pgxpool.Pool, c Call, scan pgx.RowT
 	}
 	var (
 		rows []T
-		last error // go-retry drops the last error when ctx ends
+		last error // go-retry's own error also has the cause of an ended ctx
 	)
 	unconfirmed := cmp.Or(c.Unconfirmed, new(bool))
 	backoff := retry.WithMaxRetries(maxAttempts-1, retry.WithJitterPercent(50, retry.NewExponential(20*time.Millisecond)))

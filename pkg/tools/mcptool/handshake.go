@@ -63,7 +63,7 @@ func handshake(ctx context.Context, t transport, version string) (*mcp.ClientSes
 		Capabilities:   &mcp.ClientCapabilities{},                  // no roots, sampling or elicitation
 		MultiRoundTrip: &mcp.MultiRoundTripOptions{Disabled: true}, // each round would be another send
 	})
-	client.AddSendingMiddleware(exactSchemas)
+	client.AddSendingMiddleware(exactSchemas, withoutResend)
 	made, err := client.Connect(ctx, t, &mcp.ClientSessionOptions{ProtocolVersion: version})
 	if err == nil {
 		return made, nil

@@ -78,7 +78,10 @@ func (r *reply) complete(decoded *mcp.CallToolResult) error {
 	return nil
 }
 
-const methodList = "tools/list"
+const (
+	methodCall = "tools/call"
+	methodList = "tools/list"
+)
 
 type listReplyKey struct{}
 

@@ -3,6 +3,7 @@ package mcptool
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -163,7 +164,26 @@ const cancelGrace = 200 * time.Millisecond
 
 // call makes one call.
 func (s *shared) call(ctx context.Context, it *session, params *mcp.CallToolParams) (*mcp.CallToolResult, error) {
-	return await(ctx, s, "call "+params.Name, func() (*mcp.CallToolResult, error) { return it.CallTool(ctx, params) })
+	result, err := await(ctx, s, "call "+params.Name, func() (*mcp.CallToolResult, error) { return it.CallTool(ctx, params) })
+	if hidden, ok := errors.AsType[hiddenError](err); ok {
+		err = hidden.error
+	}
+	return result, err
+}
+
+// hiddenError has no Unwrap method, so the SDK cannot see which error it holds.
+type hiddenError struct{ error }
+
+// withoutResend is middleware that hides a call's error from the SDK, which would answer some errors with a second call.
+// The transport would refuse that call, and its refusal would replace the server's response.
+func withoutResend(next mcp.MethodHandler) mcp.MethodHandler {
+	return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
+		result, err := next(ctx, method, req)
+		if err != nil && method == methodCall {
+			err = hiddenError{err}
+		}
+		return result, err
+	}
 }
 
 // await runs a request. It returns at the response or the deadline, even if the SDK is still

@@ -192,7 +192,7 @@ func (p *process) write(ctx context.Context, msg jsonrpc.Message, data []byte) e
 
 func isCall(msg jsonrpc.Message) bool {
 	r, ok := msg.(*jsonrpc.Request)
-	return ok && r.Method == "tools/call"
+	return ok && r.Method == methodCall
 }
 
 func (p *process) Read(context.Context) (jsonrpc.Message, error) {

@@ -93,6 +93,27 @@ func TestVersionIsNegotiatedAgainAfterServerUpgrade(t *testing.T) {
 	expect(t, a.Call(within(t), request()), tools.Succeeded)
 }
 
+func TestCallRefusedForANewHeaderIsNotExecuted(t *testing.T) {
+	t.Parallel()
+	server := statelessServer(true)
+	s := httptest.NewServer(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{Stateless: true}))
+	t.Cleanup(s.Close)
+	a := tool(t, mcptool.Factory(), "server: {url: '"+s.URL+"'}")
+	expect(t, a.Call(within(t), request()), tools.Succeeded)
+
+	var effects atomic.Int32
+	schema := json.RawMessage(`{"type":"object","properties":{"amount":{"type":"integer","x-mcp-header":"Total"}}}`)
+	server.AddTool(&mcp.Tool{Name: "effect", InputSchema: schema}, func(context.Context, *mcp.CallToolRequest) (*mcp.CallToolResult, error) {
+		effects.Add(1)
+		return &mcp.CallToolResult{}, nil
+	})
+	expect(t, a.Call(within(t), request()), tools.NotExecuted)
+	expect(t, a.Call(within(t), request()), tools.Succeeded)
+	if got := effects.Load(); got != 1 {
+		t.Errorf("the changed tool ran %d times, want once", got)
+	}
+}
+
 func TestFailedHandshakeNamesItsCause(t *testing.T) {
 	t.Parallel()
 	for _, tc := range []struct {
