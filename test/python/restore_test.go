@@ -59,7 +59,7 @@ func TestLookupCannotRuleOutTheUndoOfACallThatWasRecordedByHand(t *testing.T) {
 	dispatcher.Kill()
 
 	labtest.RunClient(t, s.DB, "pg_restore", "--clean", "--if-exists", "--single-transaction", dump)
-	s.startRoles("worker", "dispatcher", "reconciler")
+	s.startRoles("worker", "dispatcher") // a reconciler could find the last undo before the test has seen it held
 	s.cli("failover", "acknowledge", "--fenced", "--no-dispatch", "--reason=restored")
 	audit := func() string { return s.cli("failover", "audit", "--apply", "--wait=1m", "--reason=found") }
 	heldCall := func() (id string) {
@@ -84,6 +84,7 @@ func TestLookupCannotRuleOutTheUndoOfACallThatWasRecordedByHand(t *testing.T) {
 	if s.Text(`SELECT fixed::text FROM leasehold.read_held_call($1, '{}')`, heldCall()) != "true" {
 		t.Error("the audit has found the first letter by its id, but doubts the id of its undo")
 	}
+	s.startRoles("reconciler")
 	audit()
 	s.cli("failover", "open", "--reason=recovered")
 	s.cli("failover", "release", "--all", "--reason=compared")
