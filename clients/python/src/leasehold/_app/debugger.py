@@ -46,6 +46,9 @@ class _SharedPdb(pdb.Pdb):
         super().__init__(nosigint=True)  # SIGINT must still start the drain
         self._lock = lock
         self._where = where
+        # libedit shows no prompt if standard input was not a terminal when it was loaded.
+        if getattr(sys.modules.get("readline"), "backend", None) == "editline":
+            self.use_rawinput = False
 
     def interaction(self, *args: Any, **options: Any) -> None:
         with self._terminal():
