@@ -1,10 +1,13 @@
+import annotationlib
 import asyncio
 import contextlib
 import contextvars
+import functools
 import inspect
 import random
 import secrets
 import threading
+import typing
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
@@ -31,6 +34,12 @@ def test_function_for_a_model_has_the_tools_name_text_and_free_parameters() -> N
     assert inspect.iscoroutinefunction(function)
     with pytest.raises(TypeError, match="no parameter custmer"):
         pay.for_model_with(custmer="ann")
+
+
+def test_wrapper_of_a_function_for_a_model_has_its_annotations() -> None:
+    wrapper = functools.wraps(pay.for_model_with(customer="ann"))(lambda: None)
+    assert typing.get_type_hints(wrapper) == {"cents": int, "note": str, "return": str}
+    assert annotationlib.get_annotations(wrapper, format=annotationlib.Format.STRING)["cents"] == "int"
 
 
 def test_every_outcome_is_text_and_no_reply_is_requested_twice(env: Env, model: Server) -> None:

@@ -1,4 +1,4 @@
-"""Reads functions whose annotations may name a class that is defined later."""
+"""Reads and sets the annotations of functions. They are evaluated late, so they may name a later class."""
 
 import annotationlib
 import inspect
@@ -16,3 +16,14 @@ def return_annotation(function: Callable[..., object]) -> Any:
     except NameError:
         annotation = signature_of(function).return_annotation
         return Any if annotation is inspect.Signature.empty else annotation
+
+
+def annotate(function: Callable[..., object], annotations: dict[str, Any]) -> None:
+    """Set a function's annotations. functools.wraps would not copy those that are assigned to `__annotations__`."""
+
+    def evaluate(format: int, /) -> dict[str, Any]:
+        if format == annotationlib.Format.STRING:
+            return annotationlib.annotations_to_string(annotations)
+        return dict(annotations)
+
+    function.__annotate__ = evaluate

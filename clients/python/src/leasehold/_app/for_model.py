@@ -9,6 +9,7 @@ import typing
 from collections.abc import Callable, Coroutine, Mapping
 from typing import Any
 
+from .annotations import annotate
 from .definition import Definition
 from .errors import PermanentError, step_error
 from .execution import Execution, caller_of, current, timeout_id
@@ -52,7 +53,7 @@ def make(
     call.__name__ = call.__qualname__ = function_name(own.name)
     call.__doc__ = own.function.__doc__
     call.__module__ = own.function.__module__
-    call.__annotations__ = {p.name: p.annotation for p in parameters if p.annotation is not p.empty} | {"return": str}
+    annotate(call, {p.name: p.annotation for p in parameters if p.annotation is not p.empty} | {"return": str})
     call.__dict__["__signature__"] = signature
     return call
 
