@@ -42,8 +42,6 @@ func run(m *testing.M) (int, error) {
 	defer os.RemoveAll(dir)
 	for _, release := range selected {
 		release.Extra = []string{release.workerFolder(), shop7Folder, shop8Folder, family8Folder}
-		// The releases were built with Go 1.26. This selects its encoding/json, so that they store what they did then.
-		release.BuildEnviron = []string{"GOEXPERIMENT=nojsonv2"}
 		if err := release.export(dir); err != nil {
 			return 1, err
 		}

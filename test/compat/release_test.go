@@ -10,6 +10,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/migrations"
@@ -89,7 +90,26 @@ func (r *tree) export(dir string) error {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("export commit %s (in a shallow clone, run git fetch --unshallow): %w\n%s", r.name, err, out)
 	}
+	if err := r.useOwnToolchain(); err != nil {
+		return err
+	}
 	return os.CopyFS(filepath.Join(r.Root, testdata), os.DirFS("testdata"))
+}
+
+// useOwnToolchain has a release built by the Go that it was released with, because what it stores can depend on the
+// standard library. The go command downloads that toolchain as a module.
+func (r *tree) useOwnToolchain() error {
+	goMod, err := os.ReadFile(filepath.Join(r.Root, "go.mod"))
+	if err != nil {
+		return err
+	}
+	for line := range strings.Lines(string(goMod)) {
+		if name, ok := strings.CutPrefix(line, "toolchain "); ok {
+			r.BuildEnviron = []string{"GOTOOLCHAIN=" + strings.TrimSpace(name)}
+			return nil
+		}
+	}
+	return fmt.Errorf("the go.mod of %s names no toolchain", r.name)
 }
 
 func (r *tree) protocol(t *testing.T) int {
