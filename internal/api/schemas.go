@@ -46,6 +46,10 @@ func describeSchemas(api *huma.OpenAPI) error {
 	for name, s := range maps.Clone(components) {
 		t := registry.TypeFromRef(schemaPrefix + name)
 		s.Description = cmp.Or(s.Description, docs[t.String()].Doc)
+		// huma forbids unknown members everywhere, but a later release may add some to a response.
+		if !requests[s] && s.AdditionalProperties == false {
+			s.AdditionalProperties = nil
+		}
 		for _, f := range reflect.VisibleFields(t) {
 			key := jsonName(f)
 			p := s.Properties[key]

@@ -170,3 +170,17 @@ func TestSchemaDocsMatchTheSource(t *testing.T) {
 		t.Errorf("schemas.json is out of date; run this test with -update:\n%s", diff)
 	}
 }
+
+func TestDocumentAllowsNewMembersOnlyInResponses(t *testing.T) {
+	t.Parallel()
+	a, err := New(Options{Control: &control.Service{}, Who: func(*http.Request) (access.Person, bool) { return access.Person{}, false }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	schemas := a.huma.OpenAPI().Components.Schemas.Map()
+	for name, want := range map[string]bool{"TaskResult": false, "ErrorModel": false, "NewSchedule": true} {
+		if closed := schemas[name].AdditionalProperties == false; closed != want {
+			t.Errorf("%s refuses unknown members: %t, want %t", name, closed, want)
+		}
+	}
+}

@@ -92,6 +92,12 @@ func setup(t *testing.T, change func(*api.Options)) *scene {
 	if err := s.doc.Validate(t.Context()); err != nil {
 		t.Fatalf("the document is none of OpenAPI: %v", err)
 	}
+	// The document allows for the members of later releases. This release must describe all of its own.
+	for _, schema := range s.doc.Components.Schemas {
+		if extra := &schema.Value.AdditionalProperties; len(schema.Value.Properties) > 0 && extra.Has == nil && extra.Schema == nil {
+			extra.Has = new(false)
+		}
+	}
 	s.server = httptest.NewServer(a)
 	t.Cleanup(s.server.Close)
 	s.doc.Servers = openapi3.Servers{{URL: s.server.URL}}

@@ -53,6 +53,14 @@ func onlyMovesLocalPG(change string) bool {
 // announces. The API's reference tells clients to accept such values.
 const addedEnumValues = "GET /api/v1/gate added the new `platform` enum value to the `durability` response property for the response status `200`\n"
 
+// addedMembers makes oasdiff accept a new member of a response, as docs/operations/upgrading.md tells clients to do.
+// The documents of 0.8 and earlier wrongly forbid such members.
+const addedMembers = `response-optional-property-added info
+response-required-property-added info
+response-body-additional-properties-widened info
+response-property-additional-properties-widened info
+`
+
 func TestOpenAPIDocumentIsCompatible(t *testing.T) {
 	t.Parallel()
 	oasdiff := goTool(t, "oasdiff")
@@ -61,7 +69,8 @@ func TestOpenAPIDocumentIsCompatible(t *testing.T) {
 		before := s.old.File(s.old.startConsole().openAPI())
 		s.new.migrate()
 		after := s.new.File(s.new.startConsole().openAPI())
-		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false", "--err-ignore", s.new.File(addedEnumValues), before, after)
+		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false",
+			"--err-ignore", s.new.File(addedEnumValues), "--severity-levels", s.new.File(addedMembers), before, after)
 	})
 }
 
