@@ -21,7 +21,7 @@ func TestNodeClientsCauseOneEffect(t *testing.T) {
 		{name: "sdk-2", protocol: "2026-07-28"},
 		{name: "sdk-1", protocol: "2025-11-25"},
 		{name: "openai-agents", protocol: "2026-07-28"},
-		{name: "vercel-ai", protocol: "2025-11-25"},
+		{name: "vercel-ai", protocol: "2026-07-28"},
 	})
 }
 
