@@ -6,8 +6,8 @@ toolchain go1.27.5
 
 require (
 	github.com/jackc/pgx/v5 v5.14.1
-	go.temporal.io/api v1.64.4
-	go.temporal.io/sdk v1.53.0
+	go.temporal.io/api v1.63.5 // the server compiles only with its own version, which limits the SDK too
+	go.temporal.io/sdk v1.50.0
 	go.temporal.io/server v1.32.4
 	golang.org/x/sync v0.25.0
 	google.golang.org/protobuf v1.36.12
