@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/getkin/kin-openapi/openapi3"
 )
 
 // apidiff also reports a method that was added to an interface which users can implement.
@@ -53,25 +55,38 @@ func onlyMovesLocalPG(change string) bool {
 // announces. The API's reference tells clients to accept such values.
 const addedEnumValues = "GET /api/v1/gate added the new `platform` enum value to the `durability` response property for the response status `200`\n"
 
-// addedMembers makes oasdiff accept a new member of a response, as docs/operations/upgrading.md tells clients to do.
-// The documents of 0.8 and earlier wrongly forbid such members.
-const addedMembers = `response-optional-property-added info
-response-required-property-added info
-response-body-additional-properties-widened info
-response-property-additional-properties-widened info
-`
+// addedMember is the report of a member that a release after 0.4 has added. Its schema forbids unknown members, because
+// a request uses it too.
+const addedMember = "POST /api/v1/bulk/decide added the optional property `items/items/unread_count` to the response with the `200` status\n"
 
 func TestOpenAPIDocumentIsCompatible(t *testing.T) {
 	t.Parallel()
 	oasdiff := goTool(t, "oasdiff")
 	forEachReleaseSince(t, 2, func(t *testing.T, release *tree) {
 		s := newSite(t, release, "")
-		before := s.old.File(s.old.startConsole().openAPI())
+		released := s.old.startConsole().openAPI()
 		s.new.migrate()
-		after := s.new.File(s.new.startConsole().openAPI())
-		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false",
-			"--err-ignore", s.new.File(addedEnumValues), "--severity-levels", s.new.File(addedMembers), before, after)
+		now := s.new.startConsole().openAPI()
+		before, after := s.old.File(allowNewMembers(t, released, now)), s.new.File(now)
+		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false", "--err-ignore", s.new.File(addedEnumValues+addedMember), before, after)
 	})
+}
+
+// allowNewMembers corrects a released OpenAPI document. Up to 0.8 it forbids unknown members in responses, although
+// docs/operations/upgrading.md says that they may gain some. The schemas that still forbid them are left alone.
+func allowNewMembers(t *testing.T, released, now string) string {
+	t.Helper()
+	var before, after openapi3.T
+	check(t, json.Unmarshal([]byte(released), &before))
+	check(t, json.Unmarshal([]byte(now), &after))
+	for name, schema := range before.Components.Schemas {
+		if kept := after.Components.Schemas[name]; kept != nil && kept.Value.AdditionalProperties.Has == nil {
+			schema.Value.AdditionalProperties.Has = nil
+		}
+	}
+	corrected, err := json.Marshal(&before)
+	check(t, err)
+	return string(corrected)
 }
 
 func TestReleasedNamesStillExist(t *testing.T) {
