@@ -14,6 +14,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/internal/testutil/runtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -37,6 +38,7 @@ func (s *served) runsOf(flags ...string) map[protocol.TaskID]store.RunView {
 
 func TestCommandsSayWhyRunsAreStuck(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t) // the causes depend on the sessions of workers
 	s := serve(t)
 	planted := runtest.Stuck(t, s.Scene)
 	all, stuck := s.runsOf(), s.runsOf("--stuck")
@@ -89,6 +91,7 @@ func TestCommandsSayWhyRunsAreStuck(t *testing.T) {
 
 func TestCausesThatNeedTimeOrAnIncompleteFleet(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t) // the causes depend on the sessions of workers
 	s := serve(t)
 	ctx := t.Context()
 	wantCause := func(task protocol.TaskID, kind store.CauseKind, summary string) {
@@ -164,6 +167,7 @@ func TestManySleepingRunsDoNotHideAStuckOne(t *testing.T) {
 
 func TestCausesFitATerminalOf120Columns(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t) // the causes depend on the sessions of workers
 	bin, s := buildLeasehold(t), ledgertest.New(t)
 	runtest.Stuck(t, s)
 	// The id of a child task, which is never cut, takes 49 of the columns.

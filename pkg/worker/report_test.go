@@ -8,11 +8,13 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func TestWorkerReportsWhatItServesUntilItDrains(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t) // an idle session of an earlier test would count as a worker without a report
 	b := setup(t)
 	st, operator := b.open(t, "worker", 4), b.open(t, "operator", 1)
 	var live store.LiveWorkers
@@ -35,8 +37,9 @@ func TestWorkerReportsWhatItServesUntilItDrains(t *testing.T) {
 	cfg := fast()
 	cfg.Queues, cfg.Models = []string{"default", "bulk"}, []string{"small"}
 	w := b.start(t, cfg, st, calls(1))
-	await("the report", func() bool { return len(live.Reports) == 1 })
-	if r := live.Reports[0]; live.Incomplete || r.Slots != cfg.Slots ||
+	// A connection that is still starting has no program name yet, and so belongs to no report.
+	await("the report", func() bool { return len(live.Reports) == 1 && !live.Incomplete })
+	if r := live.Reports[0]; r.Slots != cfg.Slots ||
 		!slices.Equal(slices.Concat(r.Workflows, r.Queues, r.Models), []string{"calls", "default", "bulk", "small"}) {
 		t.Errorf("live workers: %+v", live)
 	}
