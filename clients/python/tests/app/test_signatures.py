@@ -94,6 +94,29 @@ def test_annotation_may_name_a_later_class() -> None:
     assert describe(module["app"])["tools"][0]["result_fields"] == result_of(module["load"]).type["fields"] == ["cents"]
 
 
+@pytest.mark.parametrize("prelude", ["", "from __future__ import annotations\n"])
+def test_run_may_be_imported_only_for_type_checkers(prelude: str) -> None:
+    module: dict[str, Any] = {"app": leasehold.App(), "Order": Order}
+    exec(prelude + "@app.workflow\nasync def checkout(run: Run, orders: list[Order]) -> None: ...", module)
+    assert module["app"]._workflows["checkout"].input.decode([{"cents": 5}]) == [Order(cents=5)]
+
+
+@pytest.mark.parametrize("prelude", ["", "from __future__ import annotations\n"])
+@pytest.mark.parametrize(
+    ("source", "where"),
+    [
+        ("@app.workflow\nasync def checkout(run, order: Order) -> None: ...", "parameter order"),
+        ("@app.workflow\nasync def checkout(run) -> list[Order]: ...", "the result"),
+        ("@app.tool\nasync def charge(order: Order | None) -> None: ...", "parameter order"),
+    ],
+)
+def test_type_that_is_read_at_run_time_must_be_imported(prelude: str, source: str, where: str) -> None:
+    module: dict[str, Any] = {"app": leasehold.App()}
+    exec(prelude + source, module)
+    with pytest.raises(TypeError, match=f"'Order' is not defined. The type of {where} .* outside `if TYPE_CHECKING:`"):
+        describe(module["app"])
+
+
 def test_quoted_result_may_name_a_type_parameter() -> None:
     def pair[T](item: T) -> "list[T]":  # noqa: UP037 (as under `from __future__ import annotations`)
         return [item, item]

@@ -93,6 +93,22 @@ def test_result_that_could_not_be_replayed_is_an_error(env: Env, large: bool, pr
     assert problem in env.start(unstorable, large).result()
 
 
+@app.workflow
+async def generic(run: Run) -> str:
+    def first[T](items: list[T]) -> T:
+        return items[0]
+
+    try:
+        await run.do("first", first, [Bill(1, [])])
+    except leasehold.StepError as error:
+        return str(error)
+    return "stored"
+
+
+def test_result_of_a_generic_function_gets_advice_that_fits(env: Env) -> None:
+    assert "If the function is generic, call it from one that is not" in env.start(generic).result()
+
+
 def quote(**fields: Any) -> Any:
     return pydantic.create_model("Quote", **fields)
 

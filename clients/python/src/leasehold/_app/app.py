@@ -2,11 +2,10 @@ import contextlib
 import functools
 import inspect
 import re
-import typing
 from collections.abc import Awaitable, Callable, Coroutine
 from typing import Any, Literal, Protocol, overload
 
-from .annotations import signature_of
+from .annotations import signature_of, type_of
 from .definition import Definition
 from .tool import AsyncTool, SyncTool
 from .values import Codec, codec, result_of
@@ -25,8 +24,7 @@ class Workflow:
 
     @functools.cached_property
     def input(self) -> Codec:
-        hints = typing.get_type_hints(self.function, include_extras=True)
-        return codec(hints.get(self.parameters[1], Any) if self.parameters[1:] else Any)
+        return codec(type_of(self.function, self.parameters[1]) if self.parameters[1:] else Any)
 
     @functools.cached_property
     def result(self) -> Codec:

@@ -4,7 +4,6 @@ import functools
 import hashlib
 import inspect
 import json
-import typing
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Annotated, Any
@@ -12,7 +11,7 @@ from typing import Annotated, Any
 import pydantic
 
 from . import wire
-from .annotations import signature_of
+from .annotations import signature_of, type_of
 from .steps import UNTYPED
 from .values import Codec, result_of
 
@@ -66,11 +65,10 @@ class Definition:
 
     @functools.cached_property
     def _model(self) -> type[pydantic.BaseModel]:
-        hints = typing.get_type_hints(self.function, include_extras=True)
         # Aliases allow the names that BaseModel uses itself, such as "schema".
         fields: dict[str, Any] = {
             f"argument {name}": (
-                Annotated[hints.get(name, Any), pydantic.Field(alias=name)],
+                Annotated[type_of(self.function, name), pydantic.Field(alias=name)],
                 ... if parameter.default is parameter.empty else parameter.default,
             )
             for name, parameter in self.signature.parameters.items()

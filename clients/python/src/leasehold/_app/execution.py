@@ -343,7 +343,10 @@ class Execution:
             value = await invoke(request.function)
             data = request.result.encode_valid(value, what)
             if request.result.untyped and data != value:
-                raise TypeError(f"{what} is not plain JSON, so its function needs a return annotation")
+                raise TypeError(
+                    f"{what} is not plain JSON, so its function needs a return annotation that names its type. "
+                    "If the function is generic, call it from one that is not"
+                )
             self._send({"op": "result", "ref": ref, "attempt": attempt, "value": data}, what)
         except BaseException as error:
             self._send({"op": "result", "ref": ref, "attempt": attempt, "raised": errors.describe(error)})

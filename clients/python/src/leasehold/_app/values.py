@@ -6,7 +6,6 @@ import functools
 import inspect
 import math
 import re
-import types
 import typing
 from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
 from datetime import datetime
@@ -18,7 +17,7 @@ from pydantic.json_schema import GenerateJsonSchema
 from pydantic_core import core_schema, to_jsonable_python
 
 from . import exact, wire
-from .annotations import return_annotation
+from .annotations import type_of
 from .errors import ArgumentsError, PermanentError, permanent_bug
 from .notices import warn_once
 
@@ -319,13 +318,7 @@ def result_of(function: Callable[..., object]) -> Codec:
         function = function.func
     if isinstance(function, type):
         return codec(function)
-    function = inspect.unwrap(function)
-    annotation = return_annotation(function)
-    if not isinstance(annotation, type):
-        # The annotations of the parameters may name types that only a type checker imports.
-        type_params = getattr(function, "__type_params__", ())
-        alone = types.SimpleNamespace(__annotations__={"return": annotation}, __type_params__=type_params)
-        annotation = typing.get_type_hints(alone, getattr(function, "__globals__", {}), include_extras=True)["return"]
-        if typing.get_origin(annotation) in (Awaitable, Coroutine):
-            annotation = typing.get_args(annotation)[-1]
+    annotation = type_of(inspect.unwrap(function), "return")
+    if typing.get_origin(annotation) in (Awaitable, Coroutine):
+        annotation = typing.get_args(annotation)[-1]
     return codec(annotation)
