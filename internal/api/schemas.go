@@ -43,6 +43,8 @@ func describeSchemas(api *huma.OpenAPI) error {
 	}, problemTypes())
 	components["ErrorModel"].Description = "The body of an error response, as in RFC 9457."
 	components["ErrorDetail"].Description = "A problem with one part of a request."
+	// A client sends these items back as it got them, perhaps from a later release.
+	components["DecisionItem"].AdditionalProperties = nil
 	for name, s := range maps.Clone(components) {
 		t := registry.TypeFromRef(schemaPrefix + name)
 		s.Description = cmp.Or(s.Description, docs[t.String()].Doc)

@@ -178,7 +178,7 @@ func TestDocumentAllowsNewMembersOnlyInResponses(t *testing.T) {
 		t.Fatal(err)
 	}
 	schemas := a.huma.OpenAPI().Components.Schemas.Map()
-	for name, want := range map[string]bool{"TaskResult": false, "ErrorModel": false, "NewSchedule": true} {
+	for name, want := range map[string]bool{"TaskResult": false, "ErrorModel": false, "DecisionItem": false, "NewSchedule": true} {
 		if closed := schemas[name].AdditionalProperties == false; closed != want {
 			t.Errorf("%s refuses unknown members: %t, want %t", name, closed, want)
 		}

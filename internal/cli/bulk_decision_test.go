@@ -21,7 +21,9 @@ func (s *served) previewDecision(via, decision, tool string) string {
 	switch via {
 	case "api":
 		request := fmt.Sprintf(`/bulk/decide {"decision":%q,"tool":%q,"accept_duplicate":%t,"valid_for":"1h",`, decision, tool, decision == "resend")
-		return request + `"reason":"outage",` + s.expect(via, request+`"dry_run":true}`, 200)[1:]
+		items := s.expect(via, request+`"dry_run":true}`, 200)[1:]
+		// During a rollout, the dry run may have been answered by a later release.
+		return request + `"reason":"outage",` + strings.ReplaceAll(items, `"operation_id"`, `"later":1,"operation_id"`)
 	case "console":
 		path := "/bulk/decide?decision=" + decision + "&tool=" + tool
 		form := url.Values{"reason": {"outage"}, "valid_for": {"1h"}}

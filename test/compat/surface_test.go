@@ -55,10 +55,6 @@ func onlyMovesLocalPG(change string) bool {
 // announces. The API's reference tells clients to accept such values.
 const addedEnumValues = "GET /api/v1/gate added the new `platform` enum value to the `durability` response property for the response status `200`\n"
 
-// addedMember is the report of a member that a release after 0.4 has added. Its schema forbids unknown members, because
-// a request uses it too.
-const addedMember = "POST /api/v1/bulk/decide added the optional property `items/items/unread_count` to the response with the `200` status\n"
-
 func TestOpenAPIDocumentIsCompatible(t *testing.T) {
 	t.Parallel()
 	oasdiff := goTool(t, "oasdiff")
@@ -68,7 +64,7 @@ func TestOpenAPIDocumentIsCompatible(t *testing.T) {
 		s.new.migrate()
 		now := s.new.startConsole().openAPI()
 		before, after := s.old.File(allowNewMembers(t, released, now)), s.new.File(now)
-		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false", "--err-ignore", s.new.File(addedEnumValues+addedMember), before, after)
+		output(t, current.Root, oasdiff, "breaking", "--fail-on", "WARN", "--allow-external-refs=false", "--err-ignore", s.new.File(addedEnumValues), before, after)
 	})
 }
 
