@@ -33,6 +33,9 @@ type MismatchDetail struct {
 	// Returned is set if the unreadable value is the result of a tool call. It names the tool and the kind of value, as
 	// in "tool pay returned null".
 	Returned string `json:"returned,omitempty"`
+	// Rejected is the step of a call whose request did not fit its tool's input type. The rejection is recorded, so a
+	// rollback does not free the run. The call is sent again only under a higher version.
+	Rejected StepID `json:"rejected,omitempty"`
 	// Crashed is set if the run has used up its attempts, and a worker died or stalled during them. Unless Retrying is set,
 	// the run waits until an operator continues it.
 	Crashed bool `json:"crashed,omitempty"`

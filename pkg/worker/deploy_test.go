@@ -3,6 +3,7 @@ package worker_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -233,6 +234,39 @@ func TestStepWithAJournaledBugRunsAgainAfterAFix(t *testing.T) {
 	}
 	fixed.Store(true)
 	s.ends(protocol.RunSucceeded, "charge")
+}
+
+// JSON can write a value of an interface type, but can read back only nil. These runs have nothing to undo.
+func TestRollbackFreesEveryRunWhoseResultCouldNotBeReadBack(t *testing.T) {
+	t.Parallel()
+	type function = func(context.Context) (fmt.Stringer, error)
+	steps := map[string]func(context.Context, *workflow.Run, function) (fmt.Stringer, error){
+		"Do": func(ctx context.Context, r *workflow.Run, fn function) (fmt.Stringer, error) {
+			return workflow.Do(ctx, r, "delay", fn)
+		},
+		"Step": func(ctx context.Context, r *workflow.Run, fn function) (fmt.Stringer, error) {
+			return workflow.Step(ctx, r, "delay", workflow.Policy{Attempts: 1}, fn)
+		},
+	}
+	for name, step := range steps {
+		release := func(delay fmt.Stringer) workflow.Workflow {
+			return code(func(ctx context.Context, r *workflow.Run) error {
+				_, err := step(ctx, r, func(context.Context) (fmt.Stringer, error) { return delay, nil })
+				return err
+			}).strict()
+		}
+		for _, edition := range []int{1, 2} {
+			t.Run(fmt.Sprint(name, " in edition ", edition), func(t *testing.T) {
+				t.Parallel()
+				s := newShop(t, store.NewTask{})
+				s.cfg.Edition = edition
+				s.deploy(release(time.Second))
+				s.blocked("cannot be read back")
+				s.deploy(release(nil))
+				s.ends(protocol.RunSucceeded)
+			})
+		}
+	}
 }
 
 func TestBugInAChildBlocksIfAnAncestorWouldBeUndone(t *testing.T) {

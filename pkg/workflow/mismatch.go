@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -118,7 +119,13 @@ func (r *Run) checkRequest(in Intent, op operation) error {
 			r.reassigned = append(r.reassigned, milestone{operation: op})
 		}
 		m := protocol.Mismatch{Reason: "the request changed", Recorded: op.describe(), Requested: in.describe()}
-		return r.blockWith(m, func() protocol.MismatchDetail { return r.changedRequest(op.ID, in.Tool, in.Body) })
+		return r.blockWith(m, func() protocol.MismatchDetail {
+			d := r.changedRequest(op.ID, in.Tool, in.Body)
+			if rejection.IsMisfit(r.journal.last(op).Result) {
+				d.Rejected = in.Step
+			}
+			return d
+		})
 	case !undo.same(in.Compensate):
 		m := protocol.Mismatch{Reason: "the compensation changed", Recorded: op.describe(), Requested: in.describe()}
 		return r.blockWith(m, func() protocol.MismatchDetail { return r.changedUndo(undo, in.Compensate) })

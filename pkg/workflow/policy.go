@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"time"
 
@@ -30,7 +29,7 @@ type Policy struct {
 
 // Step is [Do] with a policy. Attempt N, from the second on, is journaled as step "id/N".
 func Step[T any](ctx context.Context, run *Run, id StepID, policy Policy, fn func(context.Context) (T, error)) (T, error) {
-	step := &localStep{id: id, fn: storing(run, fn), result: reflect.TypeFor[T]()}
+	step := &localStep{id: id, fn: storing(run, fn), doOptions: readInto(new(T))}
 	if err := cmp.Or(run.runLocal(ctx, id, policy, []*localStep{step}), step.err); err != nil {
 		var zero T
 		return zero, err
@@ -51,7 +50,7 @@ func Map[In, Out any](
 			id: protocol.StepID(fmt.Sprintf("%s.%d", id, i)),
 			fn: storing(run, func(ctx context.Context) (Out, error) { return fn(ctx, item) }),
 
-			result: reflect.TypeFor[Out](),
+			doOptions: readInto(new(Out)),
 		}
 	}
 	if err := run.runLocal(ctx, id, policy, slices.Clone(steps)); err != nil {
@@ -86,8 +85,9 @@ func storing[T any](r *Run, fn func(context.Context) (T, error)) func(context.Co
 
 // localStep is a step with the outcome of its latest attempt.
 type localStep struct {
+	doOptions
+
 	id, attempt protocol.StepID
-	result      reflect.Type
 	fn          func(context.Context) (json.RawMessage, error)
 	value       json.RawMessage
 	err         error
@@ -237,7 +237,10 @@ func (r *Run) saveLocal(ctx context.Context, s *localStep) {
 	if s.err != nil {
 		return
 	}
-	if s.err = r.save(ctx, RecordStep, s.attempt, record{Do: s.value, Millis: (s.took + r.ranAhead).Milliseconds()}, s.result); s.err == nil {
-		s.value, s.err = asReplayed(s.value)
+	rec := record{Do: s.value, Millis: (s.took + r.ranAhead).Milliseconds()}
+	if s.value, s.err = s.readBack(s.attempt, rec.Do); s.err != nil {
+		s.err = r.abort(s.err) // further attempts would use up the policy, and fail the run
+		return
 	}
+	s.err = r.save(ctx, RecordStep, s.attempt, rec, s.result)
 }

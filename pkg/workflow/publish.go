@@ -23,7 +23,7 @@ const maxPublished = 2 << 20
 //
 // If a step fails before this Publish and is later retried, the replay publishes the value again.
 func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value T) error {
-	_, err := run.do(ctx, id, nil, name, func(context.Context) (any, error) {
+	_, err := run.do(ctx, id, doOptions{publishAs: name}, func(context.Context) (any, error) {
 		data, err := encodePublished(name, value)
 		if err != nil {
 			return nil, Fail(fmt.Errorf("step %q: publish %q: %w", id, name, err))

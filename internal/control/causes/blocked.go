@@ -2,6 +2,7 @@ package causes
 
 import (
 	"cmp"
+	"fmt"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
@@ -22,8 +23,8 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CauseBlocked, f.Since, m.Reason,
 			"Find the crash in the logs of its workers or their app, and deploy a fix. "+IfContinued(m, d)+" "+cancelUndoes)
 	case d.Error != "":
-		return newCause(store.CauseBlocked, f.Since, m.Reason+"; "+d.Error,
-			"Roll back, or correct "+m.Requested+" and deploy. The run then goes on by itself. "+cancelUndoes)
+		cure := cmp.Or(cureOfRejection(d), "Roll back, or correct "+m.Requested+" and deploy.")
+		return newCause(store.CauseBlocked, f.Since, m.Reason+"; "+d.Error, cure+" The run then goes on by itself. "+cancelUndoes)
 	case m.Recorded == "":
 		return newCause(store.CauseBlocked, f.Since, m.Reason, "Correct "+m.Requested+", and deploy. The run then goes on by itself.")
 	}
@@ -31,7 +32,7 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 	if len(d.Fields) > 0 {
 		summary += " in " + strings.Join(d.Fields, ", ")
 	}
-	cure := "Roll back to the code that wrote the journal, or put the change under a patch."
+	cure := cmp.Or(cureOfRejection(d), "Roll back to the code that wrote the journal, or put the change under a patch.")
 	if d.Unreadable {
 		cure = "Deploy a workflow whose type reads the stored value: roll back if that type has changed, or finish the rollout if a newer tool or worker wrote the value."
 	}
@@ -40,6 +41,15 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 		cure += " If the tool is wrong, as when it lacks a `return`, correct it, and let the type accept this value too: the call is not sent again."
 	}
 	return newCause(store.CauseBlocked, f.Since, summary, cure+" The run then goes on by itself. "+IfContinued(m, d))
+}
+
+// cureOfRejection returns the remedy for a call that did not fit its tool, or "" if the run has no such call.
+func cureOfRejection(d *protocol.MismatchDetail) string {
+	if d.Rejected == "" {
+		return ""
+	}
+	return fmt.Sprintf("The tool's rejection is recorded, so a rollback is not enough. "+
+		"Deploy a request that fits the tool, and raise the version of call %q. Runs in which that call has succeeded keep its result.", d.Rejected)
 }
 
 // IfContinued says what `run continue` would do to a blocked run. detail may be nil, as after a block by an older worker.

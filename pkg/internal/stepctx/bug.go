@@ -12,6 +12,8 @@ import (
 type BugError struct {
 	Kind string
 	Err  error
+	// Unreadable is set if a step's type cannot read the JSON of its own result.
+	Unreadable bool
 }
 
 func (e *BugError) Error() string { return e.Err.Error() }

@@ -138,6 +138,20 @@ func Table() []Slip {
 			_, err := workflow.Step(o.ctx, o.run, "mean", policy, func(context.Context) (float64, error) { return pick(o, math.NaN(), 0), nil })
 			return err
 		}},
+		{Name: "unreadable_result_of_do", Blocks: "cannot be read back", code: func(o *order) error {
+			return do(o, "delay", pick[fmt.Stringer](o, time.Second, nil))
+		}},
+		{Name: "unreadable_result_of_a_retried_step", Blocks: "cannot be read back", code: func(o *order) error {
+			policy := workflow.Policy{Attempts: 2, Backoff: time.Millisecond}
+			_, err := workflow.Step(o.ctx, o.run, "delay", policy, func(context.Context) (fmt.Stringer, error) { return pick[fmt.Stringer](o, time.Second, nil), nil })
+			return err
+		}},
+		{Name: "handled_unreadable_result", After: "a", code: func(o *order) error {
+			if do[fmt.Stringer](o, "delay", time.Second) == nil {
+				return nil
+			}
+			return errors.Join(o.run.Sleep(o.ctx, "wait", time.Millisecond), o.ship("a", "a"))
+		}},
 		{Name: "nan_published", Blocks: "JSON", Python: true, code: func(o *order) error {
 			return workflow.Publish(o.ctx, o.run, "mean", "mean", pick(o, math.NaN(), 0))
 		}},

@@ -13,8 +13,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -109,6 +111,43 @@ func TestCorrectedIDIsNotSentAfterItsFallback(t *testing.T) {
 	fixed.Store(true)
 	w.Until("the corrected code has run", done.Load)
 	s.expectEffects(t, "order", "fallback")
+}
+
+func TestAdviceAfterAMisfitRequestLeadsOut(t *testing.T) {
+	t.Parallel()
+	type release struct {
+		field   string
+		version protocol.EffectVersion
+	}
+	var (
+		s        shop
+		deployed atomic.Pointer[release]
+	)
+	deployed.Store(&release{field: "Title"})
+	w := s.runOrder(t, func(ctx context.Context, run *workflow.Run, in slips.Item) error {
+		code := deployed.Load()
+		ship := workflow.Tool[map[string]string, slips.Item]{Name: "ship", Version: code.version}
+		_, err := ship.Call(ctx, run, "a", map[string]string{"Task": in.Task, code.field: in.Name})
+		return err
+	})
+	run := w.ActiveRun("order")
+	expectAdvice := func(summary string) {
+		t.Helper()
+		var view store.RunView
+		w.Until("the cause says: "+summary, func() bool {
+			view, _ = control.New(w.Operator, control.Options{}).GetRun(w.Ctx, run)
+			return view.Cause != nil && strings.Contains(view.Cause.Summary, summary)
+		})
+		if advice := view.Cause.Advice; !strings.Contains(advice, `raise the version of call "a"`) || strings.Contains(advice, "Roll back") {
+			t.Errorf("%s: the advice is %q", summary, advice)
+		}
+	}
+	expectAdvice("does not fit the input type")
+	deployed.Store(&release{field: "Name"})
+	expectAdvice("the request changed")
+	deployed.Store(&release{field: "Name", version: 2})
+	w.UntilRun(run, protocol.RunSucceeded)
+	s.expectEffects(t, "order", "a")
 }
 
 func TestFailureAfterAHandledBugIsUndone(t *testing.T) {

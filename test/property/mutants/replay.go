@@ -14,7 +14,7 @@ func replay() []mutant {
 		},
 		{
 			"replay: same bytes", "a result is formatted differently on replay",
-			[]edit{{file: dir + "do.go", old: "asReplayed(result)", new: "fromStorable(result)"}},
+			[]edit{{file: dir + "do.go", old: "raw, err := asReplayed(storable)", new: "raw, err := fromStorable(storable)"}},
 			generated,
 		},
 		{

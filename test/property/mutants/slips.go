@@ -30,6 +30,7 @@ func slips() []mutant {
 		{"slip: reworded", "a bug that is wrapped with %v starts the undos", never(bugGo, "reworded != nil"), inKit},
 		{"slip: secret", "a step's error stores a credential", code(engine+"failure.go", "err = r.withoutSecrets(err)", ""), slip("TestErrorsOfAWorkflowKeepNoSecret")},
 		{"slip: NaN", "a step's NaN starts the undos", never(engine+"do.go", "!final(err)"), inKit},
+		{"slip: unreadable", "a result that cannot be read back is journaled", code(engine+"do.go", "o.read(raw); err != nil", "o.read(raw); false"), inKit},
 		{"slip: misfit", "a misspelled field starts the undos", never(bugGo, "rejection.IsMisfit"), inKit},
 		{"slip: unknown tool", "a misspelled tool starts the undos", never(bugGo, "errors.Is(err, ErrUnknownTool)"), slip("TestUnknownToolIsABug")},
 		{"slip: goroutine", "concurrent use starts the undos", never(bugGo, "r.backend.IsLastAttempt()"), onWorker},
