@@ -168,13 +168,6 @@ func (s *Store) Beat(ctx context.Context, proven time.Time, d Durability, measur
 	return rows[0], nil
 }
 
-const markWitnessedSQL = `SELECT leasehold.mark_witnessed()`
-
-// MarkWitnessed sets [Contract.Witnessed]. Call it only after a witness has stored a heartbeat.
-func (s *Store) MarkWitnessed(ctx context.Context) error {
-	return s.exec(ctx, retried("mark the database as witnessed", markWitnessedSQL))
-}
-
 // Reopening is the outcome of [Store.ReopenAfterRestart].
 type Reopening string
 

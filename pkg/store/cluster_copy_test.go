@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -97,6 +98,6 @@ func TestDatabaseIsWitnessedOnlyOnceItIsMarked(t *testing.T) {
 		if c, err := b.worker.Contract(b.ctx); err != nil || c.Witnessed != want {
 			t.Fatalf("Witnessed is %t, want %t: %v", c.Witnessed, want, err)
 		}
-		b.noError(b.reconciler.MarkWitnessed(b.ctx))
+		b.noError(dbquery.MarkWitnessed(b.ctx, b.reconciler))
 	}
 }

@@ -3,6 +3,7 @@ package contract
 import (
 	"context"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -29,7 +30,7 @@ func IsCopyOrRestart(c store.Contract, highWater store.Beat) bool {
 func (k *Keeper) markWitnessed(ctx context.Context) {
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
-	if err := k.store.MarkWitnessed(call); err != nil && ctx.Err() == nil {
+	if err := dbquery.MarkWitnessed(call, k.store); err != nil && ctx.Err() == nil {
 		k.log.WarnContext(ctx, "failed to mark the database as witnessed", "error", err)
 	}
 }

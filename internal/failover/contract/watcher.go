@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -86,11 +87,12 @@ type Watcher struct {
 
 // Store is the part of *store.Store that a Watcher and a Keeper use.
 type Store interface {
+	dbquery.Database
+
 	Contract(ctx context.Context) (store.Contract, error)
 	CheckStorage(ctx context.Context) error
 	RefuseBelow(i protocol.Incarnation)
 	Beat(ctx context.Context, proven time.Time, d store.Durability, measure bool) (store.Beat, error)
-	MarkWitnessed(ctx context.Context) error
 	ReopenAfterRestart(ctx context.Context, highWater store.Beat) (store.Reopening, error)
 	SupersedeGate(ctx context.Context, seen protocol.Incarnation) (bool, error)
 	CloseNewDatabase(ctx context.Context) error
