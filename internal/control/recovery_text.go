@@ -102,7 +102,8 @@ var findingAdvice = map[string]string{
 	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,
 	"id not found": "The service has nothing under these ids. But older code, a model, a retry or another order of signals may have used another id, other arguments or another tool, " +
-		"so look for each request at the service. Ignore a request that another operation of the task already accounts for. " + lookForRefusals,
+		"so look for each request at the service. An id ends in its call's version: if that is above 1, look under the lower versions first. " +
+		"Ignore a request that another operation of the task already accounts for. " + lookForRefusals,
 	"has a key": "If the service had refused one of these calls, say so now, or it may take effect beside its fallback or after the task's undos. " +
 		"The others need no answer: they are sent with their idempotency keys once you confirm the inputs.",
 	"id found": "The service has an effect under each of these ids, and happened takes its result. " +
