@@ -294,6 +294,10 @@ func TestOtherFailuresAreNotBlocked(t *testing.T) {
 	}{
 		"edition 1":          {1, chargedThen(bugs["a runtime error"])},
 		"a panic on purpose": {2, chargedThen(func(context.Context, *workflow.Run) (float64, error) { panic("sold out") })},
+		"an unreadable result that the code makes final": {1, chargedThen(func(ctx context.Context, r *workflow.Run) (float64, error) {
+			_, err := workflow.Do(ctx, r, "delay", func(context.Context) (fmt.Stringer, error) { return time.Second, nil })
+			return 0, workflow.Fail(err)
+		})},
 		"no undo": {2, workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ struct{}) (float64, error) {
 			return math.NaN(), errors.Join(charge(ctx, r, "charge", "echo", order{}), r.Sleep(ctx, "cool-off", time.Hour))
 		})},
