@@ -4,7 +4,6 @@ package deploy_test
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -21,16 +20,6 @@ import (
 )
 
 var toolsService = "http://app-tools:" + strconv.Itoa(appToolsPort)
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer listener.Close()
-	return strconv.Itoa(listener.Addr().(*net.TCPAddr).Port)
-}
 
 func await(t *testing.T, what string, met func() bool) {
 	t.Helper()
@@ -236,8 +225,8 @@ func TestGuideCompletesTheConfigurationOfSeparateProcesses(t *testing.T) {
 func runOrder(t *testing.T, text, bin string, image []string, pasted bool) {
 	t.Helper()
 	port := strconv.Itoa(appToolsPort)
-	address := "127.0.0.1:" + freePort(t)
-	m := decode(t, strings.NewReplacer("9121", freePort(t), "--listen=:"+port, "--listen="+address).Replace(text))
+	address := wiretest.ReserveAddress(t)
+	m := decode(t, strings.NewReplacer("9121", wiretest.ReservePort(t), "--listen=:"+port, "--listen="+address).Replace(text))
 	sidecar, tools := m.pythonApp(t)
 	if !slices.Contains(tools.container().Args, "--listen="+address) {
 		t.Fatalf("the tools do not listen on the Service's port: %q", tools.container().Args)

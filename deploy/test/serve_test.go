@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 // servedApp has a dependency of its own, and a call that lasts until the test creates the file `finish`.
@@ -48,7 +49,7 @@ type host struct {
 
 func newHost(t *testing.T, bin, heading string) host {
 	t.Helper()
-	h := host{t: t, dir: t.TempDir(), bin: bin, console: "127.0.0.1:" + freePort(t), admin: "127.0.0.1:" + freePort(t)}
+	h := host{t: t, dir: t.TempDir(), bin: bin, console: wiretest.ReserveAddress(t), admin: wiretest.ReserveAddress(t)}
 	local := strings.NewReplacer("/opt/shop", h.dir, "/etc/", h.dir+"/etc/",
 		"127.0.0.1:8088", h.console, `":8088`, `"`+h.console, "127.0.0.1:9110", h.admin, `":9110`, `"`+h.admin)
 	files := map[string]string{"shop.py": servedApp, "requirements.txt": "tomli-w==1.2.0", "leasehold.yaml": "tools: [{name: ship}]"}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -70,12 +69,7 @@ func TestServeIsLiveWhileItChecksTheTools(t *testing.T) {
 	t.Setenv("LEASEHOLD_DATABASE_DSN", "host="+t.TempDir()+" user=owner") // a folder without a server's socket
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
-	free, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	admin := free.Addr().String()
-	_ = free.Close()
+	admin := wiretest.ReserveAddress(t)
 	probing := httptool.Factory()
 	probing.New = func(string, any, tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 		return nil, tools.Capabilities{}, fmt.Errorf("live: %v", supervisor.Livez(admin)(ctx) == nil)

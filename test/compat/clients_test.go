@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/clients"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -61,7 +61,7 @@ func runApplicationGuide(t *testing.T, release *tree, source string) {
 		shellBlock(`test "$(python3 submit.py)" = "`+printed+`"`)
 	page = strings.NewReplacer(
 		"## Start a task", submit,
-		"127.0.0.1:8088", pythontest.ReserveAddress(t),
+		"127.0.0.1:8088", wiretest.ReserveAddress(t),
 		`--install-links "$LEASEHOLD"`, fmt.Sprintf("--no-audit --install-links %q", source),
 	).Replace(regexp.MustCompile("(?s)```(python|go)\n.*?```").ReplaceAllString(page, ""))
 	environ := installedEnviron(t, release, source)

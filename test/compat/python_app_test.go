@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -54,7 +55,7 @@ func (s site) addPythonApp(t *testing.T) pythonApp {
 	t.Helper()
 	venv := pythontest.Venv(t, current.Root, pythontest.ClientRequirements)
 	server := func(part string) appServer {
-		return appServer{part, pythontest.ReserveAddress(t), s.old.File("the-token-of-the-" + part), travelApp, venv}
+		return appServer{part, wiretest.ReserveAddress(t), s.old.File("the-token-of-the-" + part), travelApp, venv}
 	}
 	a := pythonApp{s, t, server("workflows"), server("tools"), filepath.Join(s.dir, "reads.log")}
 	check(t, os.WriteFile(a.reads, nil, 0o600))

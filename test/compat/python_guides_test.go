@@ -4,7 +4,6 @@ package compat_test
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 // Each page installs the working tree's package, and runs the working tree's program. The two guides
@@ -93,10 +93,9 @@ func frameworksGuide(t *testing.T, release *tree) string {
 		page = "docs/guides/frameworks.md" // up to 0.7, this page was for Python
 	}
 	guide := readFile(t, release.Root, page)
-	blocks := doctest.Blocks(strings.ReplaceAll(guide, "127.0.0.1:8088", pythontest.ReserveAddress(t)), "sh")
+	blocks := doctest.Blocks(strings.ReplaceAll(guide, "127.0.0.1:8088", wiretest.ReserveAddress(t)), "sh")
 	fixtures := filepath.Join(release.Root, "test/python/testdata")
-	_, port, err := net.SplitHostPort(pythontest.ReserveAddress(t))
-	check(t, err)
+	port := wiretest.ReservePort(t)
 	return installBlock(release, "$LEASEHOLD/clients/python") + shellBlock(strings.Join([]string{
 		fmt.Sprintf("export PIP_CONSTRAINT=%q", filepath.Join(fixtures, "frameworks/requirements/all.txt")),
 		blocks[0],

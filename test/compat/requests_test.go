@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -36,7 +36,7 @@ func testRequestsGetTheirOwnReplies(t *testing.T, release *tree) {
 	s := newShopSite(t, release, shop7, "")
 	// The release's clients keep waiting through the upgrade, so both consoles have one address.
 	const listen = `console: {listen: "`
-	writeFile(t, s.old.config, strings.Replace(readFile(t, s.old.config), listen+"127.0.0.1:0", listen+pythontest.ReserveAddress(t), 1))
+	writeFile(t, s.old.config, strings.Replace(readFile(t, s.old.config), listen+"127.0.0.1:0", listen+wiretest.ReserveAddress(t), 1))
 	worker, api := s.startShop(s.old, "worker"), s.old.startConsole()
 	send := func(r cartRequest) *lab.Process {
 		return s.old.StartCommand("request "+r.key, nil, s.old.Program(shop7), "add", api.url, token, r.key, r.item).MayEnd()

@@ -12,7 +12,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/db/localpg"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -53,9 +53,9 @@ func (s served) command(args ...string) string {
 
 func (s served) serve() console {
 	s.t.Helper()
-	address := pythontest.ReserveAddress(s.t)
+	address := wiretest.ReserveAddress(s.t)
 	p := s.StartCommand(s.tree.name+" serve", s.environ, s.Program("leasehold"),
-		"serve", "--listen", address, "--admin-listen", pythontest.ReserveAddress(s.t), "--workflow-env", "READS")
+		"serve", "--listen", address, "--admin-listen", wiretest.ReserveAddress(s.t), "--workflow-env", "READS")
 	p.AwaitLog("serving;")
 	return console{t: s.t, process: p, url: "http://" + address}
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 // goSubmitter is the program around the guide's Go statements.
@@ -36,5 +37,5 @@ test "$(go run -C "$LEASEHOLD" "$PWD/submit.go" | xargs)" = "parcel-18 750"
 curl -s -H "Authorization: Bearer $TOKEN" $SERVER/api/v1/me | grep 'submitter.*cancel_own'`)
 	page = regexp.MustCompile("(?s)```(python|go)\n.*?```").ReplaceAllString(page, "")
 	page = insertBefore(t, page, "## Start a task", submit)
-	doctest.Run(t, strings.ReplaceAll(page, "127.0.0.1:8088", freeAddress(t)), environ)
+	doctest.Run(t, strings.ReplaceAll(page, "127.0.0.1:8088", wiretest.ReserveAddress(t)), environ)
 }

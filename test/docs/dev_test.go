@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 func TestDevInstancesDoNotDisturbEachOther(t *testing.T) {
@@ -34,5 +35,5 @@ test $code = 2
 grep -F CONSOLE leasehold.yaml
 timeout 60 leasehold dev --reload 2>&1 | grep 'needs --app'
 `
-	doctest.Run(t, "```sh\n"+strings.ReplaceAll(commands, "CONSOLE", freeAddress(t))+"```\n", userEnviron(t))
+	doctest.Run(t, "```sh\n"+strings.ReplaceAll(commands, "CONSOLE", wiretest.ReserveAddress(t))+"```\n", userEnviron(t))
 }

@@ -3,19 +3,18 @@
 package docs_test
 
 import (
-	"net"
 	"regexp"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 func TestFrameworkGuideRunsAsWritten(t *testing.T) {
 	t.Parallel()
-	_, model, _ := net.SplitHostPort(pythontest.ReserveAddress(t))
-	console := pythontest.ReserveAddress(t)
+	model := wiretest.ReservePort(t)
+	console := wiretest.ReserveAddress(t)
 	// Free ports replace those of the guide and of the configuration that it copies.
 	page := strings.NewReplacer("8099", model, "127.0.0.1:8088", console,
 		`cp "$LEASEHOLD/examples/eino/leasehold.yaml" .`,

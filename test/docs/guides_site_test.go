@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
 
@@ -27,7 +28,7 @@ func startGuideSite(t *testing.T) []string {
 	t.Cleanup(model.Close)
 	service := t.TempDir()
 	w := labtest.New(t, &programs)
-	addresses := strings.NewReplacer("SERVICE", startGuideService(t, service), "MODEL", model.BaseURL, "CONSOLE", freeAddress(t))
+	addresses := strings.NewReplacer("SERVICE", startGuideService(t, service), "MODEL", model.BaseURL, "CONSOLE", wiretest.ReserveAddress(t))
 	config := w.File(addresses.Replace(doctest.Read(t, "testdata/site.yaml")))
 	dir := t.TempDir()
 	dev := w.StartOther("guideapp", "dev", "--ephemeral", "--dir", dir, "--config", config)

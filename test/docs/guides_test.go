@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 // scenarios has a script for each guide whose commands need a prepared state. See testdata/scenario.sh.
@@ -42,7 +43,7 @@ func TestGuideCommandsDoWhatTheGuidesSay(t *testing.T) {
 				}
 			}
 			fmt.Fprintf(&text, "```sh\n%sall_commands_ran\n```\n", doctest.Read(t, "testdata/scenario.sh", scenarios+file.Name()))
-			doctest.Run(t, text.String(), slices.Concat(environ, []string{"CONSOLE=" + freeAddress(t), "GUIDE=" + name}))
+			doctest.Run(t, text.String(), slices.Concat(environ, []string{"CONSOLE=" + wiretest.ReserveAddress(t), "GUIDE=" + name}))
 		})
 	}
 }

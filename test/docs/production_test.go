@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
@@ -29,7 +29,7 @@ func TestProductionPageServesTheQuickStartsAppFromTheWheel(t *testing.T) {
 		checks = "```sh\ntest \"$(grep -c inv-8 charges.log)\" = 1\nleasehold serve drop-logins\n" +
 			"psql \"$DSN\" -c 'GRANT CONNECT ON DATABASE shop TO PUBLIC'\nleasehold serve exec doctor\n```\n"
 	)
-	console := pythontest.ReserveAddress(t)
+	console := wiretest.ReserveAddress(t)
 	start := strings.ReplaceAll(doctest.Section(t, productionPage, "Start"), "127.0.0.1:8088", console)
 	deploy := doctest.Section(t, productionPage, "Deploy and upgrade")
 	folder := lab.SharedDir(t)

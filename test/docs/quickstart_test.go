@@ -3,11 +3,11 @@
 package docs_test
 
 import (
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 const (
@@ -62,7 +62,7 @@ func runWithLostResponse(t *testing.T, page, endpoint, step, want string) {
 	check := shellBlock(`leasehold operation show "default/$run/` + step + `/1" -o json
 echo "effects: $(grep -c '"kind":"effect"' payments.jsonl)"`)
 	text = insertBefore(t, text, "```sh\nkill", check+"```text\n\"status\": \"succeeded\"\neffects: 1\n"+want+"\n```\n")
-	doctest.Run(t, strings.ReplaceAll(text, "127.0.0.1:8090", freeAddress(t)), environ)
+	doctest.Run(t, strings.ReplaceAll(text, "127.0.0.1:8090", wiretest.ReserveAddress(t)), environ)
 }
 
 func TestGoTutorialReplaysAfterAKill(t *testing.T) {
@@ -80,18 +80,5 @@ func TestManualReviewWalkthroughRunsAsWritten(t *testing.T) {
 		text.WriteString(withFiles(t, "```yaml file=examples/decide/"+name+"\n```\n", "../.."))
 	}
 	text.WriteString(doctest.Read(t, "../../examples/decide/README.md"))
-	doctest.Run(t, strings.ReplaceAll(text.String(), "127.0.0.1:8091", freeAddress(t)), environ)
-}
-
-// freeAddress replaces a page's fixed port, which may belong to another program on this machine.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := listener.Close(); err != nil {
-		t.Fatal(err)
-	}
-	return listener.Addr().String()
+	doctest.Run(t, strings.ReplaceAll(text.String(), "127.0.0.1:8091", wiretest.ReserveAddress(t)), environ)
 }

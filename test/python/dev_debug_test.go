@@ -16,7 +16,7 @@ import (
 	"github.com/creack/pty"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -97,8 +97,8 @@ func TestBreakpointsOpenPdbOnTheTerminalOfDev(t *testing.T) {
 
 func TestEditorAttachesAsTheGuideSays(t *testing.T) {
 	t.Parallel()
-	port := func() string { return strings.TrimPrefix(pythontest.ReserveAddress(t), "127.0.0.1:") }
-	guide := strings.NewReplacer("5678", port(), "5679", port()).Replace(doctest.Read(t, programs.Root+"/docs/guides/debugging-python.md"))
+	guide := strings.NewReplacer("5678", wiretest.ReservePort(t), "5679", wiretest.ReservePort(t)).
+		Replace(doctest.Read(t, programs.Root+"/docs/guides/debugging-python.md"))
 	runDev(t, `flags='--app mine:app --reload --ephemeral'
 python3 -m pip install -q --no-compile --target . debugpy==1.8.23
 cp "$TESTDATA/paused.py" mine.py

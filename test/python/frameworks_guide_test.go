@@ -3,12 +3,11 @@
 package python_test
 
 import (
-	"net"
 	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/clients"
 )
 
@@ -40,8 +39,8 @@ trap 'kill $(jobs -p); wait' EXIT
 		blocks := doctest.Blocks(guide, "sh")
 		commands := blocks[0] + afterInstall + strings.Join(blocks[1:], "\n")
 		commands = strings.Replace(commands, "python3 model.py 8099", `sed -i "s/8099/$PORT/" leasehold.yaml; python3 model.py $PORT`, 1)
-		commands = strings.ReplaceAll(commands, "127.0.0.1:8088", pythontest.ReserveAddress(t))
-		_, port, _ := net.SplitHostPort(pythontest.ReserveAddress(t))
+		commands = strings.ReplaceAll(commands, "127.0.0.1:8088", wiretest.ReserveAddress(t))
+		port := wiretest.ReservePort(t)
 		clients.Installation{Dir: t.TempDir()}.Start(t, setUp+commands+"\n"+`[[ $(cat refunds.log) == "$OUTPUT" ]]`,
 			"LEASEHOLD="+programs.Root, "PROGRAMS="+programs.Folder(t, "leasehold"),
 			"PORT="+port, "OUTPUT="+strings.TrimSpace(doctest.Blocks(guide, "text")[0])).Wait()

@@ -11,13 +11,13 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/clients"
 )
 
 func TestOptionalSettingsAreTheSameUnderDevAndServe(t *testing.T) {
 	t.Parallel()
-	environ := append(devEnviron(t), "GO="+programs.Folder(t, "goworker"), "DSN="+pgtest.NewOwned(t).OwnerDSN(), "CONSOLE="+pythontest.ReserveAddress(t))
+	environ := append(devEnviron(t), "GO="+programs.Folder(t, "goworker"), "DSN="+pgtest.NewOwned(t).OwnerDSN(), "CONSOLE="+wiretest.ReserveAddress(t))
 	clients.Installation{Dir: devFolder(t)}.Start(t, devSetup+`
 trap 'echo "last command: $BASH_COMMAND"; cat log; kill $!; wait' EXIT
 export LIMIT=100 LEASEHOLD_CONFIG=$PWD/own.yaml

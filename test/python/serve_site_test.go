@@ -18,7 +18,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/db/localpg"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
@@ -98,7 +98,7 @@ type replica struct {
 // start does not wait. command replaces the stock program.
 func (s *served) start(command ...string) *replica {
 	s.t.Helper()
-	r := &replica{s: s, console: pythontest.ReserveAddress(s.t), admin: pythontest.ReserveAddress(s.t)}
+	r := &replica{s: s, console: wiretest.ReserveAddress(s.t), admin: wiretest.ReserveAddress(s.t)}
 	r.token = strings.TrimSpace(s.command("credentials", "token").Must(s.t))
 	if command == nil {
 		command = []string{s.Program("leasehold")}

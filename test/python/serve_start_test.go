@@ -11,7 +11,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -42,7 +42,7 @@ func TestServeNamesTheCureWhenItCannotStart(t *testing.T) {
 		{"LEASEHOLD_TOOLS_ONLY_ENV=KEY=value", 2, "takes only a name"},
 		{"ALL=right", 1, "ALTER ROLE shop CREATEROLE"},
 	} {
-		environ := append(s.variables(), "GREETING=hello", "LEASEHOLD_TOOLS_ONLY_ENV=GREETING", "LEASEHOLD_CONSOLE_LISTEN="+pythontest.ReserveAddress(t), c.variable)
+		environ := append(s.variables(), "GREETING=hello", "LEASEHOLD_TOOLS_ONLY_ENV=GREETING", "LEASEHOLD_CONSOLE_LISTEN="+wiretest.ReserveAddress(t), c.variable)
 		s.expectRefusal(programs.Run(t, t.TempDir(), environ, "leasehold", "serve", "--admin-listen", "127.0.0.1:0"), c.code, c.cure)
 	}
 	s.expectRefusal(programs.Run(t, t.TempDir(), append(s.variables(), "LEASEHOLD_CONFIG="), "leasehold", "failover", "audit"), 2, "serve exec")

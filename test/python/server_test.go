@@ -7,6 +7,7 @@ import (
 	"fmt"
 
 	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -21,7 +22,7 @@ type appServer struct {
 }
 
 func (s *site) newServer(part string) *appServer {
-	return &appServer{site: s, part: part, address: pythontest.ReserveAddress(s.t), tokenFile: s.File("the-token-of-the-" + part)}
+	return &appServer{site: s, part: part, address: wiretest.ReserveAddress(s.t), tokenFile: s.File("the-token-of-the-" + part)}
 }
 
 // settings returns the configuration of the roles, without tools. Its worker runs the given workflows in this process.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -30,7 +30,7 @@ func TestSlowToolsOutageWithAttemptsCostsNoRun(t *testing.T) {
 	early := s.submitMany("payment", "early", interrupted)
 	s.await("the first calls have had their effect", func() bool { return len(s.service.caught()) == interrupted })
 
-	gateway.Redirect(pythontest.ReserveAddress(t))
+	gateway.Redirect(wiretest.ReserveAddress(t))
 	gateway.Reset(nil)
 	release()
 	began := time.Now()

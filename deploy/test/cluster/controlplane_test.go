@@ -9,12 +9,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"strconv"
 	"syscall"
 	"testing"
 	"time"
@@ -50,7 +48,7 @@ func startControlPlane(t *testing.T, logs string) *controlPlane {
 	// Unix sockets avoid races for free ports. etcd requires their names to look like host:port.
 	start("etcd", "--data-dir=data", "--unsafe-no-fsync", "--log-level=warn",
 		"--listen-client-urls=unix://localhost:1", "--advertise-client-urls=unix://localhost:1", "--listen-peer-urls=unix://localhost:2")
-	c.port = freePort(t)
+	c.port = wiretest.ReservePort(t)
 	start("kube-apiserver", "--etcd-servers=unix://localhost:1",
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port="+c.port, "--endpoint-reconciler-type=none",
 		"--tls-cert-file="+cert, "--tls-private-key-file="+key, "--authorization-mode=RBAC",
@@ -113,16 +111,6 @@ func spawn(cmd *exec.Cmd, log string) (done <-chan error, _ error) {
 	result := make(chan error, 1)
 	go func() { result <- cmd.Wait() }()
 	return result, nil
-}
-
-func freePort(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return strconv.Itoa(l.Addr().(*net.TCPAddr).Port)
 }
 
 // until polls a condition until it returns nil.

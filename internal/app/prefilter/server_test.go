@@ -11,6 +11,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 // patience bounds every wait.
@@ -25,19 +27,9 @@ type redisServer struct {
 	cmd     *exec.Cmd
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
-}
-
 func startRedis(t *testing.T, options ...string) *redisServer {
 	t.Helper()
-	r := &redisServer{t: t, addr: freeAddress(t), dir: t.TempDir(), options: options}
+	r := &redisServer{t: t, addr: wiretest.ReserveAddress(t), dir: t.TempDir(), options: options}
 	r.start()
 	t.Cleanup(r.stop)
 	return r

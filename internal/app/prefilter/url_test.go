@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/app/prefilter"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/worker"
 )
 
@@ -20,7 +21,7 @@ func TestURLForms(t *testing.T) {
 	if out, err := exec.Command("openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=redis", "-keyout", key, "-out", cert).CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	secure := freeAddress(t)
+	secure := wiretest.ReserveAddress(t)
 	_, port, _ := net.SplitHostPort(secure)
 	r := startRedis(t, "--unixsocket", socket, "--tls-port", port, "--tls-cert-file", cert, "--tls-key-file", key, "--tls-auth-clients", "no")
 	r.command("ACL SETUSER app on >p@ss ~* +@all")

@@ -1,16 +1,14 @@
-// Package pythontest prepares the environments and addresses of Python apps in tests.
+// Package pythontest prepares the environments of Python apps in tests.
 package pythontest
 
 import (
 	"context"
-	"fmt"
 	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -46,27 +44,6 @@ func Environ(venv, root, modules string) []string {
 		// The tests start Python dozens of times, and the environment has no bytecode.
 		"PYTHONDONTWRITEBYTECODE=", "PYTHONPYCACHEPREFIX=" + filepath.Join(filepath.Dir(venv), "pycache"),
 	}
-}
-
-// ReserveAddress binds a socket that never listens. While the app is down, Linux then refuses connections
-// to its port, and does not hand that to another test.
-func ReserveAddress(t *testing.T) string {
-	t.Helper()
-	must := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatalf("reserve an address: %v", err)
-		}
-	}
-	fd, err := syscall.Socket(syscall.AF_INET, syscall.SOCK_STREAM, 0)
-	must(err)
-	syscall.CloseOnExec(fd)
-	t.Cleanup(func() { _ = syscall.Close(fd) })
-	must(syscall.SetsockoptInt(fd, syscall.SOL_SOCKET, syscall.SO_REUSEADDR, 1))
-	must(syscall.Bind(fd, &syscall.SockaddrInet4{Addr: [4]byte{127, 0, 0, 1}}))
-	bound, err := syscall.Getsockname(fd)
-	must(err)
-	return fmt.Sprintf("127.0.0.1:%d", bound.(*syscall.SockaddrInet4).Port)
 }
 
 // Listens reports whether an address accepts a connection.

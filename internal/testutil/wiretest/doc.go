@@ -1,3 +1,3 @@
-// Package wiretest provides a certificate authority and an HTTP proxy for tests of tool clients.
+// Package wiretest provides a certificate authority, an HTTP proxy and reserved ports for tests.
 // The proxy listens on loopback and can inject faults.
 package wiretest

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -24,7 +25,7 @@ type pooler struct {
 	dsn string
 
 	config string
-	port   int
+	port   string
 	cmd    *exec.Cmd
 }
 
@@ -37,12 +38,6 @@ func newPooler(t *testing.T, dsn string) pooler {
 	if err != nil {
 		t.Fatalf("this test needs pgbouncer (.ci/setup.sh test installs it): %v", err)
 	}
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	at := l.Addr().(*net.TCPAddr)
-	_ = l.Close()
 	dir, err := os.MkdirTemp("", "leasehold-pooler-") // PgBouncer's user must be able to read it
 	if err != nil {
 		t.Fatal(err)
@@ -51,7 +46,8 @@ func newPooler(t *testing.T, dsn string) pooler {
 	if err := os.Chmod(dir, 0o755); err != nil {
 		t.Fatal(err)
 	}
-	p := pooler{config: filepath.Join(dir, "pgbouncer.ini"), port: at.Port}
+	p := pooler{config: filepath.Join(dir, "pgbouncer.ini"), port: wiretest.ReservePort(t)}
+	address := net.JoinHostPort("127.0.0.1", p.port)
 	p.lead(t, dsn)
 	args := []string{p.config}
 	if os.Geteuid() == 0 {
@@ -66,13 +62,13 @@ func newPooler(t *testing.T, dsn string) pooler {
 	}
 	t.Cleanup(func() { _ = p.cmd.Wait() }) // the test's context ends it
 	until(t, "the pooler listens", func() bool {
-		c, err := net.Dial("tcp", at.String())
+		c, err := net.Dial("tcp", address)
 		if err == nil {
 			_ = c.Close()
 		}
 		return err == nil
 	})
-	p.dsn = "postgres://anybody:x@" + at.String() + "/tool"
+	p.dsn = "postgres://anybody:x@" + address + "/tool"
 	return p
 }
 
@@ -85,7 +81,7 @@ func (p pooler) lead(t *testing.T, dsn string) {
 	}
 	password, _ := u.User.Password()
 	text := fmt.Sprintf("[databases]\ntool = host=%s port=%s dbname=%s user=%s password=%s\n[pgbouncer]\n"+
-		"listen_addr = 127.0.0.1\nlisten_port = %d\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n"+
+		"listen_addr = 127.0.0.1\nlisten_port = %s\nunix_socket_dir =\nauth_type = any\npool_mode = transaction\n"+
 		"default_pool_size = 3\nserver_reset_query =\n",
 		u.Hostname(), u.Port(), strings.TrimPrefix(u.Path, "/"), u.User.Username(), password, p.port)
 	if err := os.WriteFile(p.config, []byte(text), 0o644); err != nil {

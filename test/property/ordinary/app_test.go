@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/testutil/pythontest"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
@@ -87,7 +88,7 @@ func (a *app) toolList() string {
 
 // startReplica does not wait until the process listens.
 func (a *app) startReplica() replica {
-	address := pythontest.ReserveAddress(a.t)
+	address := wiretest.ReserveAddress(a.t)
 	process := a.site.StartCommand("a replica of app "+a.name, a.environ, a.python, "-m", "leasehold", "tools", appReference, "--listen", address, "--token-file", a.tokenFile)
 	return replica{process, address}
 }
