@@ -28,7 +28,8 @@ func Run(t *testing.T, markdown string, environ []string) string {
 	cmd.Env = environ
 	out, err := cmd.CombinedOutput()
 	if err != nil {
-		t.Fatalf("%v\n%s", err, out)
+		// The end comes first, because it has the cause and a report may cut long output.
+		t.Fatalf("%v, after:\n%s\nThe whole output:\n%s", err, out[max(0, len(out)-3000):], out)
 	}
 	t.Logf("%s", out)
 	return string(out)
