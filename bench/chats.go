@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 )
 
 func smallChatExperiment() experiment {
@@ -101,7 +103,7 @@ func (f *fleet) timeEvictedChat(ctx context.Context, turns int) (float64, error)
 
 // configureChat gives the worker an app with the workflow "chat". The guide's chat offers refund, which the model never calls.
 func configureChat(ctx context.Context, f *fleet) (settings string, err error) {
-	f.appAddress, err = freeAddress(ctx)
+	f.appAddress, err = wiretest.Reserve(ctx)
 	settings = fmt.Sprintf(`  - {name: refund, kind: http, config: {url: "%s/tool"}}
 worker: {app: {workflows: [chat], address: %q, token_file: token}}`, f.remote.URL, f.appAddress)
 	return settings, firstOf(err, os.WriteFile(filepath.Join(f.dir, "token"), []byte(rand.Text()), 0o600))

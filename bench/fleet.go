@@ -4,13 +4,13 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -90,18 +90,17 @@ func (f *fleet) configure(ctx context.Context, more moreSettings) (err error) {
 	if f.dir, err = os.MkdirTemp("", "leasehold-bench-"); err != nil {
 		return err
 	}
-	port, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
+	address, err := wiretest.Reserve(ctx)
 	if err != nil {
 		return err
 	}
-	defer port.Close()
-	f.console = "http://" + port.Addr().String()
+	f.console = "http://" + address
 	var tokens []byte
 	for n := range fleetTokens {
 		tokens = fmt.Appendf(tokens, `client%d submitter %x tenants=default\n`, n, sha256.Sum256([]byte(token(n))))
 	}
 	path := filepath.Join(f.dir, "fleet.yaml")
-	settings := fmt.Appendf(nil, fleetSettings, f.remote.URL, port.Addr(), tokens)
+	settings := fmt.Appendf(nil, fleetSettings, f.remote.URL, address, tokens)
 	if err := os.WriteFile(path, settings, 0o600); err != nil || more == nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/python/apphost"
+	"github.com/leasehold/leasehold/internal/testutil/wiretest"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/httptool"
 	"github.com/leasehold/leasehold/pkg/worker"
@@ -193,7 +194,7 @@ func (b *bench) withPythonApp(name string, measure func(context.Context, *roles,
 
 // serveApp starts the server of the app's workflows or tools, and returns its address once it listens.
 func (b *bench) serveApp(ctx context.Context, loops *roles, server, tokenFile string) (string, error) {
-	address, err := freeAddress(ctx)
+	address, err := wiretest.Reserve(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -201,14 +202,6 @@ func (b *bench) serveApp(ctx context.Context, loops *roles, server, tokenFile st
 		return b.pythonCommand(ctx, "-m", "leasehold", server, "leasehold_steps:app", "--listen", address, "--token-file", tokenFile).Run()
 	})
 	return address, awaitListener(ctx, address)
-}
-
-func freeAddress(ctx context.Context) (string, error) {
-	port, err := new(net.ListenConfig).Listen(ctx, "tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	return port.Addr().String(), port.Close()
 }
 
 func awaitListener(ctx context.Context, address string) error {
