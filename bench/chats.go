@@ -110,16 +110,16 @@ worker: {app: {workflows: [chat], address: %q, token_file: token}}`, f.remote.UR
 }
 
 // startApp serves an example of the fleet's release, or a module of the benchmark, with that release's package.
+// Both releases get the working tree's libraries, so that a faster agent framework does not count for Leasehold.
 func (f *fleet) startApp(ctx context.Context, requirements, app string) error {
-	root, rootErr := repositoryRoot(ctx)
-	env, err := installPython(ctx, f.release, requirements)
-	if err := firstOf(rootErr, err); err != nil {
+	env, err := installPython(ctx, "current", requirements)
+	if err != nil {
 		return err
 	}
 	cmd := exec.CommandContext(ctx, filepath.Join(env.venv, "bin/python"),
 		"-m", "leasehold", "workflows", app, "--listen", f.appAddress, "--token-file", "token")
 	cmd.Dir = f.dir
-	cmd.Env = []string{fmt.Sprintf("PYTHONPATH=%[1]s/clients/python/src:%[1]s/examples/frameworks:%[2]s/bench/python", env.root, root)}
+	cmd.Env = []string{fmt.Sprintf("PYTHONPATH=%[1]s/clients/python/src:%[1]s/examples/frameworks:%[2]s/bench/python", sourceOf(env.root, f.release), env.root)}
 	cmd.SysProcAttr = exitWithParent()
 	if err := firstOf(f.startProcess("app", cmd), awaitListener(ctx, f.appAddress)); err != nil {
 		return fmt.Errorf("%w: %s", err, f.logTail())

@@ -118,10 +118,7 @@ func installPython(ctx context.Context, release, requirements string) (python, e
 	if err != nil {
 		return python{}, err
 	}
-	source := root
-	if release == previousRelease {
-		source = filepath.Join(root, releasesFolder, release, "source")
-	}
+	source := sourceOf(root, release)
 	ctx, cancel := context.WithTimeout(ctx, experimentLimit)
 	defer cancel()
 	var stderr bytes.Buffer

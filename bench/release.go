@@ -23,7 +23,7 @@ source=$(mktemp -d)
 trap 'rm -rf "$source"' EXIT
 git archive "$2" | tar -x -C "$source"
 mkdir -p "$1/$2/source"
-git archive "$2" bench/python clients/python/src examples/frameworks test/python/testdata/frameworks/requirements | tar -x -C "$1/$2/source"`
+git archive "$2" bench/python clients/python/src examples/frameworks | tar -x -C "$1/$2/source"`
 
 // buildScript builds the programs of the working tree into $1/current, and those of the commit $2 into $1/$2.
 const buildScript = `
@@ -42,6 +42,14 @@ func repositoryRoot(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("find the repository (run the benchmark inside it): %w", err)
 	}
 	return string(bytes.TrimSpace(out)), nil
+}
+
+// sourceOf returns the folder with a release's Python code, given the repository's root.
+func sourceOf(root, release string) string {
+	if release == previousRelease {
+		return filepath.Join(root, releasesFolder, release, "source")
+	}
+	return root
 }
 
 // buildReleases runs a script after extractScript, and returns its folder $1.
