@@ -24,6 +24,11 @@ func TestMain(m *testing.M) {
 // files returns the text of each file whose path matches pattern, by path. It skips generated folders and testdata.
 func files(t *testing.T, pattern string) map[string]string {
 	t.Helper()
+	// Go's test cache does not see the change of folder in TestMain. Without this
+	// second one, it tracks the wrong paths, and reuses a pass after a file has changed.
+	if err := os.Chdir("."); err != nil {
+		t.Fatal(err)
+	}
 	match, found := regexp.MustCompile(pattern), map[string]string{}
 	skipped := []string{".git", ".leasehold", "artifacts", "bin", "dist", "node_modules", "testdata"}
 	err := fs.WalkDir(os.DirFS("."), ".", func(name string, d fs.DirEntry, err error) error {
