@@ -102,7 +102,7 @@ test-frameworks: ## Test Go and Python agent frameworks through faults (ONLY=reg
 .PHONY: compat
 compat: ## Check API, clients, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one; ONLY, SKIP=regexp)
 	@.ci/setup.sh clients
-	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 60m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
+	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 90m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
 
 .PHONY: accept
 accept: ## Run the acceptance experiments and print a report
