@@ -10,12 +10,15 @@
 //   - Up does not change a database that is newer than this program, so older functions never
 //     replace newer ones.
 //   - Up may run under load. It waits at most 100 ms for a table lock, then rolls back and retries.
+//   - Up leaves exactly the embedded functions and triggers, apart from those of users. It drops no object of a user, and
+//     does not wait for older programs to stop.
 //   - The wait for another migration is bounded, and its error names the lock holder.
 //
 // # Limitations
 //
 //   - There are no down migrations. To undo a change, add a new migration.
-//   - Deleting a function's file does not drop the function. Add an entry to functions/dropped.sql.
+//   - A function in the schema leasehold counts as Leasehold's if leasehold_owner owns it. So does a trigger that
+//     executes such a function on one of Leasehold's tables.
 //   - Two builds with the same [Protocol] overwrite each other's functions, so a release that
 //     changes anything here must raise it.
 //   - Up needs a dedicated session. Connect to PostgreSQL directly, not through a pooler in

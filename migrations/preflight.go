@@ -57,10 +57,15 @@ func (r run) preflight(ctx context.Context) error {
 				failures = append(failures, errors.New(p.String()))
 			}
 		}
-		if len(failures) == 0 {
-			return nil
+		if len(failures) > 0 {
+			return fmt.Errorf("the server lacks what Leasehold needs; nothing was changed:\n%w", errors.Join(append(failures, r.tryRoles(ctx, conn))...))
 		}
-		return fmt.Errorf("the server lacks what Leasehold needs; nothing was changed:\n%w", errors.Join(append(failures, r.tryRoles(ctx, conn))...))
+		// Check this before the schema changes, because the running release may not work with the new schema.
+		removed, err := installedFunctions(ctx, conn, namesIn(functionStatement, slices.Concat(r.want.functions, r.want.schemaScripts())...))
+		if err != nil {
+			return err
+		}
+		return refuseDependents(ctx, conn, removed)
 	})
 }
 

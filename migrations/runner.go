@@ -245,11 +245,7 @@ GRANT SELECT ON leasehold.schema_version TO PUBLIC`
 // old set or the new one.
 func (r run) functions(ctx context.Context, schemaVersion int64) error {
 	return r.transaction(ctx, func(conn *pgx.Conn) error {
-		// A function may call one that a later file creates.
-		if _, err := conn.Exec(ctx, "SET LOCAL check_function_bodies = off"); err != nil {
-			return fmt.Errorf("allow forward references: %w", err)
-		}
-		if err := asOwner(ctx, conn, r.want.functions...); err != nil {
+		if err := asOwner(ctx, conn); err != nil {
 			return err
 		}
 		// Every program reads the two version tables for its readiness check. USAGE on the schema
@@ -260,8 +256,7 @@ func (r run) functions(ctx context.Context, schemaVersion int64) error {
 		if _, err := conn.Exec(ctx, saveDigestSQL, r.want.digest, schemaVersion, r.want.protocol, r.want.minimum); err != nil {
 			return fmt.Errorf("save digest of functions: %w", err)
 		}
-		// Apply triggers last, because their table locks are held until the commit.
-		return applyTriggers(ctx, conn, r.want.triggers)
+		return installFunctions(ctx, conn, r.want)
 	})
 }
 

@@ -153,15 +153,21 @@ func collect[T any](ctx context.Context, conn *pgx.Conn, verb string, scan pgx.R
 
 // runScript executes a file in conn's transaction, or in an implicit one if none is open.
 func runScript(ctx context.Context, conn *pgx.Conn, s script) error {
-	_, err := conn.PgConn().Exec(ctx, s.text).ReadAll()
+	_, err := runStatements(ctx, conn, s)
+	return err
+}
+
+// runStatements is like runScript, and also returns the results of the statements that ran before any error.
+func runStatements(ctx context.Context, conn *pgx.Conn, s script) ([]*pgconn.Result, error) {
+	done, err := conn.PgConn().Exec(ctx, s.text).ReadAll()
 	if err == nil {
-		return nil
+		return done, nil
 	}
 	var refused *pgconn.PgError
 	if errors.As(err, &refused) && refused.Position > 0 {
 		runes := []rune(s.text)
 		before := string(runes[:min(int(refused.Position)-1, len(runes))])
-		return fmt.Errorf("run %s line %d: %w", s.name, 1+strings.Count(before, "\n"), err)
+		return done, fmt.Errorf("run %s line %d: %w", s.name, 1+strings.Count(before, "\n"), err)
 	}
-	return fmt.Errorf("run %s: %w", s.name, err)
+	return done, fmt.Errorf("run %s: %w", s.name, err)
 }

@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"regexp"
 	"slices"
+	"strings"
 
 	"github.com/pressly/goose/v3"
 )
@@ -19,8 +21,8 @@ type source struct {
 	roles    script
 	// functions are in the order of their paths.
 	functions []script
-	// triggers are the trigger statements of the function files, applied after all functions.
-	triggers []script
+	// grants and triggers are those statements of the function files. They are applied after all functions.
+	grants, triggers []script
 	// digest covers roles, functions and their protocol, which have no version of their own.
 	digest string
 	// protocol and minimum are those of the release.
@@ -29,12 +31,35 @@ type source struct {
 
 type script struct{ name, text string }
 
+// extract takes the statements that match pattern out of s. It leaves their line breaks in place, so that errors report
+// the right line.
+func (s script) extract(pattern *regexp.Regexp) (rest script, statements []string) {
+	s.text = pattern.ReplaceAllStringFunc(s.text, func(statement string) string {
+		statements = append(statements, statement)
+		return strings.Repeat("\n", strings.Count(statement, "\n"))
+	})
+	return s, statements
+}
+
 type version struct {
 	number int64
 	script
 }
 
 func (s source) target() int64 { return s.versions[len(s.versions)-1].number }
+
+// downMarker begins the part of a schema file that reverts it.
+const downMarker = "\n-- +goose Down\n"
+
+// schemaScripts returns the schema files without their Down sections.
+func (s source) schemaScripts() []script {
+	scripts := make([]script, len(s.versions))
+	for i, v := range s.versions {
+		text, _, _ := strings.Cut(v.text, downMarker)
+		scripts[i] = script{v.name, text}
+	}
+	return scripts
+}
 
 func readSource(r release) (source, error) {
 	s, fsys := source{protocol: r.protocol, minimum: r.minimum}, r.files
@@ -76,8 +101,15 @@ func readSource(r release) (source, error) {
 		if err != nil {
 			return s, err
 		}
-		functions, triggers := splitTriggers(file)
-		s.functions, s.triggers = append(s.functions, functions), append(s.triggers, triggers...)
+		rest, triggers := file.extract(triggerStatement)
+		rest, grants := rest.extract(functionGrant)
+		for _, text := range triggers {
+			s.triggers = append(s.triggers, script{"trigger " + strings.Join(triggersIn(script{text: text}), ", ") + " of " + name, text})
+		}
+		if len(grants) > 0 {
+			s.grants = append(s.grants, script{"grants of " + name, strings.Join(grants, "\n")})
+		}
+		s.functions = append(s.functions, rest)
 		fmt.Fprintf(hash, "%s %d\n%s", name, len(file.text), file.text)
 	}
 	s.digest = hex.EncodeToString(hash.Sum(nil))
