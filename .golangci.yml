@@ -233,10 +233,10 @@ linters:
       - linters: [forbidigo]
         text: use internal/control
         path-except: ^internal/(api|cli|console|failover/audit)/
-      # root and ledger open the store for control. The others only read: completions, probes, spans and unmasked exports.
+      # root, schema and ledger open the store for control. The others only read: completions, probes, spans and unmasked exports.
       - linters: [forbidigo]
         text: use internal/control
-        path: ^internal/cli/(root|ledger|complete|console_admin|trace|run_export)\.go$
+        path: ^internal/cli/(root|schema|ledger|complete|console_admin|trace|run_export)\.go$
       # Tests measure elapsed time, open stores and start servers.
       - linters: [forbidigo]
         text: the store must not use the local clock|use internal/(control|app/httpserver)

@@ -87,7 +87,7 @@ func applyRoles(ctx context.Context, dsn string, steps []step, logins []Login) (
 	}
 	defer conn.Close()
 	r := run{conn: conn, opts: Options{}.withDefaults()}
-	err = withLock(ctx, conn, r.opts.Wait, func() error {
+	err = withLock(ctx, conn, upLockID, r.opts.Wait, func() error {
 		return r.transaction(ctx, func(conn *pgx.Conn) (err error) {
 			changes, err = changeRoles(ctx, conn, steps, logins)
 			return err

@@ -16,7 +16,7 @@
 //
 // # Limitations
 //
-//   - There are no down migrations. To undo a change, add a new migration.
+//   - [Down] returns only to the previous release, and only while no process is connected.
 //   - A function in the schema leasehold counts as Leasehold's if leasehold_owner owns it. So does a trigger that
 //     executes such a function on one of Leasehold's tables.
 //   - Two builds with the same [Protocol] overwrite each other's functions, so a release that

@@ -19,10 +19,7 @@ var ErrDependents error = conflictError("drop these objects first, because they 
 // publicFunctions are the functions that applications call. Users may grant them to their own roles, and use them in views.
 func publicFunctions() []string { return []string{"submit_task", "signal_task", "task_result"} }
 
-var (
-	functionStatement = regexp.MustCompile(`(?m)^CREATE (?:OR REPLACE )?FUNCTION leasehold\.(\w+)`)
-	functionGrant    = regexp.MustCompile(`(?ms)^GRANT .*?;$`)
-)
+var functionStatement = regexp.MustCompile(`(?m)^CREATE (?:OR REPLACE )?FUNCTION leasehold\.(\w+)`)
 
 // namesIn returns the first submatch of each match of pattern in the scripts.
 func namesIn(pattern *regexp.Regexp, scripts ...script) []string {
@@ -208,11 +205,7 @@ ORDER BY 1`
 
 // refuseDependents returns [ErrDependents] if dropping the functions would drop a user's object.
 func refuseDependents(ctx context.Context, conn *pgx.Conn, functions []function) error {
-	dependents, err := collect(ctx, conn, "list dependent objects", pgx.RowTo[string], dependentsSQL, oidsOf(functions))
-	if err != nil || len(dependents) == 0 {
-		return err
-	}
-	return fmt.Errorf("%w:\n  %s", ErrDependents, strings.Join(dependents, "\n  "))
+	return refuseListed(ctx, conn, ErrDependents, dependentsSQL, oidsOf(functions))
 }
 
 // dropFunctions drops the functions, and those of Leasehold's triggers that use them.

@@ -58,9 +58,9 @@ func (l pollingLock) SessionLock(ctx context.Context, conn *sql.Conn) error {
 	return fmt.Errorf("take the migration lock: %w", err)
 }
 
-// withLock runs do while conn holds upLockID.
-func withLock(ctx context.Context, conn *sql.Conn, wait time.Duration, do func() error) error {
-	locker, err := newPollingLock(upLockID, wait)
+// withLock runs do while conn holds the advisory lock id.
+func withLock(ctx context.Context, conn *sql.Conn, id int64, wait time.Duration, do func() error) error {
+	locker, err := newPollingLock(id, wait)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,14 @@ const (
 	MinProtocol = 1
 )
 
+// What [Down] returns to. RELEASING.md says when to change these constants.
+const (
+	// PreviousSchema is the newest schema version of the previous release. Every later schema file has a Down section.
+	PreviousSchema = 54
+	// previousJournalFormat is the highest journal format that the previous release's workers read.
+	previousJournalFormat = 6
+)
+
 // ErrSchemaOld means that the database lacks tables or functions that this program needs.
 var ErrSchemaOld = errors.New("the database is older than this program: run `leasehold migrate up`")
 
@@ -38,9 +46,13 @@ func (conflictError) Is(target error) bool { return target == protocol.ErrConfli
 type release struct {
 	files             fs.FS
 	protocol, minimum int64
+	// previous is the newest schema version of the release before this one.
+	previous int64
 }
 
-func thisRelease() release { return release{files: files, protocol: Protocol, minimum: MinProtocol} }
+func thisRelease() release {
+	return release{files: files, protocol: Protocol, minimum: MinProtocol, previous: PreviousSchema}
+}
 
 // Serves returns nil if this program can use the database, and otherwise [ErrSchemaOld] or
 // [ErrProgramOld]. A newer database supports every program at or above its minimum protocol.

@@ -87,8 +87,8 @@ const slowSubmissionSQL = `-- name: SlowSubmission
 SELECT EXISTS (SELECT FROM leasehold.open_submissions() WHERE age > interval '100 ms')`
 
 // hasSlowSubmission reports whether a transaction that submitted a task has been open for longer than the migration's
-// lock timeout. It returns false if its query fails. That happens on a database of protocol 1, which has no such
-// transactions.
+// lock timeout. It returns false if its query fails. That happens on a database without the function
+// open_submissions, which has no such transactions.
 func (r run) hasSlowSubmission(ctx context.Context) (slow bool) {
 	err := r.conn.QueryRowContext(ctx, slowSubmissionSQL).Scan(&slow)
 	return err == nil && slow

@@ -72,11 +72,7 @@ BEGIN
     RETURN;
   END IF;
 `, src.digest)
-	var files []script
-	for _, v := range src.versions {
-		files = append(files, v.script)
-	}
-	for _, file := range append(files, src.functions...) {
+	for _, file := range append(src.schemaScripts(), src.grants...) {
 		for _, g := range grantStatement.FindAllString(file.text, -1) {
 			grants.WriteString("  " + g + "\n")
 		}

@@ -65,48 +65,59 @@ func Up(ctx context.Context, dsn string, opts Options) (Report, error) {
 	return up(ctx, thisRelease(), dsn, opts)
 }
 
-func up(ctx context.Context, rel release, dsn string, opts Options) (_ Report, err error) {
-	opts = opts.withDefaults()
+func up(ctx context.Context, rel release, dsn string, opts Options) (report Report, err error) {
+	err = withRun(ctx, rel, dsn, opts, func(r run) (err error) {
+		report, err = r.up(ctx)
+		return err
+	})
+	return report, err
+}
+
+// withRun opens the migrator's session, and calls do.
+func withRun(ctx context.Context, rel release, dsn string, opts Options, do func(run) error) (err error) {
 	want, err := readSource(rel)
 	if err != nil {
-		return Report{}, err
+		return err
 	}
 	db, err := openSessions(dsn, "")
 	if err != nil {
-		return Report{}, err
+		return err
 	}
 	defer func() { err = errors.Join(withContextError(ctx, err), db.Close()) }()
 	conn, err := db.Conn(ctx)
 	if err != nil {
-		return Report{}, fmt.Errorf("connect: %w", err)
+		return fmt.Errorf("connect: %w", err)
 	}
 	defer conn.Close()
+	return do(run{want: want, dsn: dsn, conn: conn, opts: opts.withDefaults()})
+}
 
-	before, err := statusOn(ctx, conn, want)
+func (r run) up(ctx context.Context) (Report, error) {
+	before, err := statusOn(ctx, r.conn, r.want)
 	if err != nil {
 		return Report{}, err
 	}
-	// Refuse the call if opts.Without disables other features than the installed database does. An empty opts.Without is
+	// Refuse the call if Options.Without disables other features than the installed database does. An empty Without is
 	// accepted if the database is already current, because nothing will be installed.
-	if !opts.Repair && !opts.Detect && !before.Newer() && (!before.Current() || opts.Without != Without{}) {
-		if err := opts.Without.refuseChange(ctx, conn); err != nil {
+	if !r.opts.Repair && !r.opts.Detect && !before.Newer() && (!before.Current() || r.opts.Without != Without{}) {
+		if err := r.opts.Without.refuseChange(ctx, r.conn); err != nil {
 			return Report{}, err
 		}
 	}
-	if (before.Current() && !opts.Repair) || before.Newer() {
+	if (before.Current() && !r.opts.Repair) || before.Newer() {
 		return Report{From: before.Version, To: before.Version, Newer: before.Newer()}, before.Serves()
 	}
-	if holder, found := lockHolder(ctx, conn, upLockID); found {
-		opts.Log.InfoContext(ctx, "waiting for another migration", "holder", holder)
+	if holder, found := lockHolder(ctx, r.conn, upLockID); found {
+		r.opts.Log.InfoContext(ctx, "waiting for another migration", "holder", holder)
 	}
 	var report Report
-	err = withLock(ctx, conn, opts.Wait, func() error {
-		if opts.Detect {
-			if opts.Without, err = detectWithout(ctx, conn, want); err != nil {
+	err = withLock(ctx, r.conn, upLockID, r.opts.Wait, func() error {
+		if r.opts.Detect {
+			if r.opts.Without, err = detectWithout(ctx, r.conn, r.want); err != nil {
 				return err
 			}
 		}
-		r := run{want: opts.Without.apply(want), dsn: dsn, conn: conn, opts: opts}
+		r.want = r.opts.Without.apply(r.want)
 		report, err = r.all(ctx)
 		return err
 	})
@@ -122,7 +133,7 @@ func withContextError(ctx context.Context, err error) error {
 	return fmt.Errorf("%w: %w", ctx.Err(), err)
 }
 
-// run is one call of Up while it holds the lock.
+// run is one call of Up or Down.
 type run struct {
 	want source
 	dsn  string
@@ -130,7 +141,7 @@ type run struct {
 	opts Options
 }
 
-// all runs every step. It rereads the status first, because the previous lock holder has probably
+// all runs every step of Up, with the lock held. It rereads the status first, because the previous lock holder has probably
 // done the work.
 func (r run) all(ctx context.Context) (Report, error) {
 	before, err := statusOn(ctx, r.conn, r.want)

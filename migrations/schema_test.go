@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Released programs read a table and its archive with SELECT * in one UNION. They fail while only
-// one of the two has a new column, so both must get it in one transaction.
+// Archiving copies whole rows. It fails while only the live table has a new column, so a table and
+// its archive must get it in one transaction.
 func TestArchivedTablesGainColumnsOnlyInATransaction(t *testing.T) {
 	t.Parallel()
 	addColumn := regexp.MustCompile(`ALTER TABLE leasehold\.(agent_runs|run_journal|run_events|lease_journal|tool_operations|operation_journal|operation_desk)\s+ADD COLUMN`)

@@ -151,6 +151,15 @@ func collect[T any](ctx context.Context, conn *pgx.Conn, verb string, scan pgx.R
 	return list, nil
 }
 
+// refuseListed runs a query that describes obstacles. If there are any, it returns refusal with a line for each.
+func refuseListed(ctx context.Context, conn *pgx.Conn, refusal error, query string, args ...any) error {
+	obstacles, err := collect(ctx, conn, "check the database", pgx.RowTo[string], query, args...)
+	if err != nil || len(obstacles) == 0 {
+		return err
+	}
+	return fmt.Errorf("%w:\n  %s", refusal, strings.Join(obstacles, "\n  "))
+}
+
 // runScript executes a file in conn's transaction, or in an implicit one if none is open.
 func runScript(ctx context.Context, conn *pgx.Conn, s script) error {
 	_, err := runStatements(ctx, conn, s)

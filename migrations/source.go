@@ -102,7 +102,7 @@ func readSource(r release) (source, error) {
 			return s, err
 		}
 		rest, triggers := file.extract(triggerStatement)
-		rest, grants := rest.extract(functionGrant)
+		rest, grants := rest.extract(grantStatement)
 		for _, text := range triggers {
 			s.triggers = append(s.triggers, script{"trigger " + strings.Join(triggersIn(script{text: text}), ", ") + " of " + name, text})
 		}

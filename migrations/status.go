@@ -52,15 +52,6 @@ func (s State) Pending() int {
 	return pending
 }
 
-// Target returns the version of the newest migration that this program knows.
-func Target() (int64, error) {
-	s, err := readSource(thisRelease())
-	if err != nil {
-		return 0, err
-	}
-	return s.target(), nil
-}
-
 // Status reads the state of the database. It changes nothing and takes no lock. Any of Leasehold's
 // roles may call it.
 func Status(ctx context.Context, dsn string) (State, error) {

@@ -24,8 +24,8 @@ func newVersionStore() (versionStore, error) {
 }
 
 // mirrorColumnsSQL gives each archive table the columns that were added to its live table.
-// The two must match at every commit: archiving copies whole rows, and programs of protocol 1
-// read both with SELECT * in one UNION. Older archived rows have NULL in the new columns.
+// The two must match at every commit: archiving copies whole rows.
+// Older archived rows have NULL in the new columns.
 const mirrorColumnsSQL = `-- name: MirrorColumns
 DO $$
 DECLARE

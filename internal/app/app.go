@@ -5,7 +5,7 @@
 // An invalid configuration ends the process before it has any effect. If the database is
 // unreachable or not yet migrated, the process waits and reports the reason on /readyz. The first
 // SIGTERM or SIGINT marks the process not ready and drains its role. The second ends it
-// immediately.
+// immediately. A process also drains and exits once a migration has made it too old for the database.
 //
 // The package does not migrate the database. `leasehold migrate` does, with a database role that
 // these processes do not have.

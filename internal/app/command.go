@@ -10,6 +10,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app/supervisor"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/migrations"
 )
 
 // Exit codes of the processes.
@@ -78,7 +79,7 @@ func exitCode(err error) int {
 	switch {
 	case err == nil:
 		return ExitOK
-	case errors.As(err, &wrong), config.IsInvalid(err):
+	case errors.As(err, &wrong), config.IsInvalid(err), errors.Is(err, migrations.ErrProgramOld):
 		return ExitInvalid
 	}
 	return ExitFailed

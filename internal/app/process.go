@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -37,6 +38,8 @@ type process struct {
 	grace    time.Duration
 	// reported lets the readiness check pass. It is called once the database has stored the process's rules.
 	reported func()
+	// unsupported receives the error of WatchSchema.
+	unsupported chan error
 }
 
 func newProcess(cfg *config.Config, role Role, log *slog.Logger, build telemetry.Build, r prometheus.Registerer) *process {
@@ -45,6 +48,8 @@ func newProcess(cfg *config.Config, role Role, log *slog.Logger, build telemetry
 		registry: r,
 		health:   telemetry.NewHealth(),
 		grace:    stopGrace,
+
+		unsupported: make(chan error, 1),
 	}
 	p.metrics = telemetry.NewMetrics(p.registry, toolNames(cfg)...)
 	p.health.Register(p.registry)
@@ -157,9 +162,14 @@ func (p *process) supervise(
 			// before that.
 			served <- nil // run also receives from served
 			served = nil
-			failure = fmt.Errorf("admin server ended: %w", err)
+			failure = errors.Join(failure, fmt.Errorf("admin server ended: %w", err))
 			if tooLate == nil {
 				drain("admin server ended")
+			}
+		case err := <-p.unsupported:
+			failure = errors.Join(failure, err)
+			if tooLate == nil {
+				drain(err.Error())
 			}
 		case err := <-worked:
 			if err == nil && tooLate == nil {
@@ -167,7 +177,7 @@ func (p *process) supervise(
 			}
 			return errors.Join(failure, err)
 		case <-tooLate:
-			return fmt.Errorf("%w: %s after the drain timeout", errNotDrained, p.grace)
+			return errors.Join(failure, fmt.Errorf("%w: %s after the drain timeout", errNotDrained, p.grace))
 		}
 	}
 }
@@ -182,6 +192,15 @@ func (p *process) work(ctx context.Context) error {
 		return err
 	}
 	defer p.database.close()
+	var watch sync.WaitGroup
+	defer watch.Wait()
+	watching, stopWatching := context.WithCancel(ctx)
+	defer stopWatching()
+	watch.Go(func() {
+		if err := WatchSchema(watching, st); err != nil {
+			p.unsupported <- err
+		}
+	})
 	if err := telemetry.RegisterPool(p.registry, st.Pool()); err != nil {
 		return err
 	}

@@ -25,6 +25,7 @@ import (
 	"github.com/leasehold/leasehold/internal/mcpserver"
 	"github.com/leasehold/leasehold/internal/observe/telemetry"
 	"github.com/leasehold/leasehold/internal/tool/rules"
+	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/devdb"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -112,7 +113,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		}
 		o.Who, o.SignOut, wrap, note = signedIn, "/logout", func(h http.Handler) http.Handler { return guarded(a, h) }, "login required"
 	}
-	st, err := e.openWith(ctx, sc)
+	st, err := e.openWith(ctx, sc, migrations.State.Serves)
 	if err != nil {
 		return err
 	}
@@ -184,6 +185,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 	if admin != nil {
 		work.Go(func() error { return admin(ctx) })
 	}
+	work.Go(func() error { return usageIfTooOld(app.WatchSchema(ctx, st)) })
 	work.Go(func() error { return c.Run(ctx) })
 	work.Go(func() error { return o.Control.Run(ctx) })
 	work.Go(func() error {

@@ -16,7 +16,7 @@ import (
 )
 
 func (e *env) migrateCommand() *cobra.Command {
-	return group("migrate", "Manage the database schema and roles", e.migrateUp(), e.migrateStatus(), e.migrateRoles())
+	return group("migrate", "Manage the database schema and roles", e.migrateUp(), e.migrateDown(), e.migrateStatus(), e.migrateRoles())
 }
 
 // migratorDSN returns the migrator's connection string, or else the general one.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/client"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -42,6 +43,8 @@ func nextStep(err error, path string) string {
 			return "check whether the change was applied (`leasehold " + show + "`) before retrying"
 		}
 		return "check whether the change was applied before retrying"
+	case errors.Is(err, migrations.ErrProgramOld):
+		return "" // the error names its remedy
 	case errors.Is(err, config.ErrNoDSN):
 		return "set the database with --config FILE or LEASEHOLD_DATABASE_DSN, or start a local one with `leasehold dev`"
 	case config.IsInvalid(err):

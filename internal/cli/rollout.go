@@ -134,7 +134,7 @@ legacy program uses them.`,
 // checkConstraints fails if the ledger's triggers are disabled, or if a table is not owned by leasehold_owner. A table's
 // owner can disable its triggers, whatever privileges are revoked.
 func checkConstraints(ctx context.Context, dsn string) error {
-	st, err := store.Open(ctx, store.Config{DSN: dsn, MaxConns: 1, AppName: app.SessionName("cli")}) //nolint:forbidigo // e.open takes the operator's DSN
+	st, err := openStore(ctx, store.Config{DSN: dsn, MaxConns: 1, AppName: app.SessionName("cli")}, migrations.State.Serves)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -150,7 +151,7 @@ func (e *env) load(role config.Role) (*config.Config, error) {
 
 // open connects as the operator.
 func (e *env) open(ctx context.Context) (*store.Store, error) {
-	return e.openWith(ctx, store.Config{MaxConns: 2, AppName: app.SessionName("cli")})
+	return e.openWith(ctx, store.Config{MaxConns: 2, AppName: app.SessionName("cli")}, migrations.State.Serves)
 }
 
 // operatorDSN loads the configuration and resolves the operator's connection string.
@@ -167,7 +168,7 @@ func (e *env) operatorDSN() (*config.Config, config.Secret, error) {
 }
 
 // openWith connects as the operator. It uses sc, except for its DSN.
-func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, error) {
+func (e *env) openWith(ctx context.Context, sc store.Config, check schemaCheck) (*store.Store, error) {
 	cfg, dsn, err := e.operatorDSN()
 	if err != nil {
 		return nil, err
@@ -178,11 +179,7 @@ func (e *env) openWith(ctx context.Context, sc store.Config) (*store.Store, erro
 	if sc.ReloadDSN == nil {
 		sc.ReloadDSN = app.ReloadDSN(cfg.Database, config.RoleOperator)
 	}
-	st, err := store.Open(ctx, sc)
-	if err != nil {
-		return nil, notConnectedError{fmt.Errorf("open the database: %w", err)}
-	}
-	return st, nil
+	return openStore(ctx, sc, check)
 }
 
 // withStore runs f with a store that is closed afterwards.

@@ -81,7 +81,7 @@ const checkAddress = "127.0.0.1:9123"
 const checkConnections = runcheck.Concurrency + 1
 
 func (e *env) check(ctx context.Context, reference string, q control.CheckQuery) error {
-	st, err := e.openWith(ctx, store.Config{MaxConns: checkConnections, AppName: app.SessionName("cli")})
+	st, err := e.openWith(ctx, store.Config{MaxConns: checkConnections, AppName: app.SessionName("cli")}, beforeUpgrade)
 	if err != nil {
 		return err
 	}

@@ -20,6 +20,7 @@ import (
 // and the audit log.
 func TestCommandScripts(t *testing.T) {
 	t.Parallel()
+	pgtest.UseFresh(t) // migrate down looks at the sessions
 	bin := buildLeasehold(t)
 	testscript.Run(t, testscript.Params{
 		Dir: "testdata",

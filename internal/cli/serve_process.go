@@ -74,6 +74,9 @@ func (s *installation) serve(ctx context.Context) error {
 		}
 	}
 	r.health.Drain()
+	if err != nil {
+		err = usageIfTooOld(cmp.Or(r.database.CheckNotTooOld(ctx), err))
+	}
 	r.log.InfoContext(ctx, "stopping")
 	return errors.Join(unlessStopped(ctx, err), stopGroups(ctx, func() { r.log.InfoContext(ctx, "waiting for running steps and calls") }, group))
 }
@@ -186,6 +189,9 @@ func (r *replica) start(ctx context.Context, group *supervisor.Group) (children 
 	for _, stage := range [][]supervisor.Child{r.appChildren(r.Out), r.roles} {
 		for _, child := range stage {
 			child.Restart = func(exit error) bool {
+				if r.database.CheckNotTooOld(ctx) != nil {
+					return false
+				}
 				r.log.ErrorContext(ctx, "a process has exited, and starts again", "process", child.Name, "error", exit)
 				return true
 			}

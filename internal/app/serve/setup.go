@@ -2,6 +2,7 @@ package serve
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -81,6 +82,17 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 		}
 	}
 	return d.checkLogins(ctx)
+}
+
+// CheckNotTooOld returns migrations.ErrProgramOld if a newer release has shut this program out of the database. It
+// returns nil otherwise, even if the database does not respond.
+func (d *Database) CheckNotTooOld(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
+	defer cancel()
+	if state, err := migrations.Status(ctx, d.ownerDSN.Reveal()); err == nil && errors.Is(state.Serves(), migrations.ErrProgramOld) {
+		return state.Serves()
+	}
+	return nil
 }
 
 func (d *Database) createLogins(ctx context.Context, without migrations.Without) error {

@@ -14,9 +14,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
+// ReportInterval is how often a process renews its report.
+const ReportInterval = 10 * time.Second
+
 const (
-	reportInterval = 10 * time.Second
-	retryInterval  = 500 * time.Millisecond
+	retryInterval = 500 * time.Millisecond
 	// reportTTL outlasts two lost reports.
 	reportTTL = 45 * time.Second
 	// firstReportTimeout allows for storing and combining the rules of many tools.
@@ -95,7 +97,7 @@ func (p *Process) Run(ctx context.Context, log *slog.Logger, differs func(int), 
 		}
 		known = subjects
 		differs(len(subjects))
-		return reportInterval
+		return ReportInterval
 	}
 	next := report(ctx, firstReportTimeout)
 	for failing && p.pause(ctx, backoff.Spread(next)) {
