@@ -1,9 +1,7 @@
-# Leasehold configuration, shared by all processes. Every key but edition shows its default.
+# Leasehold configuration, shared by all processes. Every key shows its default.
 # Precedence: --set worker.slots=20, LEASEHOLD_WORKER_SLOTS, this file.
 # `leasehold config print` shows the effective values.
 # Reference: docs/reference/configuration.md
-
-edition: 2 # safer defaults; without this key, 1 (docs/reference/editions.md)
 
 database:
   dsn: "" # a URL or keyword=value pairs; prefer dsn_file or LEASEHOLD_DATABASE_DSN
@@ -91,9 +89,9 @@ reconciler:
 
 # The tools that a dispatcher or reconciler serves; all by default. Set one key for each
 # Deployment, not in a shared file. See docs/operations/scaling.md.
-# senders:
-#   only_tools: [] # such as [export, "fs.*"]
-#   except_tools: []
+senders:
+  only_tools: [] # such as [export, "fs.*"]
+  except_tools: []
 
 # Must match in all processes. See docs/operations/failover.md.
 contract:

@@ -82,7 +82,7 @@ func blockedCost(ctx context.Context, f *fleet, from, to int) (float64, error) {
 	err := f.createAll(ctx, from, to, "plan", func(int) string { return planOf("resource", newRequest(0), 3, false) })
 	err = firstOf(err, f.awaitRows(ctx, 3*to, "tool_operations WHERE tool_name = 'resource' AND status <> 'succeeded'"),
 		until(ctx, time.Minute, "the claims", func() (bool, error) {
-			n, err := query[int](ctx, f.database, `SELECT count(*) FROM leasehold.claim_operations($1, '{resource}', '{100}', '{null}', 100, false)`, uuid.NewString())
+			n, err := query[int](ctx, f.database, `SELECT count(*) FROM leasehold.claim_operations($1, '{resource}', '{100}', 100, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`, uuid.NewString())
 			from += n
 			return from >= to, err
 		}))

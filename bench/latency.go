@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"slices"
 	"strconv"
@@ -61,7 +62,7 @@ func runEnqueueToStart(ctx context.Context, b *bench, r *recorder) (err error) {
 	loops, life := newRoles(ctx)
 	defer func() { err = firstOf(err, loops.stop()) }()
 	started := make(chan time.Time, 1)
-	flow := workflow.New(benchFlow, func(context.Context, *workflow.Run) (any, error) {
+	flow := workflow.Define(benchFlow, func(context.Context, *workflow.Run, json.RawMessage) (any, error) {
 		started <- time.Now()
 		return nil, nil
 	})

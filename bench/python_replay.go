@@ -71,7 +71,6 @@ func startUncachedWorker(ctx context.Context, loops *roles, d *database, modelUR
 		return st, err
 	}
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.CacheBytes = 0
 	cfg.ParkAfter = time.Millisecond
 	w, err := worker.New(cfg, st, []workflow.Workflow{flow}, quiet(), worker.Metrics{})

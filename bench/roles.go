@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"sync"
@@ -79,7 +80,6 @@ func runToolWorker(
 	ctx context.Context, r *roles, st worker.Store, slots int, name string, caps tools.Capabilities, flows ...workflow.Workflow,
 ) error {
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.Name, cfg.Slots, cfg.DrainTimeout = name, slots, time.Second
 	cfg.Tools = map[string]tools.Capabilities{echoTool: caps}
 	w, err := worker.New(cfg, st, flows, quiet(), worker.Metrics{})
@@ -123,7 +123,6 @@ func startToolDispatcher(ctx context.Context, r *roles, d *database, tool tools.
 
 // reporting makes a role report its rules, and pay for their checks, as the built programs do.
 func reporting(st *store.Store, report rules.Report, run func(context.Context) error) func(context.Context) error {
-	report.Edition = 2
 	p := rules.On(st.Pool()).NewProcess("bench", report)
 	st.SetSenders(p.Senders)
 	return func(ctx context.Context) error {
@@ -143,7 +142,7 @@ func (echo) Call(ctx context.Context, req tools.Request) tools.Outcome {
 
 // plainFlow only counts its runs.
 func plainFlow(name string, done *atomic.Int64) workflow.Workflow {
-	return workflow.New(name, func(context.Context, *workflow.Run) (any, error) {
+	return workflow.Define(name, func(context.Context, *workflow.Run, json.RawMessage) (any, error) {
 		done.Add(1)
 		return nil, nil
 	})
@@ -154,9 +153,9 @@ const stepsEach = 5
 
 // stepsFlow makes calls of the echo tool, one after another.
 func stepsFlow(name string, done *atomic.Int64) workflow.Workflow {
-	return workflow.New(name, func(ctx context.Context, run *workflow.Run) (any, error) {
+	return workflow.Define(name, func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		for i := range stepsEach {
-			if _, err := run.Call(ctx, protocol.StepID(fmt.Sprintf("s%d", i)), echoTool, body200); err != nil {
+			if _, err := (workflow.Tool[any, json.RawMessage]{Name: echoTool}).Call(ctx, run, protocol.StepID(fmt.Sprintf("s%d", i)), body200); err != nil {
 				return nil, err
 			}
 		}

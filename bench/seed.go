@@ -141,7 +141,7 @@ func acquireRequest(workflow string, n int) store.AcquireRequest {
 		owners[i] = protocol.NewOwner()
 	}
 	return store.AcquireRequest{
-		Owners: owners, Workflows: []string{workflow}, Queues: []string{"default"}, TTL: leaseTTL, Worker: "bench", Edition: 2,
+		Owners: owners, Workflows: []string{workflow}, Queues: []string{"default"}, TTL: leaseTTL, Worker: "bench",
 	}
 }
 

@@ -30,5 +30,5 @@ import "embed"
 // files holds three kinds of SQL. roles.sql is idempotent and runs first. Each file in schema is
 // applied once, in order. The files in functions are reinstalled in path order after any change.
 //
-//go:embed roles.sql schema/*.sql functions/*.sql functions/*/*.sql
+//go:embed roles.sql schema/*.sql functions/*/*.sql
 var files embed.FS

@@ -12,12 +12,12 @@ import (
 // protocol version. RELEASING.md says when to raise these constants.
 const (
 	// Protocol is the version that this program and its embedded functions use.
-	Protocol = 9
+	Protocol = 10
 	// MinProtocol is the oldest protocol version that a program may use to call the embedded functions.
 	//
 	// Invariant: it does not exceed the previous release's Protocol, because that release keeps
 	// running during a rolling upgrade.
-	MinProtocol = 1
+	MinProtocol = 10
 )
 
 // What [Down] returns to. RELEASING.md says when to change these constants.

@@ -1,4 +1,3 @@
-edition: 2
 models:
   # The example serves a script at this address. For a real model, change base_url and model, such as
   # {name: main, base_url: "http://127.0.0.1:11434/v1", model: qwen3}, and add api_key_file if needed.

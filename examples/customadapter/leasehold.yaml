@@ -1,4 +1,3 @@
-edition: 2
 tools:
   - name: tickets.open
     kind: ticket

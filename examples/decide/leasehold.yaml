@@ -1,6 +1,5 @@
 # One tool that can neither recognise a repeated request nor be asked, against the
 # service in examples/payments. See README.md beside this file.
-edition: 2
 http: {listen: "127.0.0.1:0"}
 tools:
   - name: notify

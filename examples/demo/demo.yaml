@@ -1,7 +1,6 @@
 # The configuration of all processes in the demo. Leases and claims are short, so that they expire
 # while you watch. See config.example.yaml for production values.
 # The demo replaces the placeholder in each URL with the address of the payments service.
-edition: 2
 http: {listen: "127.0.0.1:0"}
 
 worker:

@@ -60,7 +60,6 @@ func newShop(t *testing.T) *shop {
 		t.Fatal(err)
 	}
 	env := workflowtest.New(t, answer, replace)
-	env.Edition = 2
 	env.Context = agent.WithConfig(env.Context, agent.Config{Models: map[string]agent.Model{"main": model}})
 	env.UseTools(refund.Factory(), ship.Factory(), reserve.Factory(), release.Factory(), recall.Factory())
 	for _, tool := range []string{"refund", "ship", "reserve", "release", "recall"} {

@@ -35,7 +35,6 @@ func setup(t *testing.T) *fixture {
 	t.Helper()
 	f := &fixture{exporter: exporter{pgtest.New(t).Pool(t, "superuser"), t.TempDir()}, t: t, env: workflowtest.New(t), beforeAttempt: func(int) {}}
 	f.exec(`CREATE TABLE public.orders AS SELECT generate_series(-2, 6) AS id; CREATE TABLE public."no rows" (id bigint)`)
-	f.env.Edition = 2
 	f.env.UseTools(
 		functool.New(exportTable.Name, resumable, func(ctx context.Context, table Table) (Export, error) {
 			f.beforeAttempt(functool.Request(ctx).Attempt)

@@ -1,4 +1,3 @@
-edition: 2
 console: {listen: "127.0.0.1:8088", tokens_file: tokens}
 # Each tool deduplicates by its idempotency key, so a call whose response is lost is sent again.
 # Set retention to how long your provider keeps a key.

@@ -1,4 +1,3 @@
-edition: 2
 models:
   - {name: main, api: chat, model: scripted, base_url: "http://127.0.0.1:8099/v1"}
 tools:

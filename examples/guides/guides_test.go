@@ -139,7 +139,6 @@ func TestToolsDoWhatTheGuidesSay(t *testing.T) {
 func TestPaidShareIsRefundedIfAnotherIsDeclined(t *testing.T) {
 	t.Parallel()
 	env := workflowtest.New(t, share)
-	env.Edition = 2
 	env.UseTools(charge.Factory(), refund.Factory())
 	workflowtest.Stub(env, "charge", func(order Order) (string, error) {
 		if order.ID == "bob" {

@@ -1,5 +1,4 @@
 # The settings of the Python app. The Go program has them in its code.
-edition: 2
 tools:
   - name: charge
     config:

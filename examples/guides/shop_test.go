@@ -13,7 +13,6 @@ import (
 func setup(t *testing.T, children ...workflow.Workflow) *workflowtest.Env {
 	t.Helper()
 	env := workflowtest.New(t, children...)
-	env.Edition = 2 // as in your configuration
 	env.UseTools(charge.Factory(), refund.Factory(), ship.Factory())
 	workflowtest.Stub(env, "charge", func(Order) (string, error) { return "payment-1", nil })
 	workflowtest.Stub(env, "refund", func(string) (string, error) { return "refund-1", nil })

@@ -12,7 +12,6 @@ import (
 func TestUnansweredOrderIsRefunded(t *testing.T) {
 	t.Parallel()
 	env, refunded := workflowtest.New(t, shipment), ""
-	env.Edition = 2
 	workflowtest.Stub(env, "charge", func(int) (string, error) { return "payment-1", nil })
 	workflowtest.Stub(env, "refund", func(payment string) (bool, error) { refunded = payment; return true, nil })
 	workflowtest.Send(env, time.Hour, decision, Decision{Approved: true}) // too late

@@ -1,4 +1,3 @@
-edition: 2
 tools:
   # All tools share the cloud's rate limit. Each machine begins with this call, so it paces the others.
   - {name: volume.create, kind: func, fleet: {rate: {per_second: 3, burst: 10}}}

@@ -1,4 +1,3 @@
-edition: 2
 tools:
   - name: charge
     config: {capabilities: {class: operation_query}}

@@ -7,7 +7,6 @@
 #   leasehold run list
 #   leasehold operation list
 #   curl http://127.0.0.1:8090/ledger
-edition: 2
 tools:
   # Deduplicates by a key and can be asked: a lost answer is found again.
   - name: charge

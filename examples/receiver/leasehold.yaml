@@ -1,5 +1,4 @@
 # A tool whose receiver refuses what is late: see README.md.
-edition: 2
 tools:
   - name: vms.resize
     kind: sql

@@ -25,7 +25,7 @@ func TestRecipesWithKeysAndClients(t *testing.T) {
 	t.Parallel()
 	w := labtest.New(t, &programs)
 	token := w.Leasehold(nil, "console", "new-token", "shop", "submitter")
-	config := w.File(fmt.Sprintf("edition: 2\nhttp: {listen: '127.0.0.1:0'}\nconsole: {listen: '127.0.0.1:0', tokens: %q}\n", token.Errors))
+	config := w.File(fmt.Sprintf("http: {listen: '127.0.0.1:0'}\nconsole: {listen: '127.0.0.1:0', tokens: %q}\n", token.Errors))
 	start := func(login string, args ...string) *lab.Process {
 		return w.StartCommand(login, []string{"LEASEHOLD_CONFIG=" + config, "LEASEHOLD_DATABASE_DSN=" + w.DB.DSN(login)}, w.Program("recipes"), args...)
 	}

@@ -17,7 +17,6 @@ import (
 func setup(t *testing.T) *workflowtest.Env {
 	t.Helper()
 	env := workflowtest.New(t, reindex, indexOne)
-	env.Edition = 2
 	env.UseTools(setState.Factory(), indexPage.Factory())
 	return env
 }

@@ -21,7 +21,7 @@ import (
 func TestWorkerRunsTheAgentOnlyIfItHasAModelAndTheNameIsFree(t *testing.T) {
 	t.Parallel()
 	models := []config.Model{{Name: "main", BaseURL: "http://127.0.0.1:1/v1", Model: "small"}}
-	own := []workflow.Workflow{workflow.New(agent.Name, nil)}
+	own := []workflow.Workflow{workflow.Define[int, int](agent.Name, nil)}
 	for name, tt := range map[string]struct {
 		cfg    config.Config
 		linked []workflow.Workflow

@@ -114,7 +114,6 @@ func (p *process) run(ctx context.Context, signals <-chan os.Signal, metrics pro
 
 // runRole runs and drains the role. signals and served are nil for an embedded role.
 func (p *process) runRole(ctx context.Context, signals <-chan os.Signal, served chan error) error {
-	p.cfg.LogUnsetEdition(ctx, p.log)
 	working, stop := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer stop(nil)
 	worked := make(chan error, 1)

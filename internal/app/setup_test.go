@@ -56,7 +56,7 @@ func stock(name config.Role) Role {
 func configFile(t *testing.T, dsn string, more ...string) string {
 	t.Helper()
 	name := filepath.Join(t.TempDir(), "leasehold.yaml")
-	content := "edition: 2\nhttp: {listen: '127.0.0.1:0'}\ndatabase: {dsn: '" + dsn + "'}\n" +
+	content := "http: {listen: '127.0.0.1:0'}\ndatabase: {dsn: '" + dsn + "'}\n" +
 		"tools: [{name: charge, kind: remote}]\n" + strings.Join(more, "\n")
 	if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
 		t.Fatal(err)

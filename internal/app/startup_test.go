@@ -84,7 +84,7 @@ func TestSQLToolsWaitForASilentDatabaseTogether(t *testing.T) {
 	t.Parallel()
 	dsn := wiretest.File(t, "dsn", []byte("postgres://shop@"+silentListener(t).Addr().String()+"/shop?sslmode=disable"))
 	var text strings.Builder
-	text.WriteString("edition: 2\ntools:\n")
+	text.WriteString("tools:\n")
 	for i := range 21 {
 		fmt.Fprintf(&text, "- {name: rows%d, kind: sql, config: {dsn: {value_file: %q}, statement: SELECT}}\n", i, dsn)
 	}

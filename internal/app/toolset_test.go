@@ -46,7 +46,7 @@ func writeTemp(t *testing.T, content string) string {
 // startSender runs a role with one setting of the senders section, until stop is called or the test ends.
 func startSender(t *testing.T, scene *ledgertest.Scene, role Role, setting, more string) (p running, stop func()) {
 	t.Helper()
-	file := writeTemp(t, fmt.Sprintf("edition: 2\nhttp: {listen: '127.0.0.1:0'}\ndatabase: {dsn: %q, max_conns: 3, roles: {callback: {dsn: %q}}}\n%s",
+	file := writeTemp(t, fmt.Sprintf("http: {listen: '127.0.0.1:0'}\ndatabase: {dsn: %q, max_conns: 3, roles: {callback: {dsn: %q}}}\n%s",
 		scene.DB.DSN(string(role.Name)), scene.DB.DSN("callback"), more))
 	p = inProcess(t, role, "--config", file, "--set", "senders."+setting, "--set", "dispatcher.poll_interval=50ms",
 		"--set", "reconciler.interval=50ms", "--set", "reconciler.stats_interval=100ms", "--set", "reconciler.backoff_base=50ms")

@@ -62,7 +62,6 @@ func Worker(workflows []workflow.Workflow, factories []tools.Factory, models map
 				return Prepared{}, err
 			}
 			wc := workerConfig(cfg.Worker, capabilitiesByTool)
-			wc.Edition = cfg.Edition
 			if serves {
 				wc.Models = modelNames(cfg, models)
 			}

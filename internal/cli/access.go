@@ -122,13 +122,11 @@ func (e *env) localUsers(ctx context.Context, cfg *config.Config, log *slog.Logg
 		log.WarnContext(ctx, "cannot read the tokens; requests with a token are refused", "error", err)
 		c.Tokens = nil
 	}
-	// Edition 1 treats an unknown token like no token. Existing scripts send a made-up one, because --server requires a token.
-	ignoreUnknown := cfg.Edition < 2 && err == nil
 	return func(role access.Role) func(*http.Request) (access.Person, bool) {
 		local := console.Alone(access.Person{Name: e.actor, Role: role})
 		return func(r *http.Request) (access.Person, bool) {
 			user, ok := local(r)
-			if holder, given, known := access.TokenHolder(r, c.Tokens); ok && (known || given && !ignoreUnknown) {
+			if holder, given, known := access.TokenHolder(r, c.Tokens); ok && given {
 				return holder, known
 			}
 			return user, ok

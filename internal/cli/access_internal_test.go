@@ -75,19 +75,17 @@ func TestAloneHonoursConfiguredTokens(t *testing.T) {
 	shop := access.Person{Name: "shop", Role: access.Submitter, Scope: access.Scope{Tenants: "acme"}}
 	for _, c := range []struct {
 		name               string
-		edition            int
 		entry, host, token string
 		want               access.Person
 	}{
-		{"no token", 2, entry, "localhost", "", admin},
-		{"configured token", 1, entry, "localhost", token, shop},
-		{"other host name", 1, entry, "example.org", token, access.Person{}},
-		{"unknown token in edition 1", 1, entry, "localhost", "x", admin},
-		{"unknown token in edition 2", 2, entry, "localhost", "x", access.Person{}},
-		{"invalid entry", 1, entry + " typo", "localhost", token, access.Person{}},
-		{"invalid entry and no token", 1, entry + " typo", "localhost", "", admin},
+		{"no token", entry, "localhost", "", admin},
+		{"configured token", entry, "localhost", token, shop},
+		{"other host name", entry, "example.org", token, access.Person{}},
+		{"unknown token", entry, "localhost", "x", access.Person{}},
+		{"invalid entry", entry + " typo", "localhost", token, access.Person{}},
+		{"invalid entry and no token", entry + " typo", "localhost", "", admin},
 	} {
-		cfg := &config.Config{Edition: c.edition}
+		cfg := &config.Config{}
 		cfg.Console.Tokens = config.NewSecret(c.entry)
 		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/api/v1/me", nil)
 		r.Host, r.RemoteAddr = c.host, "127.0.0.1:1"

@@ -25,7 +25,7 @@ func TestConsoleAdoptsAnEncryptRuleOrAsksForARetry(t *testing.T) {
 		}
 	}
 	create("earlier", `{card: card-1}`, cli.ExitOK)
-	report := rules.Report{Role: "worker", Edition: 2, Tools: map[string]rules.Tool{
+	report := rules.Report{Role: "worker", Tools: map[string]rules.Tool{
 		"pay": {Protected: []rules.Field{{Part: "request", Field: "/card", Action: "encrypt"}}},
 	}}
 	if _, err := rules.On(s.Worker.Pool()).NewProcess("new", report).Report(t.Context(), time.Minute); err != nil {

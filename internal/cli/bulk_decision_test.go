@@ -93,7 +93,7 @@ func (s *served) answerResend(tool, basis string) {
 	s.t.Helper()
 	s.rewrite(`UPDATE leasehold.tool_operations SET last_send_until = now() - interval '1 day', next_attempt_at = now()
 	  WHERE next_attempt_at IS NOT NULL AND tool_name = '` + tool + `'`)
-	outcome := s.Text(`SELECT r.outcome FROM leasehold.take_doubts($1, ARRAY[$2], '{1}', 60000) d,
+	outcome := s.Text(`SELECT r.outcome FROM leasehold.take_doubts($1, ARRAY[$2], '{1}', 60000, NULL) d,
 	  leasehold.grant_resend(d.operation_id, $1, d.revision, gen_random_uuid(), 60000) g,
 	  leasehold.resolve_operations(ARRAY[d.operation_id], ARRAY[$1], ARRAY[g.revision], ARRAY[gen_random_uuid()], ARRAY[d.request_digest],
 	    '{unknown}', '{null}', '{null}', '{null}', ARRAY[$3], '{null}', '{review}', '{null}', 0) r`, protocol.NewOwner().String(), tool, basis)
@@ -137,7 +137,7 @@ func TestResolutionByFilterSkipsAResultThatThePlanReads(t *testing.T) {
 	s, want := serve(t), map[protocol.OperationID]string{}
 	// A reference also counts in a field that views mask.
 	post := rules.Tool{Protected: []rules.Field{{Part: "request", Field: "/secret", Action: "omit-from-logs"}}}
-	report := rules.Report{Role: "worker", Edition: 1, Tools: map[string]rules.Tool{"post": post}}
+	report := rules.Report{Role: "worker", Tools: map[string]rules.Tool{"post": post}}
 	if _, err := rules.On(s.Worker.Pool()).NewProcess("worker", report).Report(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
 	}

@@ -73,7 +73,6 @@ func (e *env) configValidate() *cobra.Command {
 				return usageError{err}
 			}
 			e.say("configuration is valid: %d tool(s)", n)
-			e.warnOfUnsetEdition(cfg)
 			e.warnOfExposure(cfg)
 			return nil
 		},
@@ -105,12 +104,6 @@ func (e *env) warnOfExposure(cfg *config.Config) {
 			said[why] = true
 			e.say("warning: database, as %s: %s", role, why)
 		}
-	}
-}
-
-func (e *env) warnOfUnsetEdition(cfg *config.Config) {
-	if !cfg.HasEdition() {
-		e.say("warning: %s", config.UnsetEdition)
 	}
 }
 

@@ -28,9 +28,9 @@ func (e *env) configComplete() *cobra.Command {
 		Use:   "complete --app MODULE:app",
 		Short: "Add the workflows and tools of a Python app to a configuration",
 		Long: `Print the file of --config with the workflow names and tool entries of a Python
-app, for processes that you start yourself. Run it at each deploy. The edition
-is 2 unless the file names one. The app is imported with the python3 on the
-path. The defaults fit the Kubernetes component python-app.
+app, for processes that you start yourself. Run it at each deploy. The app is
+imported with the python3 on the path. The defaults fit the Kubernetes component
+python-app.
 
 Other settings, and any secrets among them, are copied as they are. Check the
 result with "leasehold config validate".`,

@@ -18,13 +18,12 @@ func TestConfigCompleteAddsTheAppAndKeepsTheRest(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		file, kept string
-		edition    int
 	}{
-		"empty list":    {"tools: [] # none yet\nworker: {slots: 7}", "slots: 7", 2},
-		"empty section": {"worker: # defaults\ntools: # none yet\nlog: {level: warn}", "level: warn", 2},
-		"JSON":          {`{"edition": 1, "worker": {"slots": 7}}`, `"slots": 7`, 1},
-		"aliases":       {"tools:\n- name: charge\n  config: &c {capabilities: {approval: true}} # both\n- {name: ship, config: *c}", "approval: true", 2},
-		"needs more":    {"contract: {reopen: lossless, platform_fences: true}", "lossless", 2},
+		"empty list":    {"tools: [] # none yet\nworker: {slots: 7}", "slots: 7"},
+		"empty section": {"worker: # defaults\ntools: # none yet\nlog: {level: warn}", "level: warn"},
+		"JSON":          {`{"worker": {"slots": 7}}`, `"slots": 7`},
+		"aliases":       {"tools:\n- name: charge\n  config: &c {capabilities: {approval: true}} # both\n- {name: ship, config: *c}", "approval: true"},
+		"needs more":    {"contract: {reopen: lossless, platform_fences: true}", "lossless"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -44,8 +43,8 @@ func TestConfigCompleteAddsTheAppAndKeepsTheRest(t *testing.T) {
 				}
 			}
 			cfg, err := config.Load(config.Options{File: to, Environ: []string{"LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP=witness"}})
-			if err != nil || cfg.Edition != tc.edition || len(cfg.Tools) != 2 || !slices.Equal(cfg.Worker.App.Workflows, []string{"checkout", "true"}) {
-				t.Errorf("%v: want edition %d, two tools and two workflows in\n%s", err, tc.edition, printed)
+			if err != nil || len(cfg.Tools) != 2 || !slices.Equal(cfg.Worker.App.Workflows, []string{"checkout", "true"}) {
+				t.Errorf("%v: want two tools and two workflows in\n%s", err, printed)
 			}
 		})
 	}
@@ -54,7 +53,7 @@ func TestConfigCompleteAddsTheAppAndKeepsTheRest(t *testing.T) {
 func TestConfigCompleteRefusesBadInput(t *testing.T) {
 	t.Parallel()
 	s := &served{t: t, dir: t.TempDir()}
-	file := s.file("leasehold.yaml", "edition: 2")
+	file := s.file("leasehold.yaml", "worker: {slots: 7}")
 	for want, flags := range map[string][]string{
 		"either --app":                 {"--app", "shop:app"},
 		"or --description":             {"--description="},
@@ -64,7 +63,7 @@ func TestConfigCompleteRefusesBadInput(t *testing.T) {
 		"--to is the file of --config": {"--to", s.dir + "/./leasehold.yaml"},
 		"--to: ":                       {"--to", s.dir},
 		"--base-url":                   {"--base-url", "tools:9122"},
-		"--set is not copied":          {"--set", "edition=1"},
+		"--set is not copied":          {"--set", "worker.slots=8"},
 		"-o json":                      {"-o", "json"},
 	} {
 		code, _, said := s.run(append([]string{"config", "complete", "--config", file, "--description", s.file("app.json", describedShop)}, flags...)...)

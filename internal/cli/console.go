@@ -192,8 +192,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 		if f.reads || f.alone { // a read-only or local console may have any configuration, so it reports no rules to the fleet
 			return listen(ctx)
 		}
-		cfg.LogUnsetEdition(ctx, log)
-		report := rules.Report{Role: "console", Edition: cfg.Edition, Tools: map[string]rules.Tool{}}
+		report := rules.Report{Role: "console", Tools: map[string]rules.Tool{}}
 		for _, tool := range list {
 			report.Tools[tool.Name] = tool.Rules
 		}

@@ -234,17 +234,15 @@ var costCases = []string{
 	"failover release --all --reason test",
 }
 
-const fillsItsPage = "under edition 1 the command must return a full page, so it repeats a bounded scan; the API and the console stop after one"
-
-// growing gives the reason for each case whose cost may grow.
-var growing = map[string]string{
-	"task list --label era=old": fillsItsPage,
-	"run list --label era=old":  fillsItsPage,
-	"run list --workflow old":   fillsItsPage,
-	"run list --workflow none":  fillsItsPage,
-	"run list --queue none":     fillsItsPage,
-	"run list --tenant none":    fillsItsPage,
-	"operation list --tool old": fillsItsPage,
+// scanning lists the cases that match no recent row, and so must stop at the scan limit.
+var scanning = []string{
+	"task list --label era=old",
+	"run list --label era=old",
+	"run list --workflow old",
+	"run list --workflow none",
+	"run list --queue none",
+	"run list --tenant none",
+	"operation list --tool old",
 }
 
 // unmeasured lists the commands and routes without a case, by reason.

@@ -166,7 +166,7 @@ func TestReadsDoNotGrowWithTheFleet(t *testing.T) {
 				values := m.addFamily("order", familyShape{calls: 1, children: 1})
 				m.addOpenWork()
 				m.expect("cli", "tool pause ship --for 1h --reason test", http.StatusOK)
-				report := rules.Report{Role: "reconciler", Edition: 2, Tools: map[string]rules.Tool{}}
+				report := rules.Report{Role: "reconciler", Tools: map[string]rules.Tool{}}
 				for n := range tools {
 					report.Tools[fmt.Sprint("tool", n)] = rules.Tool{ChecksInput: true, InputSchema: fmt.Sprintf(`{"title":"%d"}`, n)}
 				}

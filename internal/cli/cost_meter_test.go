@@ -17,6 +17,7 @@ import (
 	"github.com/leasehold/leasehold/internal/api"
 	"github.com/leasehold/leasehold/internal/console"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -115,7 +116,7 @@ var backgroundQueries = map[string]func(context.Context, *ledgertest.Scene) erro
 		return err
 	},
 	"MCP call": func(ctx context.Context, s *ledgertest.Scene) error {
-		_, err := s.Operator.FindCall(ctx, store.CallQuery{Tenant: "default", Tool: "mail", Capabilities: []byte(`{"once_within_ms":1000}`), Request: []byte(`{}`), Digest: "d"})
+		_, err := dbquery.FindCall(ctx, s.Operator.Pool(), dbquery.CallQuery{Tenant: "default", Tool: "mail", Capabilities: []byte(`{"once_within_ms":1000}`), Request: []byte(`{}`), Digest: "d"})
 		return err
 	},
 	"contract metrics": func(ctx context.Context, s *ledgertest.Scene) error {
@@ -123,7 +124,7 @@ var backgroundQueries = map[string]func(context.Context, *ledgertest.Scene) erro
 		return err
 	},
 	"console sample": func(ctx context.Context, s *ledgertest.Scene) error {
-		_, err := s.Operator.CountQuestions(ctx)
+		_, err := dbquery.CountQuestions(ctx, s.Operator.Pool(), nil)
 		return err
 	},
 	"audit lookup": func(ctx context.Context, s *ledgertest.Scene) error {

@@ -12,7 +12,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/jackc/pgx/v5/pgxpool"
 	"github.com/spf13/pflag"
@@ -20,7 +19,6 @@ import (
 	"github.com/leasehold/leasehold/internal/api"
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
-	"github.com/leasehold/leasehold/internal/tool/rules"
 )
 
 // smallHistory is above every scan limit, so a bounded query reads as much here as on a larger one.
@@ -99,7 +97,7 @@ func (m *meter) measure() map[string]cost {
 		request := m.values.Replace(name)
 		output := page(name, request, m.values.Replace(want))
 		next := nextLink.FindStringSubmatch(output)
-		if next == nil || scanEnded.MatchString(output) || strings.Contains(request, "cursor") || growing[name] != "" {
+		if next == nil || scanEnded.MatchString(output) || strings.Contains(request, "cursor") {
 			continue
 		}
 		switch {
@@ -133,27 +131,22 @@ func TestCostDoesNotGrowWithHistory(t *testing.T) {
 	large := m.measure()
 	for name, c := range large {
 		was, measured := small[name]
-		if measured && c.exceeds(was) && growing[name] == "" {
+		if measured && c.exceeds(was) {
 			t.Errorf("%s: %+v, and %+v with ten times the history", name, was, c)
 		}
 	}
-	if name := "run list --workflow none"; !large[name].exceeds(small[name]) {
-		t.Errorf("a full scan was not detected: %+v, then %+v", small[name], large[name])
-	}
-	if _, err := rules.On(m.Worker.Pool()).NewProcess("worker", rules.Report{Role: "worker", Edition: 2}).Report(t.Context(), time.Minute); err != nil {
-		t.Fatal(err)
-	}
-	for name := range growing {
-		before := m.total()
-		_, output := m.send(name)
-		after := m.total()
-		c := cost{after.buffers - before.buffers, after.rows - before.rows}
-		if c.exceeds(small[name]) || !strings.Contains(output, "older rows were not searched") {
-			t.Errorf("%s under edition 2: %+v, and %+v with ten times the history:\n%.500s", name, small[name], c, output)
+	for _, name := range scanning {
+		if _, output := m.send(name); !strings.Contains(output, "older rows were not searched") {
+			t.Errorf("%s did not stop at the scan limit:\n%.500s", name, output)
 		}
 	}
+	before := m.total()
 	if _, output := m.send("run list --workflow old --all"); !strings.Contains(output, "h-7001") {
 		t.Errorf("--all stopped at the scan limit:\n%.500s", output)
+	}
+	after := m.total()
+	if all, page := (cost{after.buffers - before.buffers, after.rows - before.rows}), small["run list --workflow none"]; !all.exceeds(page) {
+		t.Errorf("a full scan was not detected: %+v, then %+v", page, all)
 	}
 }
 

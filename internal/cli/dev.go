@@ -47,8 +47,8 @@ automatically. Data is kept in --dir unless --ephemeral is set.
 
 With --app, the workflows and tools of a Python app run too, with the python3 on
 the path. If no virtual environment is active and this program is in one, that
-one is used. A tool without an entry in --config has class none, and the default
-edition is 2. Live runs that do not fit the code are reported, as by run check.
+one is used. A tool without an entry in --config has class none. Live runs that
+do not fit the code are reported, as by run check.
 breakpoint() opens pdb on this terminal.
 
 With --reload, a change to --config or to a module that the app has imported

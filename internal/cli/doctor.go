@@ -130,14 +130,6 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 		unchecked = errors.Join(unchecked, err)
 	}
 	service := e.service(st)
-	// Warn of an unset edition only if the fleet is at edition 1. A CLI is often configured with only a DSN, so its own
-	// edition may be unset although the fleet is at edition 2.
-	if cfg, err := e.load(""); err == nil && service.Edition(ctx) == 1 {
-		e.warnOfUnsetEdition(cfg)
-		if cfg.Edition >= 2 {
-			e.say("the fleet is at edition 1 until every running process has reported edition 2")
-		}
-	}
 	e.sayMissingWitness()
 	found, covered, unfinished := windows.examine(ctx, service, o)
 	o.Window = covered

@@ -4,6 +4,7 @@ package cli_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"testing"
 	"time"
@@ -18,7 +19,7 @@ var clis = []string{"cli", "remote-cli"}
 // sleeper starts the task "sleeper", which continues as new once and then sleeps.
 func (s *served) sleeper() (first protocol.RunID) {
 	s.t.Helper()
-	first = runtest.Start(s.t, s.Scene, workflow.New("sleeper", func(ctx context.Context, run *workflow.Run) (any, error) {
+	first = runtest.Start(s.t, s.Scene, workflow.Define("sleeper", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		if string(run.RawInput()) != "1" {
 			return nil, workflow.ContinueAsNew(1)
 		}
@@ -81,7 +82,7 @@ func TestCancelNamesStandingEffects(t *testing.T) {
 			tool := workflow.Tool[int, struct{}]{Name: "pay", Compensate: &workflow.Compensation{Tool: "pay", Request: 0}}
 			return tool.Call(ctx, run, "seat", 1)
 		})
-		id := runtest.Start(t, s.Scene, workflow.New("trip", func(ctx context.Context, run *workflow.Run) (any, error) {
+		id := runtest.Start(t, s.Scene, workflow.Define("trip", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 			if _, err := hold.Call(ctx, run, "flight", 1); err != nil {
 				return nil, err
 			}
@@ -103,7 +104,7 @@ func TestRetryOfAHandledChildNeedsRepeatEffects(t *testing.T) {
 	broken := workflow.Define("broken", func(context.Context, *workflow.Run, int) (int, error) {
 		return 0, workflow.Fail(errors.New("no stock"))
 	})
-	id := runtest.Start(t, s.Scene, workflow.New("parent", func(ctx context.Context, run *workflow.Run) (any, error) {
+	id := runtest.Start(t, s.Scene, workflow.Define("parent", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		_, _ = broken.Call(ctx, run, "first", 1)
 		return "fell back", nil
 	}), broken)

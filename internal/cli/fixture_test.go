@@ -143,7 +143,7 @@ func serve(t *testing.T, settings ...string) *served {
 	t.Helper()
 	s := &served{Scene: ledgertest.New(t), t: t, dir: t.TempDir()}
 	digest := func(token string) string { sum := sha256.Sum256([]byte(token)); return hex.EncodeToString(sum[:]) }
-	s.config = s.file("leasehold.yaml", "edition: 2\nhttp: {listen: '127.0.0.1:0'}\nconsole:\n  listen: '127.0.0.1:0'\n  tokens: |\n    vera viewer "+
+	s.config = s.file("leasehold.yaml", "http: {listen: '127.0.0.1:0'}\nconsole:\n  listen: '127.0.0.1:0'\n  tokens: |\n    vera viewer "+
 		digest(tokens["vera"])+"\n    otto operator "+digest(tokens["otto"])+"\n    shop submitter "+digest(tokens["shop"])+
 		" cancel=own\ndatabase: {dsn: '"+s.DB.DSN("operator")+"'}\n"+strings.Join(settings, "\n"))
 	for name, token := range tokens {

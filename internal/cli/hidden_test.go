@@ -31,7 +31,7 @@ func TestHiddenResultStaysMaskedWhenPassedOn(t *testing.T) {
 	const secret = "12345678901234567890" // the amount in every result of "pay"
 	s := serve(t)
 	child := workflow.Define("child", func(ctx context.Context, run *workflow.Run, amount string) (string, error) {
-		if _, err := run.Call(ctx, "use", "pay", map[string]string{"memo": "visible", "note": "about " + amount}); err != nil {
+		if _, err := (workflow.Tool[any, json.RawMessage]{Name: "pay"}).Call(ctx, run, "use", map[string]string{"memo": "visible", "note": "about " + amount}); err != nil {
 			return "", err
 		}
 		return "", workflow.Fail(fmt.Errorf("cannot book %s", amount))

@@ -30,13 +30,13 @@ func readList[T any](e *env, p pageFlags, position func(T) store.Cursor, list fu
 	return readPages(e, p, func(page store.Page) (control.Page[T], error) { return control.ReadPage(page, position, list) })
 }
 
-// searchList reads a list whose filter may have no index. On a direct connection under edition 2, a page ends early once the query has
-// scanned its limit of rows, as in the API. Otherwise it fills the page, as existing scripts expect, which can scan the whole history.
+// searchList reads a list whose filter may have no index. On a direct connection, a page ends early once the query has
+// scanned its limit of rows, as in the API. The API's client fills the page.
 func searchList[F, T any](ctx context.Context, e *env, l ledger, p pageFlags, filter F, position func(T) store.Cursor,
 	list func(context.Context, F, store.Page) ([]T, error),
 	scan func(*control.Service, context.Context, F, store.Page) (control.Page[T], error),
 ) ([]T, error) {
-	if service, direct := l.(*control.Service); direct && service.Edition(ctx) >= 2 {
+	if service, direct := l.(*control.Service); direct {
 		return readPages(e, p, func(page store.Page) (control.Page[T], error) { return scan(service, ctx, filter, page) })
 	}
 	return readList(e, p, position, func(page store.Page) ([]T, error) { return list(ctx, filter, page) })

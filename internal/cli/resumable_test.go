@@ -61,7 +61,7 @@ func startExport(t *testing.T) *export {
 	x.check(err)
 	registry := ledgertest.Registry(t, tools.Tool{Name: "export", Kind: "func", Adapter: adapter, Capabilities: caps, Slots: 1})
 	cfg := worker.DefaultConfig()
-	cfg.Edition, cfg.PollInterval, cfg.ParkAfter = 2, 50*time.Millisecond, time.Millisecond
+	cfg.PollInterval, cfg.ParkAfter = 50*time.Millisecond, time.Millisecond
 	cfg.Tools = map[string]tools.Capabilities{"export": caps, "remove": {Class: tools.ClassNone, MaxRequestMS: 1000}}
 	report := workflow.Define("report", func(ctx context.Context, run *workflow.Run, in struct{}) (string, error) {
 		tool := workflow.Tool[struct{}, string]{Name: "export", Compensate: &workflow.Compensation{Tool: "remove", Request: in}}

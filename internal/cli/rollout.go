@@ -16,7 +16,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/app"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -181,10 +180,11 @@ nothing.
 
 Exits with code 4 if one of the version's logins can write to tables directly,
 which bypasses leases. With --program, the binary must also report a protocol
-version that the database supports, and know the edition of every unfinished run.
+version that the database supports.
 
 To roll back, run "leasehold failover close", start the older programs and run
-"leasehold failover open". The schema is never rolled back.`,
+"leasehold failover open". To return to an earlier release of Leasehold, see
+"leasehold migrate down".`,
 		Example: `  leasehold rollout rollback --check --login app_worker --login app_dispatcher
   leasehold rollout rollback --check --login app_worker --program ./leasehold-v1.1`,
 		Args: noArgs,
@@ -246,15 +246,7 @@ func checkProgram(ctx context.Context, dsn, program string) (build, error) {
 	if err := state.Serves(); err != nil {
 		return b, conflictError{fmt.Errorf("%s would not start: %w", program, err)}
 	}
-	const editionProtocol = 4
-	if b.Protocol >= editionProtocol || state.Protocol < editionProtocol {
-		return b, nil
-	}
-	n, err := dbquery.UnfinishedRunsOfEdition2(ctx, dsn)
-	if n > 0 {
-		err = conflictError{fmt.Errorf("%s cannot finish %d run(s) of edition 2: remove that setting and let them finish first", program, n)}
-	}
-	return b, err
+	return b, nil
 }
 
 // shareScale is the number of parts in a share of 100 %.

@@ -4,6 +4,7 @@ package cli_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func (s *served) trip() (run, child, payment string) {
 		}
 		return 0, run.Sleep(ctx, "nap", time.Hour)
 	})
-	id := runtest.Start(s.t, s.Scene, workflow.New("trip", func(ctx context.Context, run *workflow.Run) (any, error) {
+	id := runtest.Start(s.t, s.Scene, workflow.Define("trip", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		return flight.Call(ctx, run, "flight", 1)
 	}), flight)
 	s.Until("the payment", func() bool {

@@ -50,7 +50,6 @@ func (s *checkSite) deploy(workflows ...workflow.Workflow) {
 	s.t.Helper()
 	s.must(s.stop())
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.PollInterval = 50 * time.Millisecond
 	cfg.ParkAfter = time.Millisecond
 	plain := tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
@@ -335,7 +334,7 @@ func TestCheckReadsTheInputOfPendingRuns(t *testing.T) {
 	s.park()
 	s.submit("submitted", "idle", `{"Cents": 5, "Total": "five"}`)
 	report := s.check([]workflow.Workflow{workflow.Define("idle", func(context.Context, *workflow.Run, renamed) (int, error) { return 0, nil })},
-		"--workflow", "idle", "--set", "edition=2")
+		"--workflow", "idle")
 	if got := findingsOf(report, "idle"); !strings.Contains(got, "misfit 1: the input does not fit its type") ||
 		!strings.Contains(got, "misfit 1: the recorded input does not fit its type | the input with field Cents") {
 		t.Errorf("got %s", got)

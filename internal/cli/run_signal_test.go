@@ -4,6 +4,7 @@ package cli_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -88,7 +89,7 @@ func TestStepsShowSignalTimeoutsAndChildren(t *testing.T) {
 	broken := workflow.Define("broken", func(context.Context, *workflow.Run, int) (int, error) {
 		return 0, workflow.Fail(errors.New("no stock"))
 	})
-	id := runtest.Start(t, s.Scene, workflow.New("parent", func(ctx context.Context, run *workflow.Run) (any, error) {
+	id := runtest.Start(t, s.Scene, workflow.Define("parent", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		limited, cancel := context.WithTimeout(ctx, time.Hour)
 		defer cancel()
 		_, _ = workflow.Signal[int]("reply").Receive(limited, run, "wait")

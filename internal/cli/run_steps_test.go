@@ -118,7 +118,7 @@ func TestSleepIsCancelledWithItsRun(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	const task = "7b0c7a52-51f0-4c53-9d0e-3f6f4f1f2a10" // looks like a run id
-	run := runtest.Start(t, s.Scene, workflow.New(task, func(ctx context.Context, run *workflow.Run) (any, error) {
+	run := runtest.Start(t, s.Scene, workflow.Define(task, func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		return nil, run.Sleep(ctx, "nap", time.Hour)
 	}))
 	runtest.Await(t, s.Scene, run, "sleeping")
@@ -133,7 +133,7 @@ func TestStepsWithARetryPolicyHaveOneRow(t *testing.T) {
 	t.Parallel()
 	s := serve(t)
 	busy := errors.New("model is busy")
-	runtest.Start(t, s.Scene, workflow.New("policy", func(ctx context.Context, run *workflow.Run) (any, error) {
+	runtest.Start(t, s.Scene, workflow.Define("policy", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		_, _ = workflow.Step(ctx, run, "draft", workflow.Policy{Attempts: 3, Backoff: time.Millisecond},
 			func(context.Context) (int, error) { return 0, busy })
 		return workflow.Map(ctx, run, "page", workflow.Policy{Attempts: 2, Backoff: time.Hour}, []error{nil, busy, workflow.Fail(busy)},

@@ -30,7 +30,6 @@ func TestCommandScripts(t *testing.T) {
 			env.Setenv("PATH", bin+":"+env.Getenv("PATH"))
 			env.Setenv("LEASEHOLD_DATABASE_DSN", db.DSN("operator"))
 			env.Setenv("LEASEHOLD_DATABASE_ROLES_MIGRATOR_DSN", db.DSN(""))
-			env.Setenv("LEASEHOLD_EDITION", "2")
 			env.Values["db"] = db
 			return nil
 		},

@@ -30,8 +30,8 @@ It needs two variables, or the same names with _FILE:
   LEASEHOLD_DATABASE_DSN  a direct URL of the database, as its owner with CREATEROLE
   LEASEHOLD_SECRET        32 or more random characters, the same on all replicas
 
-It reads --config, or else ./leasehold.yaml. The default edition is 2. A process
-that dies is restarted. SIGTERM lets running calls finish, and then stops all.
+It reads --config, or else ./leasehold.yaml. A process that dies is restarted.
+SIGTERM lets running calls finish, and then stops all.
 
 Workflows and tools get your other variables. See docs/operations/production.md.`,
 		Example: `  leasehold serve --app shop:app

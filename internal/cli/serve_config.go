@@ -103,7 +103,6 @@ func (s *installation) derive() (err error) {
 
 // configure loads the configuration, with the workflows and tools that importApp has found.
 func (s *installation) configure(ctx context.Context) (err error) {
-	appconfig.DefaultEdition(s.source.Document)
 	if s.options.app != "" {
 		if err := s.addApp(ctx, s.source.Document); err != nil {
 			return err

@@ -42,9 +42,8 @@ without --repeat-effects and --reason. The new run has no deadline.
 
 --dry-run lists what would be reused, sent again and restarted. A failed step is
 unclear if other steps followed it, or if the run's error does not wrap it.
---step names the ones to repeat, and --step= repeats none. Without it, edition 2
-refuses such a retry, and edition 1 guesses. Never name a step that the workflow
-has replaced with another.
+--step names the ones to repeat, and --step= repeats none. Without it, such a
+retry is refused. Never name a step that the workflow has replaced with another.
 
 A task whose effects were undone cannot resume, and requires --fresh. These are
 refused without --repeat-effects: a failure after which the workflow undid an
@@ -138,7 +137,7 @@ func (e *env) listRisks(r store.RetryTask, plan store.RetryPlan) {
 			e.say("step %s is repeated; its failure was followed by %v", s.StepID, sequels)
 		}
 	}
-	e.warnOfGuesses(r, plan)
+	e.warnOfRestarts(r, plan)
 }
 
 // adviseRepeat adds the command that overrides a refusal, if listRisks has shown every effect.
@@ -151,15 +150,14 @@ func adviseRepeat(refusal error, r store.RetryTask, plan store.RetryPlan) error 
 	return fmt.Errorf("%w. To repeat them: %s", refusal, command)
 }
 
-// warnOfGuesses warns about the steps for which edition 1 guesses whether to repeat them. Edition 2 would make the operator choose.
-func (e *env) warnOfGuesses(r store.RetryTask, plan store.RetryPlan) {
+// warnOfRestarts warns about the children that a retry restarts by default, although they were cancelled on purpose.
+func (e *env) warnOfRestarts(r store.RetryTask, plan store.RetryPlan) {
+	if r.Steps != nil || plan.Refusal != "" {
+		return
+	}
 	for _, s := range plan.Steps {
-		switch {
-		case r.Steps != nil || plan.Refusal != "":
-		case s.CancelledBy != "" && s.Action == "restart":
+		if s.CancelledBy != "" && s.Action == "restart" {
 			e.say("warning: child %s restarts, although %s cancelled it; --step chooses what is repeated", s.StepID, s.CancelledBy)
-		case s.Unclear:
-			e.say("warning: edition 1 guesses whether step %s is safe to repeat; --step chooses what is repeated", s.StepID)
 		}
 	}
 }

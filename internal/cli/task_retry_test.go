@@ -84,9 +84,6 @@ func TestUnclearRetryIsRefusedWithTheCommandThatWorks(t *testing.T) {
 		}))
 		runtest.Await(t, s.Scene, id, "failed")
 		repaired.Store(true)
-		s.rewrite(`UPDATE leasehold.agent_runs SET journal_format = 3`)
-		s.expect("cli", "task retry batch --dry-run", 200, "edition 1 guesses")
-		s.rewrite(`UPDATE leasehold.agent_runs SET journal_format = 4`)
 		if via == "console" {
 			s.expect(via, "/tasks/batch?retry=1", 200, `name="repeat" value="quote"`, "followed by rent", `!action="/retry"`)
 			s.expect(via, "/tasks/batch?repeat=&repeat=quote", 200, "run again", "reuse", `name="step" value="quote"`)

@@ -170,9 +170,6 @@ func (e *env) listTools(ctx context.Context, cfg *config.Config) error {
 }
 
 func (e *env) sayRules(fleet rules.Fleet) {
-	if len(fleet.Tools) > 0 {
-		e.say("the fleet is at edition %d", fleet.Edition)
-	}
 	for _, name := range slices.Sorted(maps.Keys(fleet.Tools)) {
 		if text := fleet.Tools[name].String(); text != "" {
 			e.say("%s: in force: %s", name, text)

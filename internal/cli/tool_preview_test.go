@@ -44,7 +44,7 @@ func TestToolPreviewPrintsTheMaskedCall(t *testing.T) {
 	}
 }
 
-func TestEdition2ChecksAPlanWhenItIsSubmitted(t *testing.T) {
+func TestPlanIsCheckedWhenItIsSubmitted(t *testing.T) {
 	t.Parallel()
 	s := serve(t, previewedTool)
 	for step, want := range map[string]string{
@@ -92,7 +92,7 @@ func TestApproverSeesWhatWillBeSent(t *testing.T) {
 			t.Errorf("wrong warning beside the program %q: %v", name, err)
 		}
 	}
-	report := rules.Report{Role: "dispatcher", Edition: 1, Tools: map[string]rules.Tool{"refund": {Mapping: "other"}}}
+	report := rules.Report{Role: "dispatcher", Tools: map[string]rules.Tool{"refund": {Mapping: "other"}}}
 	if _, err := rules.On(s.Dispatcher.Pool()).NewProcess("new", report).Report(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
 	}

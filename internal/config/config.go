@@ -25,8 +25,6 @@ type Config struct {
 	Models     []Model    `yaml:"models"`
 	Notify     []Notify   `yaml:"notify"`
 	Tools      []Tool     `yaml:"tools"`
-	// 1 or 2. [Edition 2](editions.md) has safer defaults that would break some programs written for edition 1.
-	Edition int `yaml:"edition"`
 
 	sources map[string]Source
 	places  map[string]string
@@ -286,7 +284,6 @@ type Data struct {
 // Default returns the configuration of an empty file. All defaults are defined here.
 func Default() Config {
 	return Config{
-		Edition: 1,
 		Database: Database{
 			MaxConns:       10,
 			ConnectTimeout: 10 * time.Second,

@@ -37,18 +37,12 @@ func TestExampleConfigListsAllDefaults(t *testing.T) {
 		t.Fatal(err)
 	}
 	defaults := Default()
-	defaults.Edition = 2 // new installations start with the newest
 	want := leavesOf(&defaults)
 	for i, got := range leavesOf(c) {
 		if !same(got.value, want[i].value) {
 			t.Errorf("%s: the example says %v, the default is %v", got.key, got.value, want[i].value)
 		}
-		// Released programs refuse the senders section, so the example has it as a comment.
-		if name, ok := strings.CutPrefix(got.key, "senders."); ok {
-			if c.sources[got.key] == SourceFile || !strings.Contains(string(b), "\n#   "+name+": ") {
-				t.Errorf("%s is not a comment in the example", got.key)
-			}
-		} else if c.sources[got.key] != SourceFile {
+		if c.sources[got.key] != SourceFile {
 			t.Errorf("%s is not in the example", got.key)
 		}
 	}
@@ -173,10 +167,6 @@ func keyTables(t *testing.T, comments map[string]string) string {
 			continue
 		}
 		name := f.Tag.Get(tagName)
-		if f.Type.Kind() != reflect.Struct {
-			fmt.Fprintf(&b, "\n### `%s`\n\n%s Default: `%v`.\n", name, comments["Config."+f.Name], v.Field(i))
-			continue
-		}
 		fmt.Fprintf(&b, "\n### `%s`\n\n%s\n\n| key | default | meaning |\n|---|---|---|\n", name, comments[f.Type.Name()])
 		keyRows(t, &b, v.Field(i), name, comments)
 	}

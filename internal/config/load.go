@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/viper"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -49,11 +50,17 @@ type Options struct {
 	AllowEnv []string
 }
 
+// The key edition selects nothing. Users' files have it with the value 2, so that value is accepted.
+const (
+	editionKey      = "edition"
+	acceptedEdition = 2
+)
+
 // Load reads, merges and validates the configuration. Its error is an *Error with all problems,
 // unless the file is unreadable.
 func Load(o Options) (*Config, error) {
 	defaults := Default()
-	known := make(map[string]leaf)
+	known := map[string]leaf{editionKey: {editionKey, acceptedEdition}}
 	for _, l := range leavesOf(&defaults) {
 		known[l.key] = l
 	}
@@ -71,7 +78,7 @@ func Load(o Options) (*Config, error) {
 	env := readEnv(vars, o, known, envNamedBy(f.tools, f.models), &p)
 	setPlace := cmp.Or(o.SetPlace, "flag")
 	flags := readSet(o.Set, setPlace, known, &p)
-	cfg, err := merge(known, f.values, env, flags)
+	cfg, edition, err := merge(known, f.values, env, flags)
 	if err != nil {
 		return nil, err
 	}
@@ -79,8 +86,11 @@ func Load(o Options) (*Config, error) {
 	for i := range cfg.Tools {
 		cfg.Tools[i].localOrigin = vars[LocalToolsVariable]
 	}
-	cfg.Models, cfg.Notify = f.models, withDefaultEvents(f.notify, cfg.Edition)
+	cfg.Models, cfg.Notify = f.models, withDefaultEvents(f.notify)
 	cfg.trace(known, f, env, flags, setPlace)
+	if edition != acceptedEdition {
+		p.add(editionKey, cfg.places[editionKey], fmt.Sprintf("is %d, but %s", edition, engine.OneEdition))
+	}
 	cfg.selectTools(o.Role, &p)
 	validate(cfg, o.Role, &p)
 	if err := p.err(); err != nil {
@@ -93,29 +103,32 @@ func Load(o Options) (*Config, error) {
 // and the result starts empty, so all values come from viper. The environment is passed in as a
 // layer, because viper's own lookup cannot detect unknown names and ignores keys that it has not
 // seen.
-func merge(known map[string]leaf, file, env, flags map[string]any) (*Config, error) {
+func merge(known map[string]leaf, file, env, flags map[string]any) (_ *Config, edition int, _ error) {
 	v := viper.New()
 	for key, l := range known {
 		v.SetDefault(key, l.value)
 	}
 	for _, layer := range []map[string]any{file, env} {
 		if err := v.MergeConfigMap(nest(layer)); err != nil {
-			return nil, fmt.Errorf("merge configuration: %w", err)
+			return nil, 0, fmt.Errorf("merge configuration: %w", err)
 		}
 	}
 	for key, value := range flags {
 		v.Set(key, value)
 	}
-	var cfg Config
-	err := v.UnmarshalExact(&cfg, func(d *mapstructure.DecoderConfig) {
+	var merged struct {
+		Config  `yaml:",squash"`
+		Edition int `yaml:"edition"`
+	}
+	err := v.UnmarshalExact(&merged, func(d *mapstructure.DecoderConfig) {
 		d.TagName = tagName
 		d.WeaklyTypedInput = false
 		d.DecodeHook = nil
 	})
 	if err != nil {
-		return nil, fmt.Errorf("decode configuration: %w", err)
+		return nil, 0, fmt.Errorf("decode configuration: %w", err)
 	}
-	return &cfg, nil
+	return &merged.Config, merged.Edition, nil
 }
 
 // nest turns a.b.c: v into the nested maps that viper merges.

@@ -31,9 +31,6 @@ func sample(t *testing.T, l leaf, n int) (string, any) {
 		}
 		return v.String(), v
 	case int:
-		if l.key == "edition" {
-			return fmt.Sprint(1 + n%2), 1 + n%2
-		}
 		if v <= 1 {
 			return fmt.Sprint(v + n), v + n
 		}

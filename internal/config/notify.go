@@ -15,7 +15,7 @@ import (
 type Notify struct {
 	// The configured tool to call. Each tool can have one entry.
 	Tool string `yaml:"tool"`
-	// Any of `approval`, `question`, `review`, `blocked`, `failed` and `stuck` (default: all, but `stuck` only under edition 2).
+	// Any of `approval`, `question`, `review`, `blocked`, `failed` and `stuck` (default: all).
 	Events []string `yaml:"events,omitempty,flow"`
 	// The queue of the notifications' runs (default `default`). A worker must serve `plan` there.
 	Queue string `yaml:"queue,omitempty"`
@@ -28,10 +28,10 @@ func notifyEvents() []string {
 }
 
 // withDefaultEvents completes the entries that list no events.
-func withDefaultEvents(list []Notify, edition int) []Notify {
+func withDefaultEvents(list []Notify) []Notify {
 	for i := range list {
 		if list[i].Events == nil {
-			list[i].Events = slices.DeleteFunc(notifyEvents(), func(event string) bool { return event == "stuck" && edition < 2 })
+			list[i].Events = notifyEvents()
 		}
 	}
 	return list

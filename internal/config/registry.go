@@ -21,7 +21,6 @@ func BuildRegistry(c *Config, factories []tools.Factory, deps tools.Deps) (*tool
 	if err != nil {
 		return nil, err
 	}
-	deps.Edition = c.Edition
 	made, errs := make([]tools.Tool, len(c.Tools)), make([]error, len(c.Tools))
 	var connecting sync.WaitGroup
 	for i, t := range c.Tools {
@@ -62,7 +61,6 @@ func Promises(c *Config, factories []tools.Factory, deps tools.Deps) (map[string
 		return nil, err
 	}
 	var p problems
-	deps.Edition = c.Edition
 	out := make(map[string]tools.Capabilities, len(c.Tools))
 	for _, t := range c.Tools {
 		promise, err := describe(t, byKind, deps)

@@ -18,7 +18,7 @@ import (
 
 // Report returns the safety settings that a process with the given tools reports to the database.
 func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]tools.Capabilities, factories []tools.Factory) (rules.Report, error) {
-	r := rules.Report{Role: string(role), Edition: c.Edition, Tools: map[string]rules.Tool{}, Senders: map[string]rules.Sender{}}
+	r := rules.Report{Role: string(role), Tools: map[string]rules.Tool{}, Senders: map[string]rules.Sender{}}
 	r.Inputs = inputTypes(factories)
 	var err error
 	for _, t := range c.Tools {
@@ -52,13 +52,13 @@ func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]
 // ReportedRules returns the rules of a tool that every role reports.
 func (c *Config) ReportedRules(t Tool, capabilities tools.Capabilities) rules.Tool {
 	r := t.Rules(capabilities)
-	if c.Edition >= 2 && t.InputSchema != "" {
+	if t.InputSchema != "" {
 		r.InputSchema, r.ChecksInput = string(t.InputSchema.JSON()), true
 	}
 	return r
 }
 
-// Rules returns the rules of a tool that do not depend on the edition.
+// Rules returns the rules of a tool without its input schema.
 func (t Tool) Rules(c tools.Capabilities) rules.Tool {
 	r := rules.Tool{
 		Approval: c.Approval, SeparateApprover: c.SeparateApprover, SecondPerson: c.SecondPerson,

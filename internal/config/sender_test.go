@@ -117,9 +117,18 @@ func TestContractFollowsTheKeyAndTheHosts(t *testing.T) {
 	}
 }
 
-func TestUnknownEditionIsRefused(t *testing.T) {
+func TestOnlyEdition2IsAccepted(t *testing.T) {
 	t.Parallel()
-	if _, err := Load(Options{File: write(t, "edition: 3")}); err == nil || !strings.Contains(err.Error(), "edition") {
-		t.Error(err)
+	for _, edition := range []string{"1", "2", "3"} {
+		for place, o := range map[string]Options{
+			"leasehold.yaml:1":  {File: write(t, "edition: "+edition)},
+			"LEASEHOLD_EDITION": {Environ: []string{"LEASEHOLD_EDITION=" + edition}},
+			"flag":              {Set: []string{"edition=" + edition}},
+		} {
+			_, err := Load(o)
+			if (err == nil) != (edition == "2") || err != nil && !(strings.Contains(err.Error(), place) && strings.Contains(err.Error(), "CHANGELOG.md")) {
+				t.Errorf("edition %s from %s: %v", edition, place, err)
+			}
+		}
 	}
 }

@@ -27,7 +27,6 @@ type limits struct {
 func allLimits() []limits {
 	const ms = time.Millisecond
 	return []limits{
-		{"edition", 1, 2},
 		{"database.max_conns", 2, 1000},
 		{"database.connect_timeout", 100 * ms, 5 * time.Minute},
 		{"worker.slots", 1, 10_000},

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // addRuns inserts n finished runs of a workflow. Run i was created i seconds before age, and took i seconds.
@@ -66,16 +66,16 @@ func TestCountsAreLimitedToTenants(t *testing.T) {
 	run, _ := protocol.ParseRunID(runOf(t, s.Plan("mail", mail, `{}`)[0]))
 	for want, lists := range [][][]string{{{}, {"other"}}, {nil, {"other", "default"}}} {
 		for _, tenants := range lists {
-			expect := func(counts []store.StatusCount, err error) {
+			expect := func(counts []dbquery.StatusCount, err error) {
 				t.Helper()
 				if err != nil || len(counts) > 1 || (len(counts) == 1 && counts[0].Count == 1) != (want == 1) {
 					t.Errorf("tenants %#v: %+v, %v", tenants, counts, err)
 				}
 			}
-			expect(s.Operator.CountRuns(t.Context(), store.RunQuery{}, tenants))
-			expect(s.Operator.CountOperations(t.Context(), "", protocol.RunID{}, tenants))
-			expect(s.Operator.CountOperations(t.Context(), "", run, tenants))
-			if sum, err := s.Operator.BrowseWorkflows(t.Context(), time.Hour, tenants); err != nil || len(sum.Workflows) != want {
+			expect(dbquery.CountRuns(t.Context(), s.Operator.Pool(), dbquery.RunFilter{}, tenants))
+			expect(dbquery.CountOperations(t.Context(), s.Operator.Pool(), "", protocol.RunID{}, tenants))
+			expect(dbquery.CountOperations(t.Context(), s.Operator.Pool(), "", run, tenants))
+			if sum, err := dbquery.Workflows(t.Context(), s.Operator.Pool(), time.Hour, tenants); err != nil || len(sum.Workflows) != want {
 				t.Errorf("tenants %#v: %+v, %v", tenants, sum, err)
 			}
 		}

@@ -51,7 +51,7 @@ func TestFleetShowsTheRulesInForceAndWhoDiffers(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
 	for name, approval := range map[string]bool{"old-1": false, "new-1": true} {
-		report := rules.Report{Role: "worker", Edition: 1, Tools: map[string]rules.Tool{"pay": {Approval: approval}}}
+		report := rules.Report{Role: "worker", Tools: map[string]rules.Tool{"pay": {Approval: approval}}}
 		if _, err := rules.On(s.Worker.Pool()).NewProcess(name, report).Report(t.Context(), time.Minute); err != nil {
 			t.Fatal(err)
 		}

@@ -27,9 +27,8 @@ func paysWith[Out any](undo *workflow.Compensation) workflow.Workflow {
 }
 
 // loseResponse runs a workflow until its first call needs manual review.
-func (s *scene) loseResponse(t *testing.T, edition int, w workflow.Workflow, input string) store.OperationView {
+func (s *scene) loseResponse(t *testing.T, w workflow.Workflow, input string) store.OperationView {
 	cfg := worker.DefaultConfig()
-	cfg.Edition = edition
 	cfg.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}}
 	role, err := worker.New(cfg, s.Worker, []workflow.Workflow{w}, slog.New(slog.DiscardHandler), worker.Metrics{})
 	s.check(err)
@@ -58,30 +57,27 @@ func TestSuccessNeedsTheResultThatWillBeRead(t *testing.T) {
 	)
 	refund := &workflow.Compensation{Tool: "pay", Request: json.RawMessage(`{"$ref": "result#/id"}`)}
 	for name, c := range map[string]struct {
-		edition   int
 		workflow  workflow.Workflow
 		input     string
 		cancelled bool
 		// none and partial are the outcomes without a result, and with one that lacks the id.
 		reads, none, partial string
 	}{
-		"a later step":              {1, plan.New(), ships, false, `step "b" reads /id`, refused, refused},
-		"a step of an ended plan":   {2, plan.New(), ships, true, `step "b" reads /id`, warned, warned},
-		"a plan's undo":             {1, plan.New(), refunds, false, "its undo reads /id", refused, refused},
-		"a typed call":              {2, paysWith[struct{ ID string }](nil), "{}", false, "the workflow reads /ID", refused, warned},
-		"a typed call of edition 1": {1, paysWith[struct{ ID string }](nil), "{}", false, "the workflow reads /ID", warned, warned},
-		"a boolean":                 {2, paysWith[bool](nil), "{}", false, "the workflow reads the whole result", refused, ""},
-		"a list of strings":         {2, paysWith[[]string](nil), "{}", false, "the workflow reads the whole result", refused, ""},
-		"a string of edition 1":     {1, paysWith[string](nil), "{}", false, "", warned, ""},
-		"raw JSON":                  {2, paysWith[json.RawMessage](nil), "{}", false, "", warned, ""},
-		"a type without fields":     {2, paysWith[struct{}](nil), "{}", false, "", warned, ""},
-		"a workflow's undo":         {2, paysWith[struct{}](refund), "{}", false, "its undo reads /id", refused, refused},
-		"a due undo of edition 1":   {1, paysWith[struct{}](refund), "{}", true, "its undo reads /id", refused, refused},
+		"a later step":            {plan.New(), ships, false, `step "b" reads /id`, refused, refused},
+		"a step of an ended plan": {plan.New(), ships, true, `step "b" reads /id`, warned, warned},
+		"a plan's undo":           {plan.New(), refunds, false, "its undo reads /id", refused, refused},
+		"a typed call":            {paysWith[struct{ ID string }](nil), "{}", false, "the workflow reads /ID", refused, warned},
+		"a boolean":               {paysWith[bool](nil), "{}", false, "the workflow reads the whole result", refused, ""},
+		"a list of strings":       {paysWith[[]string](nil), "{}", false, "the workflow reads the whole result", refused, ""},
+		"raw JSON":                {paysWith[json.RawMessage](nil), "{}", false, "", warned, ""},
+		"a type without fields":   {paysWith[struct{}](nil), "{}", false, "", warned, ""},
+		"a workflow's undo":       {paysWith[struct{}](refund), "{}", false, "its undo reads /id", refused, refused},
+		"a due undo":              {paysWith[struct{}](refund), "{}", true, "its undo reads /id", refused, refused},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := setup(t)
-			o := s.loseResponse(t, c.edition, c.workflow, c.input)
+			o := s.loseResponse(t, c.workflow, c.input)
 			if c.cancelled {
 				s.Cancel(o.OperationID)
 			}

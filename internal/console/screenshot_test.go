@@ -4,6 +4,7 @@ package console_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -58,7 +59,6 @@ func TestReadmeScreenshot(t *testing.T) {
 func (s *scene) runShop() {
 	s.t.Helper()
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.Name, cfg.PollInterval, cfg.ParkAfter = "shop-1", 50*time.Millisecond, time.Millisecond
 	cfg.RetryBase, cfg.RetryCap = time.Hour, time.Hour
 	cfg.Tools = map[string]tools.Capabilities{"charge": charge, "refund": {Class: tools.ClassNone, MaxRequestMS: 1, Approval: true}}
@@ -100,11 +100,11 @@ func shopWorkflows() []workflow.Workflow {
 			if n%17 == 0 {
 				return "", workflow.Fail(errors.New("item A-113 is out of stock"))
 			}
-			_, err := run.Call(ctx, "charge", "charge", amount{4900})
+			_, err := workflow.Tool[any, json.RawMessage]{Name: "charge"}.Call(ctx, run, "charge", amount{4900})
 			return "paid", err
 		}),
 		workflow.Define("refund", func(ctx context.Context, run *workflow.Run, _ int) (string, error) {
-			_, err := run.Call(ctx, "refund", "refund", amount{4900})
+			_, err := workflow.Tool[any, json.RawMessage]{Name: "refund"}.Call(ctx, run, "refund", amount{4900})
 			return "refunded", err
 		}),
 		workflow.Define("invoice", func(_ context.Context, _ *workflow.Run, n int) (string, error) {

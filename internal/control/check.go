@@ -39,10 +39,6 @@ func (s *Service) CheckRuns(ctx context.Context, q CheckQuery, code runcheck.Cod
 	if q.Status == "" {
 		q.Status = "live"
 	}
-	edition := s.Edition(ctx)
-	if cfg, err := s.options.Config(); err == nil {
-		edition = max(edition, cfg.Edition)
-	}
 	checker := runcheck.New(code, checkSource{s})
 	defer checker.Close()
 	replays, running := errgroup.WithContext(ctx)
@@ -59,7 +55,7 @@ func (s *Service) CheckRuns(ctx context.Context, q CheckQuery, code runcheck.Cod
 				return err
 			}
 			defer done()
-			return s.checkRun(admitted, checker, run.RunID, edition)
+			return s.checkRun(admitted, checker, run.RunID)
 		})
 		started++
 		if q.Progress != nil {
@@ -102,8 +98,8 @@ func (s *Service) eachRun(ctx context.Context, q CheckQuery, visit func(store.Ru
 	}
 }
 
-// checkRun checks a run unless it has ended. edition is that of new runs.
-func (s *Service) checkRun(ctx context.Context, checker *runcheck.Checker, id protocol.RunID, edition int) error {
+// checkRun checks a run unless it has ended.
+func (s *Service) checkRun(ctx context.Context, checker *runcheck.Checker, id protocol.RunID) error {
 	live, err := dbquery.ReadLiveRun(ctx, s.store.Pool(), id)
 	if errors.Is(err, protocol.ErrNotFound) {
 		return nil
@@ -114,9 +110,6 @@ func (s *Service) checkRun(ctx context.Context, checker *runcheck.Checker, id pr
 	run := runcheck.Recorded{Allowed: live.Allowed, Age: time.Duration(live.AgeMS) * time.Millisecond}
 	if err := json.Unmarshal(live.Export, &run.Export); err != nil {
 		return fmt.Errorf("read run %s: %w", id, err)
-	}
-	if live.Unstarted {
-		run.Edition = max(run.Edition, edition)
 	}
 	return checker.Check(ctx, run)
 }
@@ -147,12 +140,12 @@ func (c checkSource) Request(ctx context.Context, id protocol.OperationID) (json
 	return dbquery.ReadStoredRequest(ctx, c.s.store.Pool(), id)
 }
 
-func (c checkSource) WriterShape(ctx context.Context, run protocol.RunID, edition int) ([]string, error) {
-	return dbquery.ReadShapeOfWriter(ctx, c.s.store.Pool(), run, "", edition)
+func (c checkSource) WriterShape(ctx context.Context, run protocol.RunID) ([]string, error) {
+	return dbquery.ReadShapeOfWriter(ctx, c.s.store.Pool(), run, "")
 }
 
 func (c checkSource) ResultShape(ctx context.Context, child protocol.TaskID) ([]string, error) {
-	return dbquery.ReadShapeOfWriter(ctx, c.s.store.Pool(), protocol.RunID{}, child, 0)
+	return dbquery.ReadShapeOfWriter(ctx, c.s.store.Pool(), protocol.RunID{}, child)
 }
 
 func (c checkSource) ProtectedFields(ctx context.Context, tool string) (pointers []string, err error) {

@@ -84,9 +84,3 @@ func (s *Service) requireCallRules(ctx context.Context, tool Tool, arguments jso
 	}
 	return err
 }
-
-// Edition returns the fleet's edition, or 0 if it has never been read.
-func (s *Service) Edition(ctx context.Context) int {
-	inForce, _ := s.rules.Recent(unlimited(ctx))
-	return inForce.Edition
-}

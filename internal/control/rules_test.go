@@ -17,7 +17,7 @@ func TestAmendmentNeedsEveryEncryptRuleThatItsRequestLacks(t *testing.T) {
 	t.Parallel()
 	s := newSite(t)
 	card, pin := rules.Field{Part: "request", Field: "/card", Action: "encrypt"}, rules.Field{Part: "request", Field: "/pin", Action: "encrypt"}
-	report := rules.Report{Role: "worker", Edition: 1, Tools: map[string]rules.Tool{
+	report := rules.Report{Role: "worker", Tools: map[string]rules.Tool{
 		"same": {Protected: []rules.Field{card}}, "stricter": {Protected: []rules.Field{card, pin}},
 	}}
 	if _, err := rules.On(s.Worker.Pool()).NewProcess("new", report).Report(t.Context(), time.Minute); err != nil {
@@ -39,7 +39,7 @@ func TestConsoleWithoutADataRuleStoresNoCallAndNoResult(t *testing.T) {
 	t.Parallel()
 	s, ann, none := newSite(t), store.Actor{Name: "ann", Reason: "a test"}, tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
 	id := s.Doubt("pay", none, `{}`)
-	report := rules.Report{Role: "worker", Edition: 1, Tools: map[string]rules.Tool{"pay": {Protected: []rules.Field{
+	report := rules.Report{Role: "worker", Tools: map[string]rules.Tool{"pay": {Protected: []rules.Field{
 		{Part: "request", Field: "/card", Action: "encrypt"}, {Part: "result", Field: "/card", Action: "mask"},
 	}}}}
 	if _, err := rules.On(s.Worker.Pool()).NewProcess("new", report).Report(t.Context(), time.Minute); err != nil {

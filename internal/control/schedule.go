@@ -18,11 +18,9 @@ func Preparer(ctx context.Context, cfg *config.Config) (p taskspec.Preparer, err
 	for _, t := range cfg.Tools {
 		p.Tools = append(p.Tools, t.Name)
 	}
-	if cfg.Edition >= 2 {
-		p.CheckRequest = func(name string, draft []byte) error {
-			tool, _ := cfg.Tool(name)
-			return tool.CheckDraft(draft)
-		}
+	p.CheckRequest = func(name string, draft []byte) error {
+		tool, _ := cfg.Tool(name)
+		return tool.CheckDraft(draft)
 	}
 	p.CheckAgents = len(cfg.Models) > 0
 	p.Sealer, err = cfg.Sealer(ctx)

@@ -125,7 +125,7 @@ func TestSubmitterCannotAnswerAQuestionBeforeItIsAsked(t *testing.T) {
 		_, err := s.service.SendSignal(s.t.Context(), store.Signal{TaskID: "order", Name: name, Data: []byte(`"early"`)}, store.Actor{Name: "ann (submitter)"})
 		return err
 	}
-	asReleased := func(sql string) func(*site, string) error {
+	asStored := func(sql string) func(*site, string) error {
 		return func(s *site, name string) error {
 			_, err := s.Probe().Exec(s.t.Context(), sql, name)
 			return err
@@ -140,8 +140,7 @@ func TestSubmitterCannotAnswerAQuestionBeforeItIsAsked(t *testing.T) {
 		"operator token":  {overAPI(access.Operator), "early"},
 		"operator login":  {inSQL("operator"), "early"},
 		"operator's name": {namedLikeASubmitter, "early"},
-		"released API":    {asReleased(`SELECT leasehold.send_signal(NULL, 'order', $1, '"early"', NULL, NULL, 'app (submitter)', '')`), "asked"},
-		"released row": {asReleased(`INSERT INTO leasehold.pending_signals (task_id, run_id, name, data, sender)
+		"older row": {asStored(`INSERT INTO leasehold.pending_signals (task_id, run_id, name, data, sender)
 		  SELECT task_id, run_id, $1, '"early"', 'app (submitter)' FROM leasehold.agent_runs`), "asked"},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -18,7 +18,7 @@ func (s *Service) SendSignal(ctx context.Context, signal store.Signal, by store.
 		return store.SentSignal{}, err
 	}
 	if signal.Start != nil {
-		if err := s.checkReservedID(ctx, "start.task_id", signal.Start.TaskID); err != nil {
+		if err := checkReservedID("start.task_id", signal.Start.TaskID); err != nil {
 			return store.SentSignal{}, err
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"log/slog"
 	"slices"
-	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -37,7 +36,7 @@ func (s *Service) CreateTasks(ctx context.Context, by store.Actor, tasks []store
 		if err := AdmitNewTask(ctx, &tasks[i]); err != nil {
 			return nil, err
 		}
-		if err := s.checkReservedID(ctx, "task_id", tasks[i].TaskID); err != nil {
+		if err := checkReservedID("task_id", tasks[i].TaskID); err != nil {
 			return nil, err
 		}
 	}
@@ -46,9 +45,6 @@ func (s *Service) CreateTasks(ctx context.Context, by store.Actor, tasks []store
 		s.logTask(ctx, task, by)
 	}
 	for i, warning := range s.WorkerWarnings(ctx, tasks[:len(created)]...) {
-		if hasReservedForm(tasks[i].TaskID) {
-			warning = strings.TrimSuffix("task_id "+reservedForm+", which edition 2 refuses; "+warning, "; ")
-		}
 		if created[i].Err == nil && !created[i].Existed {
 			created[i].Warning = warning
 		}

@@ -1,7 +1,6 @@
 package control
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"strings"
@@ -30,12 +29,10 @@ func hasReservedForm(id protocol.TaskID) bool {
 	return hasReservedPrefix(id) && reservedIDs[first+"/"].MatchString(rest)
 }
 
-const reservedForm = "has a form that is reserved for children, schedules and MCP calls"
-
-// checkReservedID refuses a reserved id under edition 2. Released programs may create such tasks.
-func (s *Service) checkReservedID(ctx context.Context, field string, id protocol.TaskID) error {
-	if hasReservedForm(id) && s.Edition(ctx) >= 2 {
-		return invalidField(field, fmt.Sprintf("%q %s", id, reservedForm))
+// checkReservedID refuses an id that Leasehold may need for a task of its own.
+func checkReservedID(field string, id protocol.TaskID) error {
+	if hasReservedForm(id) {
+		return invalidField(field, fmt.Sprintf("%q has a form that is reserved for children, schedules and MCP calls", id))
 	}
 	return nil
 }

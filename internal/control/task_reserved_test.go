@@ -3,22 +3,17 @@ package control_test
 import (
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/control"
-	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 func TestGoAndSQLReserveTheSameTaskIDs(t *testing.T) {
 	t.Parallel()
-	ctx, first, second := t.Context(), newSite(t), newSite(t)
-	if _, err := rules.On(second.Worker.Pool()).NewProcess("w", rules.Report{Role: "worker", Edition: 2}).Report(ctx, time.Hour); err != nil {
-		t.Fatal(err)
-	}
-	application := second.DB.Pool(t, "submitter")
+	ctx, s := t.Context(), newSite(t)
+	application := s.DB.Pool(t, "submitter")
 	for id, reserved := range map[string]bool{
 		string(protocol.ChildTaskID(protocol.RunID{}, "s")):  true,
 		"mcp-call/" + strings.Repeat("a", 32) + "/000000001": true,
@@ -27,11 +22,11 @@ func TestGoAndSQLReserveTheSameTaskIDs(t *testing.T) {
 		"child/1042": false, "schedule/monday": false, "mcp-call/1": false, "child": false, "notify/1": false,
 	} {
 		task := store.NewTask{TaskID: protocol.TaskID(id), Workflow: "w"}
-		created, create := second.service.CreateTasks(ctx, founder, []store.NewTask{task})
+		created, create := s.service.CreateTasks(ctx, founder, []store.NewTask{task})
 		if create == nil {
 			create = created[0].Err
 		}
-		_, start := second.service.SendSignal(ctx, store.Signal{Name: "go", Start: &task}, founder)
+		_, start := s.service.SendSignal(ctx, store.Signal{Name: "go", Start: &task}, founder)
 		_, submit := application.Exec(ctx, `SELECT leasehold.submit_task($1, 'w')`, id)
 		for way, err := range map[string]error{"create": create, "signal with start": start, "SQL": submit} {
 			if (err != nil) != reserved || reserved && !strings.Contains(err.Error(), "task_id") {
@@ -40,10 +35,6 @@ func TestGoAndSQLReserveTheSameTaskIDs(t *testing.T) {
 		}
 		if task.Validate() != nil {
 			continue
-		}
-		created, err := first.service.CreateTasks(ctx, founder, []store.NewTask{task})
-		if err != nil || created[0].Err != nil || strings.Contains(created[0].Warning, "reserved") != reserved {
-			t.Errorf("%s under edition 1: %+v, %v", id, created, err)
 		}
 		if reserved && control.AdmitNewTask(control.WithCaller(ctx, user(access.Submitter, "")), &task) == nil {
 			t.Errorf("a limited caller may create %s", id)

@@ -83,7 +83,7 @@ func (s *Server) callTool(t *tool) action {
 		defer stop()
 		started, err := s.options.Control.StartCall(creating, r, store.Actor{Name: v.user.Name})
 		if err != nil || started.Status == control.CallConflict {
-			return s.newReply(ctx, started), err
+			return s.newReply(started), err
 		}
 		got, err := s.await(ctx, v, started.ID, started.Replayed)
 		got.Arguments = cmp.Or(got.Arguments, started.Request)
@@ -94,7 +94,7 @@ func (s *Server) callTool(t *tool) action {
 func (s *Server) await(ctx context.Context, v visit, id string, replayed bool) (reply, error) {
 	c, err := s.options.Control.AwaitCall(ctx, v.tenant, id, s.waitEnd(v))
 	c.ID, c.Replayed = cmp.Or(c.ID, id), c.Replayed || replayed
-	return s.newReply(ctx, c), err
+	return s.newReply(c), err
 }
 
 func (s *Server) wait(ctx context.Context, v visit, arguments json.RawMessage) (reply, error) {

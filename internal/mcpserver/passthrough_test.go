@@ -6,16 +6,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/modelcontextprotocol/go-sdk/mcp"
-
-	"github.com/leasehold/leasehold/internal/tool/rules"
 )
-
-func (s *scene) setEdition(edition int) {
-	must(rules.On(s.Worker.Pool()).NewProcess("worker", rules.Report{Role: "worker", Edition: edition}).Report(s.t.Context(), time.Minute))(s.t)
-}
 
 func imageOf(size int) string {
 	return fmt.Sprintf(`{"type":"image","mimeType":"image/png","data":%q}`, base64.StdEncoding.EncodeToString(make([]byte, size)))
@@ -24,29 +17,23 @@ func imageOf(size int) string {
 func TestMediaFollowsTheReplyUnlessAPolicyHidesIt(t *testing.T) {
 	t.Parallel()
 	withPolicy := strings.Replace(settings, "name: lookup,", "name: lookup, data: {result: {/omitted: omit-from-logs, /encrypted/data: encrypt}},", 1)
-	scenes := map[int]*scene{1: setupIdle(t, allowForRaceDetector), 2: setupWith(t, withPolicy, allowForRaceDetector)}
-	for edition, s := range scenes {
-		s.setEdition(edition)
-		s.startWorker()
-		s.startDispatcher()
-	}
+	s := setupWith(t, withPolicy, allowForRaceDetector)
+	s.startWorker()
+	s.startDispatcher()
 	longText := `{"type":"resource","resource":{"uri":"a:b","text":"` + strings.Repeat("x", 100_001) + `"}}`
 	for name, tt := range map[string]struct {
-		edition       int
 		member, value string
 		blocks        int
 		inText        string
 	}{
-		"released form": {1, "a", imageOf(30), 1, `"AAAA`},
-		"large":         {1, "a", imageOf(300_000), 1, `"result":{"a":"[image, attachment 1]"}`},
-		"small":         {2, "a", imageOf(30), 1, `"result":{"a":"[image, attachment 1]"}`},
-		"too many":      {2, "a", "[" + strings.Repeat(imageOf(3)+",", 11) + "0]", 10, `10]","[image, not shown]"`},
-		"not base64":    {2, "a", `{"type":"image","mimeType":"image/png","data":"?"}`, 0, `"?"`},
-		"long text":     {2, "a", longText, 0, "shortened from"},
-		"omitted":       {2, "omitted", imageOf(30), 0, "$masked"},
-		"encrypted":     {2, "encrypted", imageOf(30), 0, "$masked"},
+		"large":      {"a", imageOf(300_000), 1, `"result":{"a":"[image, attachment 1]"}`},
+		"small":      {"a", imageOf(30), 1, `"result":{"a":"[image, attachment 1]"}`},
+		"too many":   {"a", "[" + strings.Repeat(imageOf(3)+",", 11) + "0]", 10, `10]","[image, not shown]"`},
+		"not base64": {"a", `{"type":"image","mimeType":"image/png","data":"?"}`, 0, `"?"`},
+		"long text":  {"a", longText, 0, "shortened from"},
+		"omitted":    {"omitted", imageOf(30), 0, "$masked"},
+		"encrypted":  {"encrypted", imageOf(30), 0, "$masked"},
 	} {
-		s := scenes[tt.edition]
 		var r reply
 		session := s.connect("acme")
 		params := &mcp.CallToolParams{Name: "lookup", Arguments: json.RawMessage(fmt.Sprintf(`{%q:%s}`, tt.member, tt.value))}
@@ -74,7 +61,6 @@ func TestLongIDKeepsItsDigitsInResultAndAttachment(t *testing.T) {
 	t.Parallel()
 	const id = "1800000000000000123"
 	s := setupIdle(t, nil)
-	s.setEdition(2)
 	r := s.call("lookup", `{"id":`+id+`,"a":{"type":"resource","resource":{"uri":"a:b","text":"x","_meta":{"id":`+id+`}}}}`)
 	s.startWorker()
 	s.startDispatcher()
@@ -112,15 +98,12 @@ func TestListKeepsTheOrderOfPropertiesAndIsPrivate(t *testing.T) {
 	}
 }
 
-func TestEdition2RefusesMethodsOfUndeclaredFeatures(t *testing.T) {
+func TestMethodsOfUndeclaredFeaturesAreRefused(t *testing.T) {
 	t.Parallel()
-	for edition, want := range map[int]string{1: "[]", 2: "-32601"} {
-		s := setupIdle(t, nil)
-		s.setEdition(edition)
-		for _, method := range []string{"prompts/list", "resources/list"} {
-			if _, body := s.post("acme", method, "{}"); !strings.Contains(body, want) {
-				t.Errorf("edition %d, %s: %s", edition, method, body)
-			}
+	s := setupIdle(t, nil)
+	for _, method := range []string{"prompts/list", "resources/list"} {
+		if _, body := s.post("acme", method, "{}"); !strings.Contains(body, "-32601") {
+			t.Errorf("%s: %s", method, body)
 		}
 	}
 }

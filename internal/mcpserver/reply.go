@@ -1,7 +1,6 @@
 package mcpserver
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"strings"
@@ -45,10 +44,9 @@ type reply struct {
 	expected bool
 }
 
-func (s *Server) newReply(ctx context.Context, c control.Call) reply {
+func (s *Server) newReply(c control.Call) reply {
 	rest, media := detachMedia(c.Result)
-	// Under edition 1, leave the media in the result unless it will be shortened, because existing clients may read them there.
-	if media != nil && (len(c.Result) > maxResultBytes || s.options.Control.Edition(ctx) >= 2) {
+	if media != nil {
 		c.Result = rest
 	}
 	r := reply{

@@ -134,15 +134,15 @@ func (s *Server) serverFor(r *http.Request) *mcp.Server {
 	}
 	server.AddTool(waitTool(), s.handle(limiter, s.wait))
 	server.AddTool(cancelTool(), s.handle(limiter, s.cancel))
-	server.AddReceivingMiddleware(acceptDottedNames, s.refuseUndeclared, s.listDescriptions)
+	server.AddReceivingMiddleware(acceptDottedNames, refuseUndeclared, s.listDescriptions)
 	s.byUser[user] = server
 	return server
 }
 
 // refuseUndeclared keeps the SDK from answering for features that the server does not declare.
-func (s *Server) refuseUndeclared(next mcp.MethodHandler) mcp.MethodHandler {
+func refuseUndeclared(next mcp.MethodHandler) mcp.MethodHandler {
 	return func(ctx context.Context, method string, req mcp.Request) (mcp.Result, error) {
-		if feature, _, _ := strings.Cut(method, "/"); (feature == "prompts" || feature == "resources") && s.options.Control.Edition(ctx) >= 2 {
+		if feature, _, _ := strings.Cut(method, "/"); feature == "prompts" || feature == "resources" {
 			return nil, &jsonrpc.Error{Code: jsonrpc.CodeMethodNotFound, Message: "this server has no " + feature}
 		}
 		return next(ctx, method, req)

@@ -19,6 +19,7 @@ import (
 	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control"
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/mcpserver"
 	"github.com/leasehold/leasehold/internal/testutil/exectest"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
@@ -35,7 +36,6 @@ import (
 func TestMain(m *testing.M) { pgtest.Main(m) }
 
 const settings = `
-edition: 2
 tools:
   - name: pay.refund
     kind: http
@@ -164,7 +164,6 @@ func (s *scene) capabilities() map[string]tools.Capabilities {
 
 func (s *scene) startWorker() (stop func() error) {
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.PollInterval, cfg.ParkAfter = 50*time.Millisecond, 50*time.Millisecond
 	cfg.Tools, cfg.Seal = s.capabilities(), must(s.cfg.Sealer(s.t.Context()))(s.t).Seal
 	cfg.Tools[protocol.DescribeTool] = tools.DescribeCapabilities()
@@ -295,7 +294,7 @@ func (s *scene) expect(r reply, status string, parts ...string) reply {
 // operation returns the newest operation of a call.
 func (s *scene) operation(r reply) store.OperationView {
 	s.t.Helper()
-	id := must(s.Operator.ReadCall(s.t.Context(), r.Call))(s.t).OperationID
+	id := must(dbquery.ReadCall(s.t.Context(), s.Operator.Pool(), r.Call))(s.t).OperationID
 	return must(s.Operator.GetOperation(s.t.Context(), cmp.Or(id, protocol.OperationID("none"))))(s.t)
 }
 

@@ -15,7 +15,6 @@ const ExportFormat = 1
 // Export is one run as the SQL function export_run writes it.
 type Export struct {
 	Format     int             `json:"format"`
-	Edition    int             `json:"edition"`
 	RunID      protocol.RunID  `json:"run_id"`
 	TaskID     protocol.TaskID `json:"task_id"`
 	Tenant     string          `json:"tenant_id"`
@@ -59,7 +58,7 @@ type Export struct {
 // State returns what a worker would replay the run from.
 func (x Export) State() workflow.State {
 	s := workflow.State{
-		RunID: x.RunID, TaskID: x.TaskID, Tenant: x.Tenant, Attempt: 1, Input: x.Input, Checkpoint: x.Checkpoint, Now: x.ExportedAt, Edition: x.Edition,
+		RunID: x.RunID, TaskID: x.TaskID, Tenant: x.Tenant, Attempt: 1, Input: x.Input, Checkpoint: x.Checkpoint, Now: x.ExportedAt,
 		Awaiting: x.Awaiting,
 	}
 	for _, e := range x.Journal {

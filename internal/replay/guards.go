@@ -45,20 +45,20 @@ func (ReadOnly) CheckRequest(_, signature string, _ json.RawMessage, _ bool) (en
 // Worker is nil, because a replay holds no lease.
 func (ReadOnly) Worker() engine.Worker[workflow.Record, workflow.Operation] { return nil }
 
-// offline is the backend of [Verify]. It knows only one run's state, whereas `run check` can read the database.
-type offline struct{ ReadOnly }
+// Offline is the backend of [Verify]. It knows only one run's state, whereas `run check` can read the database.
+type Offline struct{ ReadOnly }
 
 // WriterShape is nil, because the type that wrote an input or a child's result is recorded in another run, which Verify cannot read.
-func (offline) WriterShape(protocol.TaskID) ([]string, error) { return nil, nil }
+func (Offline) WriterShape(protocol.TaskID) ([]string, error) { return nil, nil }
 
 // RecordedRequest is nil, because a run's state has only the digests of its requests.
-func (offline) RecordedRequest(protocol.OperationID) (json.RawMessage, error) { return nil, nil }
+func (Offline) RecordedRequest(protocol.OperationID) (json.RawMessage, error) { return nil, nil }
 
 // ProtectedFields is nil, because no request is compared.
-func (offline) ProtectedFields(string) []string { return nil }
+func (Offline) ProtectedFields(string) []string { return nil }
 
 // ObserveDryRun does nothing, because Verify needs only the outcome.
-func (offline) ObserveDryRun(dryrun.Progress) {}
+func (Offline) ObserveDryRun(dryrun.Progress) {}
 
 // Host is nil, because Verify runs only Go workflows.
-func (offline) Host() hosting.Worker { return nil }
+func (Offline) Host() hosting.Worker { return nil }

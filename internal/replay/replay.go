@@ -11,27 +11,20 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/replay/dryrun"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Backend stands in for the worker. It must embed a [ReadOnly].
-type Backend interface {
-	workflow.EventBackend
-	engine.Backend[workflow.Record, workflow.Operation]
-}
-
-// Run replays wf.
-func Run(ctx context.Context, wf workflow.Workflow, state workflow.State, backend Backend) workflow.Outcome {
+// Run replays wf. backend must embed a [ReadOnly].
+func Run(ctx context.Context, wf workflow.Workflow, state workflow.State, backend workflow.Backend) workflow.Outcome {
 	state.DryRun = true
 	return workflow.Execute(ctx, wf, state, backend)
 }
 
 // Verify replays wf. The error says how the code left the recorded path.
 func Verify(ctx context.Context, wf workflow.Workflow, state workflow.State) (workflow.Outcome, error) {
-	out := Run(ctx, wf, state, offline{})
+	out := Run(ctx, wf, state, Offline{})
 	err := CodeError(out.Err)
 	if err == nil && len(out.Unreached) > 0 {
 		err = fmt.Errorf("the replay did not reach the recorded steps %q", out.Unreached)
@@ -55,7 +48,7 @@ var (
 	errWait  = &workflow.Stopped{Cause: dryrun.ErrWait}
 )
 
-// ReadOnly is a workflow.EventBackend that stops the execution at its first new step or wait. A sleep ends at once.
+// ReadOnly has the methods of a workflow.Backend that write or wait. It stops the execution at its first new step or wait. A sleep ends at once.
 type ReadOnly struct {
 	// Adopts lets the replay of a task retry continue when the retry adopts a child task of the earlier run. An
 	// adoption writes a journal entry, and without Adopts that write would stop the replay like any new step.
@@ -81,12 +74,7 @@ func isAdoption(rec workflow.Record) bool {
 	return json.Unmarshal(rec.Payload, &payload) == nil && payload.Child.Adopt
 }
 
-// Wait implements workflow.Backend.
-func (ReadOnly) Wait(context.Context, []protocol.OperationID) ([]workflow.Operation, error) {
-	return nil, errWait
-}
-
-// Await implements workflow.EventBackend.
+// Await implements workflow.Backend.
 func (ReadOnly) Await(context.Context, workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
 	return nil, nil, errWait
 }

@@ -87,8 +87,7 @@ CREATE TABLE leasehold.archived_tasks (
   archived_at    timestamptz NOT NULL,
   -- The number of its archived rows, and their hash (archive_digest).
   digest         text NOT NULL,
-  -- Selects the list of columns that the digest covers. There is no default, so the functions of protocol 1, which would hash
-  -- newer columns too, cannot archive anything during an upgrade.
+  -- Selects the list of columns that the digest covers.
   digest_version smallint NOT NULL
 );
 -- The tasks in the order of archiving, which an export follows.

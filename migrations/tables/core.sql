@@ -91,7 +91,7 @@ CREATE TABLE leasehold.agent_runs (
   -- For a retry that is not fresh: the run whose journal it replays.
   resumed_from   uuid,
   finished_at    timestamptz,
-  -- The journal format that a worker must understand to replay the run. It also encodes the edition (base/edition.sql).
+  -- The journal format that a worker must understand to replay the run. An acquisition raises it to base_journal_format().
   journal_format smallint NOT NULL DEFAULT 1
 ) WITH (fillfactor = 50, autovacuum_vacuum_scale_factor = 0.02, autovacuum_vacuum_cost_delay = 0);
 -- The runs of a task, newest first.
@@ -315,7 +315,7 @@ CREATE UNIQUE INDEX tool_operations_resource_idx ON leasehold.tool_operations (t
   WHERE resource_key IS NOT NULL AND status IN ('dispatching','unknown');
 -- The claims that have expired (expire_claims).
 CREATE INDEX tool_operations_dispatching_idx ON leasehold.tool_operations (dispatch_until) WHERE status = 'dispatching';
--- The unknown operations that are due for a reconciler (take_doubts_v2).
+-- The unknown operations that are due for a reconciler (take_doubts).
 CREATE INDEX tool_operations_unknown_idx ON leasehold.tool_operations (tool_name, next_attempt_at)
   WHERE status = 'unknown' AND next_attempt_at IS NOT NULL;
 -- The unknown operations that need manual review, for the inbox.

@@ -21,12 +21,12 @@ CREATE TABLE leasehold.run_events (
   -- Set by the write that journals the event.
   received       boolean NOT NULL DEFAULT false,
   created_at     timestamptz NOT NULL,
-  -- The signal's sender is a submitter or a workflow, and may not answer questions. Null in older rows (released_sender).
+  -- The signal's sender is a submitter or a workflow, and may not answer questions. Null in older rows (labels_a_submitter).
   from_submitter boolean,
   -- The run of the parent or child that has sent the signal (events/family_signal.sql). Null if a client has sent it.
   sender_run     uuid
 );
--- A run's oldest unreceived event of each name (read_events_v3).
+-- A run's oldest unreceived event of each name (read_events).
 CREATE INDEX run_events_unreceived_idx ON leasehold.run_events (run_id, name, event_id) WHERE NOT received;
 -- The events of a task, and its earlier signals with a deduplication key (repeats_signal).
 CREATE INDEX run_events_task_idx ON leasehold.run_events (task_id, key);

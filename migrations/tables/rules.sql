@@ -8,19 +8,13 @@ CREATE TABLE leasehold.process_reports (
   role          text NOT NULL,
   -- The application_name of its connections.
   program       text NOT NULL,
-  edition       integer NOT NULL,
   started_at    timestamptz NOT NULL,
   -- The process counts as live until then.
   expires_at    timestamptz NOT NULL,
   -- An operator has dropped its reports until it restarts (rules/dismissal.sql).
   dismissed     boolean NOT NULL DEFAULT false,
   -- The subjects in which it differs from the fleet. Null unless it was live when the reports were last combined.
-  differing     text[],
-  -- Whether it has reported any tool.
-  has_tools     boolean NOT NULL DEFAULT true,
-  -- A copy of the fleet's edition, which keeps that edition after the processes that raised it have stopped
-  -- (keep_fleet_edition).
-  fleet_edition integer
+  differing     text[]
 );
 
 -- The rules that a process has configured for one subject.

@@ -65,5 +65,5 @@ func (d *Dispatcher) recordAnnotations(ctx context.Context, pattern string, serv
 	slices.Sort(readOnly)
 	ctx, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)
 	defer stop()
-	return d.store.annotations.RecordReadOnlyTools(ctx, pattern, readOnly)
+	return d.store.RecordReadOnlyTools(ctx, pattern, readOnly)
 }

@@ -22,11 +22,11 @@ func (d *Dispatcher) reportBottlenecks(ctx context.Context) {
 				byTool[b.Tool] = b.Limit
 			}
 		}
-		if d.store.reporter == nil || len(byTool) == 0 {
+		if len(byTool) == 0 {
 			continue
 		}
 		call, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)
-		if err := d.store.reporter.ReportBottlenecks(call, byTool, 2*every+d.cfg.StoreTimeout); err != nil {
+		if err := d.store.ReportBottlenecks(call, byTool, 2*every+d.cfg.StoreTimeout); err != nil {
 			d.log.DebugContext(ctx, "failed to report bottlenecks", "error", err)
 		}
 		stop()

@@ -23,11 +23,11 @@ func (d *Dispatcher) intake(calls *sending.CallGroup) sending.Intake {
 		Limit: d.limit,
 		Full:  d.backlogFull,
 		Claim: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
-			return sending.ClaimGroups(ctx, d.tools, offer, d.finder(), func(ctx context.Context, offer map[string]int) (map[string]int, error) {
+			return sending.ClaimGroups(ctx, d.tools, offer, d.toolsWithWork, func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 				return d.claim(ctx, offer, calls, d.store.ClaimOperations)
 			})
 		},
-		Find:     d.finder(),
+		Find:     d.toolsWithWork,
 		Pacing:   batch.Operations,
 		Notified: d.notified,
 		Waits:    d.election.SetReady,
@@ -37,16 +37,11 @@ func (d *Dispatcher) intake(calls *sending.CallGroup) sending.Intake {
 	}
 }
 
-// finder returns the query for tools with work, or nil if the store has none.
-func (d *Dispatcher) finder() func(context.Context) ([]string, error) {
-	if d.store.finder == nil {
-		return nil
-	}
-	return func(ctx context.Context) ([]string, error) {
-		call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
-		defer stop()
-		return d.store.finder.PreparedTools(call)
-	}
+// toolsWithWork returns the tools that have operations waiting for a claim.
+func (d *Dispatcher) toolsWithWork(ctx context.Context) ([]string, error) {
+	call, stop := context.WithTimeout(context.WithoutCancel(ctx), d.cfg.StoreTimeout)
+	defer stop()
+	return d.store.PreparedTools(call)
 }
 
 // claimFunc is a store method that claims operations.

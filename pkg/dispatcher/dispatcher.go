@@ -20,7 +20,7 @@ import (
 // Dispatcher claims prepared operations and sends them to their tools.
 type Dispatcher struct {
 	cfg   Config
-	store adaptedStore
+	store Store
 	tools *tools.Registry
 	hooks Hooks
 	log   *slog.Logger
@@ -44,20 +44,14 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		return nil, err
 	}
 	d := &Dispatcher{
-		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.withDefaults(), log: log,
+		cfg: cfg, store: st, tools: reg, hooks: hooks.withDefaults(), log: log,
 		notified: make(chan struct{}, 1), fleet: sending.FleetLimits(reg),
-	}
-	if patterns := sending.Patterns(reg); len(patterns) > 0 && d.store.finder == nil {
-		return nil, fmt.Errorf("dispatcher: tool %q is a pattern, but the store %T does not implement ToolFinder", patterns[0], st)
-	}
-	if name := sending.Resumable(reg); name != "" && d.store.db == nil {
-		return nil, fmt.Errorf("dispatcher: tool %q is resumable, but the store %T cannot renew claims: it must embed *store.Store", name, st)
 	}
 	d.slots = sending.NewSlots(reg, cfg.Slots).WithRates(reg, d.hooks.Held)
 	d.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:    st.PauseTool,
-		Tenants:  d.store.tenants,
-		Suspects: d.store.db,
+		Tenants:  d.store,
+		Suspects: d.store,
 		Paused:   d.hooks.Paused,
 		Backoff:  func(n int) time.Duration { return backoff.Delay(cfg.PauseBase, cfg.PauseCap, n) },
 		Longest:  cfg.PauseLongest,
@@ -66,7 +60,6 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 	})
 	d.election = leader.New(fmt.Sprintf("tools %q", reg.Names()), d.wake)
 	d.writer = ledgerwriter.New(d.writerConfig())
-	d.store.warnMissing(log)
 	return d, nil
 }
 
@@ -91,15 +84,11 @@ func (d *Dispatcher) Run(ctx context.Context) error {
 		}
 	})
 	helpers.Go(func() { d.listen(ctx, store.ChannelOperations, d.operationListener()) })
-	helpers.Go(func() { d.election.Run(ctx, d.store.db, d.listen) })
+	helpers.Go(func() { d.election.Run(ctx, d.store, d.listen) })
 	helpers.Go(func() { d.reportBottlenecks(ctx) })
-	if d.store.db != nil {
-		helpers.Go(func() { d.watchPauses(ctx) })
-	}
-	if d.store.annotations != nil {
-		for pattern, server := range d.trustedServers() {
-			helpers.Go(func() { d.watchAnnotations(ctx, pattern, server) })
-		}
+	helpers.Go(func() { d.watchPauses(ctx) })
+	for pattern, server := range d.trustedServers() {
+		helpers.Go(func() { d.watchAnnotations(ctx, pattern, server) })
 	}
 
 	intake.Run(ctx)

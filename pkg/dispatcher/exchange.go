@@ -21,7 +21,9 @@ type exchange func([]result) (outcomes []store.OperationOutcome, got map[string]
 func (d *Dispatcher) newExchange(ctx context.Context, in sending.Intake, calls *sending.CallGroup) exchange {
 	in.Batch = min(in.Batch, maxExchange)
 	return func(items []result) (outcomes []store.OperationOutcome, got map[string]int) {
-		if d.store.unwrapped == nil {
+		// A wrapper, even one that embeds *store.Store, expects calls of its own CompleteOperations and ClaimOperations.
+		unwrapped, ok := d.store.(*store.Store)
+		if !ok {
 			return nil, nil
 		}
 		var released []string
@@ -39,7 +41,7 @@ func (d *Dispatcher) newExchange(ctx context.Context, in sending.Intake, calls *
 			exchanged = true
 			var err error
 			got, err = d.claim(ctx, offer, calls, func(ctx context.Context, r store.ClaimRequest) (claimed []store.ClaimedOperation, err error) {
-				outcomes, claimed, err = d.store.unwrapped.CompleteAndClaim(ctx, storeResults(items), r)
+				outcomes, claimed, err = unwrapped.CompleteAndClaim(ctx, storeResults(items), r)
 				return claimed, err
 			})
 			return got, err

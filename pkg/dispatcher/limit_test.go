@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -91,8 +92,8 @@ func TestFleetSlotsHoldAcrossDispatchersAndAreReported(t *testing.T) {
 		ledgertest.Run(t, b.dispatcher(t, fast(), b.small(), tool))
 	}
 	b.Until("the report of the bottleneck", func() bool {
-		got, err := b.Operator.Bottlenecks(t.Context())
-		return err == nil && slices.Equal(got, []store.Bottleneck{{Tool: "pay", Limit: store.LimitFleetSlots}})
+		got, err := dbquery.Bottlenecks(t.Context(), b.Operator.Pool())
+		return err == nil && slices.Equal(got, []dbquery.Bottleneck{{Tool: "pay", Limit: string(store.LimitFleetSlots)}})
 	})
 	if n := calls.Load(); n != 0 {
 		t.Errorf("%d calls were made without a free slot", n)

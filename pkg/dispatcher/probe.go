@@ -15,7 +15,7 @@ func (d *Dispatcher) watchPauses(ctx context.Context) {
 	responding := func(probed []string) []string {
 		call, stop := context.WithTimeout(ctx, d.cfg.StoreTimeout)
 		defer stop()
-		names, err := dbquery.RespondingTools(call, d.store.db, probed)
+		names, err := dbquery.RespondingTools(call, d.store, probed)
 		if err != nil {
 			d.log.DebugContext(ctx, "failed to read the pauses of tools", "error", err)
 		}

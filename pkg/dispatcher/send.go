@@ -28,7 +28,7 @@ func (d *Dispatcher) send(ctx context.Context, tool tools.Tool, op store.Claimed
 	span.Answered(string(verdict.Kind), verdict.Status == protocol.OperationUnknown)
 	d.hooks.Outcome(group, string(verdict.Kind), verdict.Took, tracing.Kept(ctx))
 	left := d.pauser.Observe(ctx, group, verdict, began)
-	verdict = sending.RejectExhaustedRead(ctx, d.store.db, d.cfg.StoreTimeout, tool, op.Claim.OperationID, verdict)
+	verdict = sending.RejectExhaustedRead(ctx, d.store, d.cfg.StoreTimeout, tool, op.Claim.OperationID, verdict)
 
 	level := slog.LevelDebug
 	if verdict.Status == protocol.OperationUnknown {
@@ -68,7 +68,7 @@ func (d *Dispatcher) call(ctx context.Context, tool tools.Tool, op store.Claimed
 		return sending.Call(ctx, d.log, tool, request, deadline)
 	}
 	return sending.Renewer{
-		Renew: sending.RenewIn(d.store.db, op.Claim, d.cfg.StoreTimeout),
+		Renew: sending.RenewIn(d.store, op.Claim, d.cfg.StoreTimeout),
 		Running: func() {
 			tenant, _, _ := strings.Cut(string(op.Claim.OperationID), "/")
 			d.pauser.Observe(ctx, d.tools.Group(op.Tool), sending.Verdict{Kind: tools.InProgress, Tenant: tenant}, time.Now())

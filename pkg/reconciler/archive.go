@@ -22,9 +22,7 @@ const (
 func (r *Reconciler) applyRetention(ctx context.Context) (more bool, err error) {
 	// Purge before archiving, so that a task that is due for both is not archived just before it is deleted. Purge even without
 	// retention rules: a task that an operator has purged leaves a record, and this step deletes such records when they expire.
-	if r.store.purger != nil {
-		err = errors.Join(r.store.purger.SampleStorage(ctx), r.purge(ctx))
-	}
+	err = errors.Join(r.store.SampleStorage(ctx), r.purge(ctx))
 	if r.cfg.Retention.Ends() {
 		err = errors.Join(err, r.archive(ctx))
 	}
@@ -85,7 +83,7 @@ func (r *Reconciler) purge(ctx context.Context) error {
 			reported = total
 		}
 	}
-	total, err := r.store.purger.Purge(ctx, store.Purge{
+	total, err := r.store.Purge(ctx, store.Purge{
 		Rules: r.cfg.Retention, ForgetAfter: r.cfg.ForgetAfter, Batch: r.cfg.ArchiveBatch,
 		Actor: store.Actor{Name: retentionActor, Reason: "their retention is over"},
 		Step:  func(total store.Purged) error { report(total); return r.pauseRetention(ctx) },

@@ -15,12 +15,12 @@ func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) 
 	if rd.op.NoneExecuted {
 		return 0, nil
 	}
-	if rd.op.Attempt <= 1 || rd.capabilities.ReadOnly || r.store.db == nil {
+	if rd.op.Attempt <= 1 || rd.capabilities.ReadOnly {
 		return rd.op.Attempt, nil
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	past, err := dbquery.ReadAttempts(ctx, r.store.db, rd.op.Claim.OperationID)
+	past, err := dbquery.ReadAttempts(ctx, r.store, rd.op.Claim.OperationID)
 	return past.Delivered, err
 }
 
@@ -28,12 +28,12 @@ func (r *Reconciler) countDelivered(ctx context.Context, rd round) (int, error) 
 // must not reject the call, although another call's success may end the outage before that error is recorded.
 func (r *Reconciler) isLastReadInOutage(ctx context.Context, rd round) bool {
 	c := rd.tool.Capabilities
-	if !c.ReadOnly || c.Attempts == 0 || rd.op.Attempt+1 < c.Attempts || r.store.db == nil {
+	if !c.ReadOnly || c.Attempts == 0 || rd.op.Attempt+1 < c.Attempts {
 		return false
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	past, err := dbquery.ReadAttempts(ctx, r.store.db, rd.op.Claim.OperationID)
+	past, err := dbquery.ReadAttempts(ctx, r.store, rd.op.Claim.OperationID)
 	return err == nil && past.InOutage
 }
 
@@ -46,7 +46,7 @@ func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Ste
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	if proven, err := dbquery.RecordAbsence(ctx, r.store.db, rd.op.Claim, rd.op.TakenAt, roundEvidence(step.Reason, reply)); !proven {
+	if proven, err := dbquery.RecordAbsence(ctx, r.store, rd.op.Claim, rd.op.TakenAt, roundEvidence(step.Reason, reply)); !proven {
 		r.log.InfoContext(ctx, "proof of absence was not recorded", "operation_id", rd.op.Claim.OperationID, "error", err)
 	}
 }
@@ -58,12 +58,12 @@ func (r *Reconciler) recordAbsence(ctx context.Context, rd round, step tools.Ste
 // The call is not resent automatically, because the tool may have done half its work. Rounds continue during the wait, and the
 // first one after the run has ended fails the call.
 func (r *Reconciler) awaitFix(ctx context.Context, rd round, f tools.Facts, step tools.Step) tools.Step {
-	if step.Do != tools.ActionConcludeFailed || f.Asked != tools.Absent || f.Basis == tools.Rejected || !f.RunLive || r.store.db == nil {
+	if step.Do != tools.ActionConcludeFailed || f.Asked != tools.Absent || f.Basis == tools.Rejected || !f.RunLive {
 		return step
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	switch bug, err := dbquery.ReadToolBug(ctx, r.store.db, rd.op.Claim.OperationID); {
+	switch bug, err := dbquery.ReadToolBug(ctx, r.store, rd.op.Claim.OperationID); {
 	case err != nil:
 		return tools.Step{Do: tools.ActionWait, Reason: "the call's last attempt could not be read"}
 	case bug.Recorded && bug.Waits:

@@ -14,12 +14,12 @@ import (
 // The remote job is then followed to its end. The database would refuse to grant its cancellation.
 func (r *Reconciler) capabilitiesInForce(ctx context.Context, rd round) (tools.Capabilities, error) {
 	c := rd.capabilities
-	if c.OnCancel != tools.OnCancelCancel || rd.op.RunLive || r.store.db == nil {
+	if c.OnCancel != tools.OnCancelCancel || rd.op.RunLive {
 		return c, nil
 	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	keeps, err := dbquery.KeepsEffect(ctx, r.store.db, rd.op.Claim.OperationID)
+	keeps, err := dbquery.KeepsEffect(ctx, r.store, rd.op.Claim.OperationID)
 	if keeps {
 		c.Cancel, c.OnCancel = false, tools.OnCancelPerson
 	}

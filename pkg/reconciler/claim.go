@@ -21,12 +21,12 @@ func (r *Reconciler) intake(calls *sending.CallGroup) sending.Intake {
 		Poll:     r.cfg.Poll,
 		Full:     r.backlogFull,
 		Notified: r.notified,
-		Find:     r.finder(),
+		Find:     r.toolsWithWork,
 		Claim: func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 			if !r.unknownDue.consume(fallbackIntervals * r.cfg.Poll) {
 				return nil, nil // Reconciler.watch has found no due operation
 			}
-			return sending.ClaimGroups(ctx, r.tools, offer, r.finder(), func(ctx context.Context, offer map[string]int) (map[string]int, error) {
+			return sending.ClaimGroups(ctx, r.tools, offer, r.toolsWithWork, func(ctx context.Context, offer map[string]int) (map[string]int, error) {
 				return r.claim(ctx, offer, calls)
 			})
 		},
@@ -35,20 +35,15 @@ func (r *Reconciler) intake(calls *sending.CallGroup) sending.Intake {
 	}
 }
 
-// finder returns the query for tools with due operations, or nil if the store has none.
-func (r *Reconciler) finder() func(context.Context) ([]string, error) {
-	if r.store.finder == nil {
-		return nil
+// toolsWithWork returns the tools that have an unknown operation due.
+func (r *Reconciler) toolsWithWork(ctx context.Context) ([]string, error) {
+	call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
+	defer stop()
+	names, err := r.store.DueTools(call)
+	if len(names) > 0 || err != nil {
+		r.unknownDue.set()
 	}
-	return func(ctx context.Context) ([]string, error) {
-		call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
-		defer stop()
-		names, err := r.store.finder.DueTools(call)
-		if len(names) > 0 || err != nil {
-			r.unknownDue.set()
-		}
-		return names, err
-	}
+	return names, err
 }
 
 // claim claims unknown operations and starts a round for each. Its database call continues even if ctx ends. An

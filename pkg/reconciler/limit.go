@@ -50,7 +50,7 @@ func (r *Reconciler) limitedGrant(limits store.FleetLimits, retryFor time.Durati
 	return func(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error) {
 		for began := protocol.Now(); ; loops.Sleep(ctx, backoff.Spread(fleetRetry)) {
 			requested := protocol.Now()
-			claim, err := r.store.limiter.GrantLimitedResend(ctx, c, call, ttl, limits)
+			claim, err := r.store.GrantLimitedResend(ctx, c, call, ttl, limits)
 			if !errors.Is(err, store.ErrFleetLimit) || began.Elapsed() >= retryFor {
 				return claim, err
 			}

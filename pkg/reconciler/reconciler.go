@@ -17,7 +17,7 @@ import (
 // Reconciler resolves unknown operations and runs the periodic sweeps.
 type Reconciler struct {
 	cfg   Config
-	store adaptedStore
+	store Store
 	tools *tools.Registry
 	hooks Hooks
 	log   *slog.Logger
@@ -46,26 +46,17 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		return nil, err
 	}
 	r := &Reconciler{
-		cfg: cfg, store: adaptStore(st), tools: reg, hooks: hooks.withDefaults(), log: log,
+		cfg: cfg, store: st, tools: reg, hooks: hooks.withDefaults(), log: log,
 		slots: sending.NewSlots(reg, cfg.Slots), notified: make(chan struct{}, 1),
 		claimsDue: newTrigger(), leasesDue: newTrigger(), unknownDue: newTrigger(), clockJumped: newTrigger(),
 		schedulesDue: newTrigger(), pollDue: newTrigger(), groups: newToolGroups(st, reg),
 	}
 	r.recovery = newRecovery(r)
 	r.fleet = sending.FleetLimits(reg)
-	if r.store.limiter == nil && len(r.fleet) > 0 {
-		return nil, fmt.Errorf("reconciler: a tool has fleet limits, but the store %T does not implement FleetLimiter", st)
-	}
-	if patterns := sending.Patterns(reg); len(patterns) > 0 && r.store.finder == nil {
-		return nil, fmt.Errorf("reconciler: tool %q is a pattern, but the store %T does not implement ToolFinder", patterns[0], st)
-	}
-	if name := sending.Resumable(reg); name != "" && r.store.db == nil {
-		return nil, fmt.Errorf("reconciler: tool %q is resumable, but the store %T cannot renew claims: it must embed *store.Store", name, st)
-	}
 	r.pauser = sending.NewPauser(sending.PauserConfig{
 		Share:    st.PauseTool,
-		Tenants:  r.store.tenants,
-		Suspects: r.store.db,
+		Tenants:  r.store,
+		Suspects: r.store,
 		Paused:   r.hooks.Paused,
 		Backoff:  func(n int) time.Duration { return backoff.Delay(cfg.PauseBase, cfg.PauseCap, n) },
 		Longest:  cfg.PauseLongest,
@@ -73,7 +64,6 @@ func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hook
 		Logger:   log,
 	})
 	r.writer = ledgerwriter.New(r.writerConfig())
-	r.store.warnMissing(log)
 	r.warnOfShortRetentions()
 	return r, nil
 }
@@ -110,10 +100,8 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	})
 
 	var claiming sync.WaitGroup
-	if r.store.db != nil {
-		claiming.Go(func() { r.recovery.intake(calls).Run(ctx) })
-		helpers.Go(func() { r.recovery.advance(ctx) })
-	}
+	claiming.Go(func() { r.recovery.intake(calls).Run(ctx) })
+	helpers.Go(func() { r.recovery.advance(ctx) })
 	r.intake(calls).Run(ctx)
 	claiming.Wait()
 

@@ -40,7 +40,8 @@ func newRecovery(r *Reconciler) *recovery {
 }
 
 func (r *recovery) db() dbquery.Lookups {
-	return dbquery.Lookups{Pool: r.store.db.Pool(), Describer: r.store.senders}
+	senders, _ := r.store.(dbquery.SenderDescriber) // only a process that reports its rules has one
+	return dbquery.Lookups{Pool: r.store.Pool(), Describer: senders}
 }
 
 func (r *recovery) setDue(due bool) {

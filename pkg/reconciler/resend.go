@@ -39,7 +39,7 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 		r.endProbing(ctx, claim)
 	}
 	if !inOutage {
-		v = sending.RejectExhaustedRead(ctx, r.store.db, r.cfg.StoreTimeout, rd.tool, claim.OperationID, v)
+		v = sending.RejectExhaustedRead(ctx, r.store, r.cfg.StoreTimeout, rd.tool, claim.OperationID, v)
 	}
 	r.log.InfoContext(ctx, "operation was sent again",
 		"operation_id", claim.OperationID, "run_id", rd.op.RunID, "owner", claim.Owner, "revision", claim.Revision,
@@ -60,12 +60,9 @@ func (r *Reconciler) resend(ctx context.Context, rd round, step tools.Step, requ
 
 // endProbing tells the dispatchers that a tool has accepted a resend. If that fails, their own probes find it out.
 func (r *Reconciler) endProbing(ctx context.Context, grant protocol.Claim) {
-	if r.store.db == nil {
-		return
-	}
 	ctx, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	if err := dbquery.EndProbing(ctx, r.store.db, grant); err != nil {
+	if err := dbquery.EndProbing(ctx, r.store, grant); err != nil {
 		r.log.InfoContext(ctx, "failed to end the probing of a tool", "operation_id", grant.OperationID, "error", err)
 	}
 }

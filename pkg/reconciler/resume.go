@@ -22,7 +22,7 @@ func (r *Reconciler) caller(ctx context.Context, rd round) callFunc {
 		return sending.Call
 	}
 	return sending.Renewer{
-		Renew:   sending.RenewIn(r.store.db, rd.op.Claim, r.cfg.StoreTimeout),
+		Renew:   sending.RenewIn(r.store, rd.op.Claim, r.cfg.StoreTimeout),
 		Running: func() { r.endProbing(ctx, rd.op.Claim) },
 	}.Call
 }

@@ -3,7 +3,6 @@ package reconciler_test
 import (
 	"context"
 	"errors"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -12,7 +11,6 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/ledgertest"
 	"github.com/leasehold/leasehold/pkg/dispatcher"
 	"github.com/leasehold/leasehold/pkg/protocol"
-	"github.com/leasehold/leasehold/pkg/reconciler"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 )
@@ -99,18 +97,5 @@ func dispatch(t *testing.T, b bundle, tool tools.Tool, id protocol.OperationID) 
 	b.awaitStatus(id, protocol.OperationUnknown)
 	if err := stop(); err != nil {
 		t.Fatal(err)
-	}
-}
-
-func TestStoreThatCannotRenewRefusesAResumableTool(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	reg := ledgertest.Registry(t, resumableTool(t, scripted(new(atomic.Int32))))
-	_, dispatching := dispatcher.New(dispatcher.DefaultConfig(), struct{ dispatcher.Store }{b.Dispatcher}, reg, logger(t), dispatcher.Hooks{})
-	_, reconciling := reconciler.New(fast(), minimalStore{b.Reconciler}, reg, logger(t), reconciler.Hooks{})
-	for _, err := range []error{dispatching, reconciling} {
-		if err == nil || !strings.Contains(err.Error(), `tool "export" is resumable`) {
-			t.Errorf("got the error %v", err)
-		}
 	}
 }

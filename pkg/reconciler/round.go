@@ -43,9 +43,6 @@ func (r *Reconciler) newRound(d store.Doubt, before, after protocol.Instant, cal
 			"operation_id", d.Claim.OperationID, "run_id", d.RunID, "error", err)
 		capabilities = tools.Capabilities{}
 	}
-	if r.store.db == nil {
-		capabilities.Attempts = 0
-	}
 	rd := round{op: d, before: before, after: after, tool: tool, calls: calls, group: r.tools.Group(d.Tool), capabilities: capabilities}
 	rd.steady, rd.maxJump = r.clock.read(d.TakenAt, before, after)
 	return rd

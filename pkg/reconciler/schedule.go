@@ -21,20 +21,16 @@ const (
 // fireSchedules handles one tick of each due schedule. It never requests another pass: more is always false. Instead,
 // if the pass has updated a schedule, it wakes Reconciler.watch, which reads when the next schedule is due.
 func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
-	st := r.store.schedules
-	if st == nil {
-		return false, nil
-	}
 	read, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	list, err := st.DueSchedules(read)
+	list, err := r.store.DueSchedules(read)
 	if err != nil {
 		return false, err
 	}
 	changed := false
 	for _, d := range list {
 		r.hooks.Beat(scheduleLoop)
-		outcome, err := r.fire(ctx, st, d)
+		outcome, err := r.fire(ctx, d)
 		if err != nil {
 			return false, err
 		}
@@ -48,10 +44,10 @@ func (r *Reconciler) fireSchedules(ctx context.Context) (more bool, err error) {
 
 // fire handles one schedule, and postpones it if that fails or times out. Without the postponement, the schedule would stay the
 // most overdue one, come first in every pass, and delay the other schedules.
-func (r *Reconciler) fire(ctx context.Context, st ScheduleStore, d store.DueSchedule) (store.ScheduleOutcome, error) {
+func (r *Reconciler) fire(ctx context.Context, d store.DueSchedule) (store.ScheduleOutcome, error) {
 	call, stop := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stop()
-	outcome, err := r.advance(call, st, d)
+	outcome, err := r.advance(call, d)
 	lostReply := errors.Is(err, protocol.ErrOutcomeUnknown) && !errors.Is(err, context.DeadlineExceeded)
 	if err == nil || lostReply || errors.Is(err, protocol.ErrGateClosed) || ctx.Err() != nil {
 		return outcome, err
@@ -61,24 +57,24 @@ func (r *Reconciler) fire(ctx context.Context, st ScheduleStore, d store.DueSche
 	r.hooks.Beat(scheduleLoop)
 	report, stopReport := context.WithTimeout(ctx, r.cfg.StoreTimeout)
 	defer stopReport()
-	return st.AdvanceSchedule(report, d, store.ScheduleAdvance{Error: err.Error()})
+	return r.store.AdvanceSchedule(report, d, store.ScheduleAdvance{Error: err.Error()})
 }
 
-func (r *Reconciler) advance(ctx context.Context, st ScheduleStore, d store.DueSchedule) (store.ScheduleOutcome, error) {
+func (r *Reconciler) advance(ctx context.Context, d store.DueSchedule) (store.ScheduleOutcome, error) {
 	expr, err := cron.Parse(d.Cron, d.TimeZone)
 	if err != nil {
 		return "", err
 	}
 	first := expr.Next(d.HandledUntil)
 	if first.After(d.Now) { // newly created or resumed
-		return st.AdvanceSchedule(ctx, d, store.ScheduleAdvance{To: d.HandledUntil, Next: first})
+		return r.store.AdvanceSchedule(ctx, d, store.ScheduleAdvance{To: d.HandledUntil, Next: first})
 	}
 	tick := first
 	if d.CatchUp != store.CatchUpAll && d.Now.Sub(first) > catchUpAfter {
 		tick = expr.Latest(first, d.Now)
 	}
 	fire := d.CatchUp != store.CatchUpNone || d.Now.Sub(tick) <= tickLifetime
-	outcome, err := st.AdvanceSchedule(ctx, d, store.ScheduleAdvance{To: tick, Fire: fire, Next: expr.Next(tick)})
+	outcome, err := r.store.AdvanceSchedule(ctx, d, store.ScheduleAdvance{To: tick, Fire: fire, Next: expr.Next(tick)})
 	if err != nil || outcome == store.ScheduleStale || outcome == store.ScheduleWaiting {
 		return outcome, err
 	}

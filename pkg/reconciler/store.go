@@ -2,21 +2,16 @@ package reconciler
 
 import (
 	"context"
-	"fmt"
-	"log/slog"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbquery"
-	"github.com/leasehold/leasehold/pkg/internal/sending"
+	"github.com/jackc/pgx/v5/pgxpool"
+
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // Store is the part of *store.Store that a reconciler requires. Connect as leasehold_reconciler. Each method except
-// ArchiveTasks is one short transaction.
-//
-// A wrapper should embed *store.Store, not this interface. Embedding the interface would hide the optional methods that
-// a reconciler looks for, such as those of [ScheduleStore].
+// ArchiveTasks and Purge is one short transaction.
 type Store interface {
 	// ExpireClaims marks up to limit operations with expired claims as unknown.
 	ExpireClaims(ctx context.Context, limit int) ([]store.ExpiredClaim, error)
@@ -47,97 +42,23 @@ type Store interface {
 	) (moved store.Archived, next protocol.RunID, err error)
 	// LedgerStats returns statistics of the ledger.
 	LedgerStats(ctx context.Context) (store.LedgerStats, error)
-}
-
-// ToolFinder is optional for a [Store]. Without it, each poll tries to claim for every tool, in
-// several calls if necessary.
-type ToolFinder interface {
 	// DueTools returns the tools that have an unknown operation due.
 	DueTools(ctx context.Context) ([]string, error)
-}
-
-// FleetLimiter is required of a [Store] if a tool has fleet-wide limits.
-type FleetLimiter interface {
 	// GrantLimitedResend is GrantResend within l. If l leaves no room, the error wraps
 	// store.ErrFleetLimit.
 	GrantLimitedResend(
 		ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration, l store.FleetLimits,
 	) (protocol.Claim, error)
-}
-
-// ScheduleStore is optional for a [Store]. Without it, the reconciler fires no schedules, and
-// leaves them to other reconcilers.
-type ScheduleStore interface {
+	// PauseTenant is PauseTool for the operations of one tenant.
+	PauseTenant(ctx context.Context, tool, tenant string, d time.Duration, reason string) error
+	// DueSchedules returns the schedules that have a tick to handle.
 	DueSchedules(ctx context.Context) ([]store.DueSchedule, error)
+	// AdvanceSchedule handles one tick.
 	AdvanceSchedule(ctx context.Context, d store.DueSchedule, a store.ScheduleAdvance) (store.ScheduleOutcome, error)
-}
-
-// PurgeStore is optional for a [Store]. Without it, the reconciler neither purges nor samples the
-// size of the database.
-type PurgeStore interface {
+	// Purge deletes the data of tasks whose retention has ended.
 	Purge(ctx context.Context, p store.Purge) (store.Purged, error)
+	// SampleStorage records the size of the database.
 	SampleStorage(ctx context.Context) error
-}
-
-// This assertion fails to compile if *store.Store loses an optional method. adaptStore would silently turn that feature off.
-var _ interface {
-	Store
-	ToolFinder
-	FleetLimiter
-	ScheduleStore
-	PurgeStore
-	sending.TenantPauser
-	dbquery.Database
-} = (*store.Store)(nil)
-
-// adaptedStore is a Store with its optional parts. A part that the store lacks is nil.
-type adaptedStore struct {
-	Store
-
-	schedules ScheduleStore
-	finder    ToolFinder
-	limiter   FleetLimiter
-	purger    PurgeStore
-	senders   dbquery.SenderDescriber
-	tenants   sending.TenantPauser
-	db        dbquery.Database
-	// missing maps the methods that the store lacks to the feature that needs them.
-	missing map[string]string
-}
-
-func adaptStore(st Store) adaptedStore {
-	s := adaptedStore{Store: st, missing: map[string]string{}}
-	s.schedules, _ = st.(ScheduleStore)
-	if s.schedules == nil {
-		s.missing["DueSchedules, AdvanceSchedule"] = "schedules"
-	}
-	s.finder, _ = st.(ToolFinder)
-	if s.finder == nil {
-		s.missing["DueTools"] = "polling only tools with work"
-	}
-	s.limiter, _ = st.(FleetLimiter)
-	if s.limiter == nil {
-		s.missing["GrantLimitedResend"] = "fleet limits"
-	}
-	s.purger, _ = st.(PurgeStore)
-	if s.purger == nil {
-		s.missing["Purge, SampleStorage"] = "purging and the growth metric"
-	}
-	s.senders, _ = st.(dbquery.SenderDescriber) // only a process that reports its rules has one
-	s.db, _ = st.(dbquery.Database)
-	if s.db == nil {
-		s.missing["Pool"] = "lookups after a restore, probing with the newest call, rescheduling polls after a clock jump, and capabilities.attempts"
-	}
-	s.tenants, _ = st.(sending.TenantPauser)
-	if s.tenants == nil {
-		s.missing["PauseTenant"] = "pauses of one tenant"
-	}
-	return s
-}
-
-// warnMissing logs the missing methods, if there are any.
-func (s adaptedStore) warnMissing(log *slog.Logger) {
-	if len(s.missing) > 0 {
-		log.Warn("store lacks optional methods, so some features are off", "store", fmt.Sprintf("%T", s.Store), "missing", s.missing)
-	}
+	// Pool serves the statements that are not methods of the store.
+	Pool() *pgxpool.Pool
 }

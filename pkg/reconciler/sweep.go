@@ -114,10 +114,10 @@ func (r *Reconciler) requeueRuns(ctx context.Context) (more bool, err error) {
 // Reconciler.watch detects a jump. It also runs at start-up and periodically, because a jump may have preceded this
 // process.
 func (r *Reconciler) clamp(ctx context.Context) (more bool, err error) {
-	if more, err = r.clampLeases(ctx); err != nil || r.store.db == nil {
+	if more, err = r.clampLeases(ctx); err != nil {
 		return more, err
 	}
-	polls, err := dbquery.ClampPolls(ctx, r.store.db, r.cfg.SweepLimit)
+	polls, err := dbquery.ClampPolls(ctx, r.store, r.cfg.SweepLimit)
 	if err != nil {
 		return false, fmt.Errorf("clamp polls: %w", err)
 	}

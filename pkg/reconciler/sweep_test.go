@@ -98,8 +98,7 @@ func TestClientStalledInTransactionIsDisconnected(t *testing.T) {
 		t.Fatal(err)
 	}
 	// The client claims and then goes silent, like a stopped process.
-	if _, err := tx.Exec(t.Context(), `SELECT leasehold.claim_operations($1, ARRAY['mail'], ARRAY[1],
-		ARRAY['-infinity'::timestamptz], 30000, false)`, protocol.NewOwner().String()); err != nil {
+	if _, err := tx.Exec(t.Context(), `SELECT leasehold.claim_operations($1, ARRAY['mail'], ARRAY[1], 30000, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`, protocol.NewOwner().String()); err != nil {
 		t.Fatal(err)
 	}
 	cfg := fast()

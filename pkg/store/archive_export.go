@@ -28,27 +28,15 @@ const archiveEntriesSQL = `(SELECT a.task_id, a.archived_at, a.digest, ` + noRun
    ORDER BY a.archived_at, a.task_id LIMIT $5)
   UNION ALL
   (SELECT c.task_id, c.archived_at, c.digest, c.run_id FROM leasehold.archived_chain_runs c
-   WHERE $6 AND c.archived_at >= $1 AND (c.archived_at, c.task_id, c.run_id) > ($1, $2, $3) AND c.archived_at < now() - $4 * interval '1 millisecond'
+   WHERE c.archived_at >= $1 AND (c.archived_at, c.task_id, c.run_id) > ($1, $2, $3) AND c.archived_at < now() - $4 * interval '1 millisecond'
    ORDER BY c.archived_at, c.task_id, c.run_id LIMIT $5)
   ORDER BY 2, 1, 4 LIMIT $5`
 
 // ArchiveEntries lists up to limit entries in order of archiving. The list begins behind the entry given as after, or
 // at the first entry if after is zero. It omits entries whose time in the archive is shorter than the duration settled.
 func (s *Store) ArchiveEntries(ctx context.Context, after ArchivedTask, settled time.Duration, limit int) ([]ArchivedTask, error) {
-	return s.archiveEntries(ctx, after, settled, limit, true)
-}
-
-// ArchivedTasks is like [Store.ArchiveEntries], but omits the entries for single runs of continue-as-new chains.
-//
-// Deprecated: An export of these tasks lacks the runs that were archived before them. Use
-// [Store.ArchiveEntries] and [Store.ArchiveEntryRows].
-func (s *Store) ArchivedTasks(ctx context.Context, after ArchivedTask, settled time.Duration, limit int) ([]ArchivedTask, error) {
-	return s.archiveEntries(ctx, after, settled, limit, false)
-}
-
-func (s *Store) archiveEntries(ctx context.Context, after ArchivedTask, settled time.Duration, limit int, runs bool) ([]ArchivedTask, error) {
 	return query(ctx, s, retried("list the archive", archiveEntriesSQL,
-		after.ArchivedAt, string(after.TaskID), uuid.UUID(after.RunID), settled.Milliseconds(), limit, runs), pgx.RowToStructByPos[ArchivedTask])
+		after.ArchivedAt, string(after.TaskID), uuid.UUID(after.RunID), settled.Milliseconds(), limit), pgx.RowToStructByPos[ArchivedTask])
 }
 
 // ExportedEntry is what the database knows about an entry of an export.

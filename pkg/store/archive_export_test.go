@@ -26,7 +26,7 @@ func TestArchiveExportHasEveryRowOnce(t *testing.T) {
 	if moved.Tasks < 6 {
 		t.Fatalf("moved %+v", moved)
 	}
-	if early, err := b.operator.ArchivedTasks(b.ctx, store.ArchivedTask{}, time.Hour, 10); err != nil || len(early) != 0 {
+	if early, err := b.operator.ArchiveEntries(b.ctx, store.ArchivedTask{}, time.Hour, 10); err != nil || len(early) != 0 {
 		t.Errorf("archived a moment ago, and not left for later: %v, %v", early, err)
 	}
 	var (
@@ -36,7 +36,7 @@ func TestArchiveExportHasEveryRowOnce(t *testing.T) {
 		kinds = map[string]bool{}
 	)
 	for {
-		page, err := b.operator.ArchivedTasks(b.ctx, after, 0, 3)
+		page, err := b.operator.ArchiveEntries(b.ctx, after, 0, 3)
 		if err != nil || len(page) > 3 {
 			t.Fatalf("a page of %d: %v", len(page), err)
 		}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -311,8 +312,8 @@ func (b *bundle) wantMaskedWhole(h *held, task protocol.TaskID) {
 	if r, err := b.operator.TaskResult(b.ctx, task, 0); err != nil || !strings.Contains(string(r.Result), "$masked") {
 		b.t.Errorf("result: %s, %v", r.Result, err)
 	}
-	hidden, err := b.operator.ReadHiddenValues(b.ctx, []protocol.RunID{h.lease.RunID})
-	if err != nil || !slices.ContainsFunc(hidden, func(v store.HiddenValues) bool { return v.Values == nil }) {
+	hidden, err := dbquery.ReadHiddenValues(b.ctx, b.operator.Pool(), []protocol.RunID{h.lease.RunID})
+	if err != nil || !slices.ContainsFunc(hidden, func(v dbquery.HiddenValues) bool { return v.Values == nil }) {
 		b.t.Errorf("hidden values: %+v, %v", hidden, err)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -23,10 +24,10 @@ func TestKeyedSettingsLastForOneQuery(t *testing.T) {
 				t.Errorf("%s, keyed %t: settings = %v, %v", mode, keyed, got, err)
 			}
 		}
-		if records, err := st.StepRecords(t.Context(), protocol.RunID{}); err != nil || len(records) != 1 {
+		if records, err := dbquery.StepRecords[store.JournalEntry](t.Context(), st.Pool(), protocol.RunID{}); err != nil || len(records) != 1 {
 			t.Errorf("%s: records = %v, %v", mode, records, err)
 		}
-		if outputs, err := st.StepOutputs(t.Context(), make([]store.StepSource, 2), 1); err != nil || len(outputs) != 2 {
+		if outputs, err := dbquery.StepOutputs(t.Context(), st.Pool(), make([]dbquery.StepSource, 2), 1); err != nil || len(outputs) != 2 {
 			t.Errorf("%s: outputs = %v, %v", mode, outputs, err)
 		}
 	}

@@ -186,8 +186,7 @@ func TestMisfitWaitsUntilASchemaFits(t *testing.T) {
 	}
 	earlier, later := time.Now().Add(-time.Minute), time.Now().Add(time.Minute)
 	lax, strict := b.reportTools("lax", toolRules{"pay": {}}), b.reportTools("strict", requiring("new"))
-	_, released := b.worker.Pool().Exec(b.ctx, `SELECT leasehold.reported_values('pay', 'input_schema')`)
-	if !holds(later) || released == nil {
+	if !holds(later) {
 		t.Error("a disputed schema fails a call")
 	}
 	lax.again(0)
@@ -210,41 +209,15 @@ func TestMisfitWaitsUntilASchemaFits(t *testing.T) {
 	}
 }
 
-func TestEdition2EndsOnlyWithTheLastProcessThatHasTools(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	want := func(edition int) {
-		t.Helper()
-		if got := b.fleetRules().Edition; got != edition {
-			t.Errorf("edition %d, want %d", got, edition)
-		}
-	}
-	old := b.reportTools("old", toolRules{"pay": {}})
-	current := b.reportAs("new", rules.Report{Edition: 2, Tools: toolRules{"pay": {}}})
-	want(1)
-	old.again(0)
-	want(2)
-	bare := b.reportTools("bare", nil)
-	want(2)
-	current.again(0)
-	bare.outlastGrace()
-	want(2)
-	current.again(time.Hour)
-	old.again(time.Hour)
-	want(2)
-	current.again(0)
-	want(1)
-}
-
 func TestDismissalOfStaleReportsKeepsIntentsUnlessAsked(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, name := range []string{"a", "b"} {
-		b.reportAs(name, rules.Report{Edition: 2, Tools: toolRules{
+		b.reportAs(name, rules.Report{Tools: toolRules{
 			"pay": {OnceWithinMS: dayMS, IntentKey: "/old"}, "mail": {Approval: true, Sender: name}, "post": {Approval: true},
 		}}).again(0)
 	}
-	live := b.reportAs("new", rules.Report{Edition: 2, Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentKey: "/new"}}})
+	live := b.reportAs("new", rules.Report{Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentKey: "/new"}}})
 	want := func(q rules.Dismissal, want string) {
 		t.Helper()
 		if done := b.dismissReports(q); fmt.Sprint(done.Ends(), done.Kept) != want {
@@ -258,9 +231,9 @@ func TestDismissalOfStaleReportsKeepsIntentsUnlessAsked(t *testing.T) {
 	want(rules.Dismissal{Tool: "mail"}, "[mail: approval] []")
 	want(rules.Dismissal{}, "[post: approval] [pay]")
 	want(rules.Dismissal{ChangeIntents: true}, "[pay: intent_key /old pay: its stored intents, so that an earlier call no longer stops its repeat] []")
-	live.again(0) // a rollback to a release that reports nothing
+	live.again(0)
 	want(rules.Dismissal{}, "[] [pay]")
-	want(rules.Dismissal{ChangeIntents: true}, "[pay: once_within 24h0m0s pay: intent_key /new edition 2 of the fleet] []")
+	want(rules.Dismissal{ChangeIntents: true}, "[pay: once_within 24h0m0s pay: intent_key /new] []")
 
 	b.reportTools("loose", requiring("old")).again(0)
 	b.reportTools("strict", requiring("new"))

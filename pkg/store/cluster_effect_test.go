@@ -131,8 +131,7 @@ func TestAuditedEffectWithoutAResultCannotBeDeniedOrSent(t *testing.T) {
 		}
 	}
 	b.wantClaimed("ship")
-	_, err := b.operator.ReleaseDespiteAudit(b.ctx, "ship", ann)
-	b.noError(err)
+	b.releaseAll("ship", true)
 	b.wantClaimed("ship", op.ID)
 }
 

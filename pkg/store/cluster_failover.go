@@ -90,7 +90,7 @@ type Acknowledged struct {
 }
 
 const acknowledgeSQL = `SELECT outcome, incarnation, doubts, raised, held
-  FROM leasehold.acknowledge_failover_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`
+  FROM leasehold.acknowledge_failover($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11)`
 
 // AcknowledgeFailover opens the gate of a server that has replaced another. The caller must first fence the old server.
 // The error wraps ErrConflict if another caller has acknowledged the failover first, or if there is nothing to
@@ -125,35 +125,6 @@ func (s *Store) AcknowledgeFailover(ctx context.Context, a Acknowledgement) (Ack
 		return Acknowledged{}, fmt.Errorf("acknowledge the failover: %w: the gate is at incarnation %d",
 			protocol.ErrConflict, deref(r.Incarnation))
 	}
-}
-
-const releaseHoldsSQL = `SELECT leasehold.release_failover_holds_v2($1, $2, $3, $4)`
-
-// ReleaseFailoverHolds lifts the holds that a lost history puts on a tool's present and future operations. If tool is "",
-// it does so for all tools. It does not lift holds that [Store.AuditEffect] has caused, or holds of other kinds. It
-// returns the number of operations whose hold it has lifted.
-//
-// Unlike "leasehold failover release", it also covers the tasks that are still catching up: those that are runnable, or
-// have a call that is in progress or newer than the last audit.
-func (s *Store) ReleaseFailoverHolds(ctx context.Context, tool string, by Actor) (int64, error) {
-	return s.releaseHolds(ctx, tool, false, by)
-}
-
-// ReleaseDespiteAudit is [Store.ReleaseFailoverHolds], and also drops the audited effects that no
-// operation accounts for. Their calls can then be sent again.
-func (s *Store) ReleaseDespiteAudit(ctx context.Context, tool string, by Actor) (int64, error) {
-	return s.releaseHolds(ctx, tool, true, by)
-}
-
-func (s *Store) releaseHolds(ctx context.Context, tool string, despiteAudit bool, by Actor) (int64, error) {
-	rows, err := query(ctx, s, once("release failover holds", releaseHoldsSQL, tool, despiteAudit, by.Name, by.Reason).within(bulkTimeout), pgx.RowTo[int64])
-	if err != nil {
-		return 0, err
-	}
-	s.notifier.send(ChannelOperations)
-	s.notifier.send(ChannelResults)
-	s.notifier.send(ChannelRuns)
-	return rows[0], nil
 }
 
 // FailoverView counts the work that a failover affects.

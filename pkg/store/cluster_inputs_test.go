@@ -165,7 +165,7 @@ func TestPollThatOverlapsTheAcknowledgementFiresNoTimer(t *testing.T) {
 			b := setup(t)
 			b.runningAs("t").parkUntil("go", minutesAgo(30))
 			b.plant(spot{}, `UPDATE leasehold.contract_beat SET at = now() - interval '1 hour'`, `UPDATE leasehold.database_gate SET `+change)
-			commit := b.hold(`SELECT leasehold.acknowledge_failover_v4(1, 2, true, 0, 0, true, 'ann', 'restored', true, true, NULL);
+			commit := b.hold(`SELECT leasehold.acknowledge_failover(1, 2, true, 0, 0, true, 'ann', 'restored', true, true, NULL);
 				LOCK leasehold.worker_leases`, pgx.QueryExecModeSimpleProtocol)
 			acquired := make(chan int, 1)
 			go func() {
@@ -298,23 +298,6 @@ func TestRepeatedSignalsKeepTheirOrderInTime(t *testing.T) {
 	}
 	if got := b.text(`SELECT string_agg(name, ' ' ORDER BY created_at, name) FROM leasehold.run_events`); got != "c a b" {
 		t.Errorf("the order is %s", got)
-	}
-}
-
-func TestReleasedProgramCanRepeatASignalWithoutItsTime(t *testing.T) {
-	t.Parallel()
-	for _, call := range []string{
-		`send_signal_v2(NULL, 't', 'go', '1', 'a', NULL, 'ann', '', false)`,
-		`signal_with_start_v2('t', 'default', 'wf', 'default', NULL, (SELECT definition_digest FROM leasehold.agent_tasks WHERE task_id = 't'), 0, 10,
-		   NULL, NULL, NULL, NULL, NULL, NULL, 'go', '1', 'a', 'ann', '', false)`,
-	} {
-		b := setup(t)
-		b.runningAs("t").parkUntil("go", minutesAgo(30))
-		b.recoverFromAnHourAgo(store.Beat{})
-		if got := b.text(`SELECT outcome FROM leasehold.` + call); got != "ok" {
-			t.Errorf("the outcome of %s is %s", call, got)
-		}
-		b.wantReady("t")
 	}
 }
 

@@ -103,8 +103,7 @@ func TestOnlyANewAcknowledgementStartsTheLookupsAndAForcedReleaseEndsThem(t *tes
 	}
 	b.approve(op)
 	b.wantHolds("lookup", op.ID)
-	_, err := b.operator.ReleaseDespiteAudit(b.ctx, "", ann)
-	b.noError(err)
+	b.releaseAll("", true)
 	b.wantClaimed("pay", op.ID, h.plan("second", "pay", withLookup).ID)
 }
 

@@ -35,8 +35,13 @@ func (b *bundle) acknowledgeLoss(a store.Acknowledgement) {
 
 func (b *bundle) releaseTool(tool string) {
 	b.t.Helper()
-	_, err := b.operator.ReleaseFailoverHolds(b.ctx, tool, ann)
-	b.noError(err)
+	b.releaseAll(tool, false)
+}
+
+// releaseAll lifts a tool's failover holds as a release does once no family is still catching up.
+func (b *bundle) releaseAll(tool string, despiteAudit bool) {
+	b.t.Helper()
+	b.asSuperuser(`SELECT leasehold.release_except($1, $2, '{}', '{}', 'ann', 'test')`, tool, despiteAudit)
 }
 
 func (b *bundle) runningPlan() *held {

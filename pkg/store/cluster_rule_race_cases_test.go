@@ -47,7 +47,7 @@ const (
 )
 
 func reportSQL(process, rules string) string {
-	return `SELECT leasehold.report_rules(md5('` + process + `')::uuid, '` + process + `', 'reconciler', 2, '{"TOOL":` + rules + `}', 3600000);`
+	return `SELECT leasehold.report_rules(md5('` + process + `')::uuid, '` + process + `', 'reconciler', '{"TOOL":` + rules + `}', 3600000);`
 }
 
 func stopSQL(process string) string {

@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -28,7 +29,7 @@ type reporter struct {
 
 func (b *bundle) reportAs(name string, r rules.Report) reporter {
 	b.t.Helper()
-	r.Role, r.Edition = cmp.Or(r.Role, "reconciler"), max(r.Edition, 1)
+	r.Role = cmp.Or(r.Role, "reconciler")
 	login := map[string]*store.Store{"worker": b.worker, "dispatcher": b.dispatcher, "reconciler": b.reconciler}[r.Role]
 	p := reporter{rules.On(login.Pool()).NewProcess(name, r), b}
 	p.again(time.Hour)
@@ -194,26 +195,19 @@ func TestReportedWindowGuardsTheCallsOfAnOldWorker(t *testing.T) {
 
 func TestStoredIntentKeyStandsUntilAllReportsAgree(t *testing.T) {
 	t.Parallel()
-	for _, edition := range []int{1, 2} {
-		t.Run(fmt.Sprint("edition ", edition), func(t *testing.T) {
-			t.Parallel()
-			b := setup(t)
-			old := b.reportAs("old", rules.Report{Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS}}})
-			first := b.call("pay", `{"class":"none","max_request_ms":0,"once_within_ms":86400000}`, `{"invoice":1}`)
-			b.finishNext("pay", protocol.OperationSucceeded)
-			keyed := b.reportAs("new", rules.Report{Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentKey: "/invoice"}}})
-			b.wantStopped(first, b.call("pay", oncePerInvoice, `{"invoice":1}`))
-			old.again(0)
-			keyed.outlastGrace()
-			if edition == 2 {
-				b.wantStopped(first, b.call("pay", oncePerInvoice, `{"invoice":1}`))
-				b.wantFinding("intents-changed", false)
-				b.dismiss("old")
-			}
-			b.wantRules("pay", "once_within 24h0m0s, intent_key /invoice")
-			b.wantFinding("intents-changed", true)
-		})
-	}
+	b := setup(t)
+	old := b.reportAs("old", rules.Report{Tools: toolRules{"pay": {OnceWithinMS: dayMS}}})
+	first := b.call("pay", `{"class":"none","max_request_ms":0,"once_within_ms":86400000}`, `{"invoice":1}`)
+	b.finishNext("pay", protocol.OperationSucceeded)
+	keyed := b.reportAs("new", rules.Report{Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentKey: "/invoice"}}})
+	b.wantStopped(first, b.call("pay", oncePerInvoice, `{"invoice":1}`))
+	old.again(0)
+	keyed.outlastGrace()
+	b.wantStopped(first, b.call("pay", oncePerInvoice, `{"invoice":1}`))
+	b.wantFinding("intents-changed", false)
+	b.dismiss("old")
+	b.wantRules("pay", "once_within 24h0m0s, intent_key /invoice")
+	b.wantFinding("intents-changed", true)
 }
 
 func TestRenamedToolKeepsItsIntents(t *testing.T) {
@@ -259,8 +253,8 @@ func TestInputIsHiddenByItsToolsAndPlainFields(t *testing.T) {
 	b := setup(t)
 	omits := rules.Tool{Protected: []rules.Field{{Part: "request", Field: "/to", Action: "omit-from-logs"}}}
 	tools := toolRules{"email": omits, "crm.add": omits, "fs.*": omits, "pay": {Protected: []rules.Field{{Part: "request", Field: "/card", Action: "encrypt"}}}}
-	old := b.reportTools("old", tools)
 	const plain = `{"steps": [{"tool": "pay", "request": {"card": "4242"}}]}`
+	hides := map[protocol.TaskID]bool{}
 	for input, want := range map[string]bool{
 		`{"steps": [{"tool": "signup", "request": {"email": "email", "tool": "email"}}]}`: false,
 		`{"steps": [{"tool": "signup", "compensate": {"tool": "email"}}]}`:                true,
@@ -277,9 +271,13 @@ func TestInputIsHiddenByItsToolsAndPlainFields(t *testing.T) {
 			task.Workflow = "plan"
 		}
 		b.task(func(n *store.NewTask) { *n = task })
-		hidden, err := b.operator.TasksWithHiddenFields(b.ctx, []protocol.TaskID{task.TaskID})
+		hides[task.TaskID] = want
+	}
+	b.reportTools("worker", tools) // the rules are newer than the tasks
+	for task, want := range hides {
+		hidden, err := b.operator.TasksWithHiddenFields(b.ctx, []protocol.TaskID{task})
 		if err != nil || len(hidden) == 1 != want {
-			t.Errorf("%s: hidden %v, %v", input, hidden, err)
+			t.Errorf("%s: hidden %v, %v", b.text(`SELECT input::text FROM leasehold.agent_runs WHERE task_id = $1`, task), hidden, err)
 		}
 	}
 	b.wantFinding("input-unencrypted", true)
@@ -287,14 +285,11 @@ func TestInputIsHiddenByItsToolsAndPlainFields(t *testing.T) {
 		t.Errorf("the call of a worker without the rule hides %s", o.Hidden)
 	}
 
-	b.reportAs("new", rules.Report{Edition: 2, Tools: tools})
-	b.task(func(n *store.NewTask) { n.Workflow, n.Input = "plan", []byte(plain) })
-	old.again(0)
 	_, created := b.operator.CreateTasks(b.ctx, ann, []store.NewTask{{TaskID: "t", Workflow: "plan", Input: []byte(plain)}})
 	_, submitted := b.db.Pool(t, "submitter").Exec(b.ctx, `SELECT leasehold.submit_task('t', 'plan', '`+plain+`')`)
 	for _, err := range []error{created, submitted} {
 		if err == nil || !strings.Contains(err.Error(), `field "/card" of tool pay must be encrypted`) {
-			t.Errorf("under edition 2: %v", err)
+			t.Errorf("a plain value: %v", err)
 		}
 	}
 }
@@ -339,11 +334,11 @@ func TestStrictestRepeatSettingBindsEveryConsole(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	first := b.refunded("")
-	q := store.CallQuery{Tenant: "default", Tool: "refund", Capabilities: first.Capabilities, Request: first.Body, Digest: first.Digest}
+	q := dbquery.CallQuery{Tenant: "default", Tool: "refund", Capabilities: first.Capabilities, Request: first.Body, Digest: first.Digest}
 	q.Receipt = b.text(`SELECT leasehold.turn_receipt(i) FROM leasehold.operation_intents i`)
 	for _, repeat := range []string{"allow", "approve", "never"} {
 		b.reportTools(repeat, toolRules{"refund": {Repeat: repeat}})
-		found, err := b.operator.FindCall(b.ctx, q)
+		found, err := dbquery.FindCall(b.ctx, b.operator.Pool(), q)
 		if err != nil || found.Approval != (repeat == "approve") || (found.NextTask == "") != (repeat == "never") {
 			t.Errorf("%s: %+v, %v", repeat, found, err)
 		}
@@ -355,7 +350,7 @@ func TestAmendmentWaitsWhileTheEncryptionOfIntentsChanges(t *testing.T) {
 	b := setup(t)
 	op := b.refund("")
 	for _, sealing := range []string{`{"key":1}`, `{"key":2}`} {
-		b.reportAs(sealing, rules.Report{Edition: 2, Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
+		b.reportAs(sealing, rules.Report{Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
 	}
 	amendment := store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{"invoice":2}`), Actor: ann}
 	if _, err := b.operator.AmendOperation(b.ctx, amendment); !errors.Is(err, protocol.ErrInvalid) {
@@ -376,18 +371,16 @@ func TestNewSecondPersonRuleCoversAnUnknownOperation(t *testing.T) {
 	}
 }
 
-func TestWorkerWithAnotherDigestKeyWaitsUnderEdition2(t *testing.T) {
+func TestWorkerWithAnotherDigestKeyWaits(t *testing.T) {
 	t.Parallel()
-	for _, edition := range []int{1, 2} {
-		b := setup(t)
-		for _, key := range []string{"old", "new"} {
-			report := rules.Report{Role: "worker", Edition: edition, Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentSealing: key}}}
-			worker := reporter{rules.On(b.worker.Pool()).NewProcess(key, report), b}
-			worker.again(time.Hour)
-			inForce := worker.InForce(b.ctx)
-			if rule := inForce.Missing("pay", "request", worker.Own("pay")); (rule != "") != (edition == 2 && key == "new") {
-				t.Errorf("edition %d, %s key: it lacks %q", edition, key, rule)
-			}
+	b := setup(t)
+	for _, key := range []string{"old", "new"} {
+		report := rules.Report{Role: "worker", Tools: toolRules{"pay": {OnceWithinMS: dayMS, IntentSealing: key}}}
+		worker := reporter{rules.On(b.worker.Pool()).NewProcess(key, report), b}
+		worker.again(time.Hour)
+		inForce := worker.InForce(b.ctx)
+		if rule := inForce.Missing("pay", "request", worker.Own("pay")); (rule != "") != (key == "new") {
+			t.Errorf("%s key: it lacks %q", key, rule)
 		}
 	}
 }
@@ -396,7 +389,7 @@ func TestIntentThatASubmitterEncryptedOtherwiseWaits(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	report := func(name, sealing string) {
-		b.reportAs(name, rules.Report{Edition: 2, Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
+		b.reportAs(name, rules.Report{Tools: toolRules{"refund": {OnceWithinMS: dayMS, IntentKey: "/invoice", IntentSealing: sealing}}})
 	}
 	call := func(key string) refund {
 		return b.call("refund", oncePerInvoice, `{"invoice":{"$sealed":{"box":"AA","for":"once#","mac":"`+key+strings.Repeat("a", 32)+`","v":1}}}`)

@@ -111,7 +111,7 @@ func TestWatchdogEndsAStalledClientThatHoldsALock(t *testing.T) {
 	t.Parallel()
 	pgtest.UseFresh(t)
 	for name, lock := range map[string]string{
-		"row":      `leasehold.acquire_lease($1, gen_random_uuid()::text, 60000, 'stalled', 1000)`,
+		"row":      `leasehold.acquire_lease($1, gen_random_uuid()::text, 60000, 'stalled', 1000, 6)`,
 		"advisory": `pg_advisory_xact_lock_shared(hashtext($1))`,
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -24,7 +24,7 @@ type WorkerReport struct {
 	StartedAt time.Time `json:"started_at"`
 }
 
-const reportWorkerSQL = `SELECT leasehold.report_worker_v2($1, $2, $3, $4, $5, $6, $7, ` + journalFormat + `)`
+const reportWorkerSQL = `SELECT leasehold.report_worker($1, $2, $3, $4, $5, $6, $7, ` + journalFormat + `)`
 
 // ReportWorker records that a worker is live for ttl, at most one hour. A repeated report only
 // extends the first.

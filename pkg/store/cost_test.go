@@ -85,7 +85,7 @@ func newCostMeter(t *testing.T) costMeter {
 	b.operator, b.worker, b.dispatcher = b.open("operator", oneSession), b.open("worker", oneSession), b.open("dispatcher", oneSession)
 	sender := rules.Sender{Contract: "0123456789abcdef", Capabilities: json.RawMessage(keyed), Protects: []rules.Field{}}
 	dispatcher := b.reportAs("dispatcher", rules.Report{
-		Role: "dispatcher", Edition: 2, Tools: toolRules{costTool: {}}, Senders: map[string]rules.Sender{costTool: sender},
+		Role: "dispatcher", Tools: toolRules{costTool: {}}, Senders: map[string]rules.Sender{costTool: sender},
 	})
 	b.dispatcher.SetSenders(dispatcher.Senders)
 	return costMeter{b}
@@ -164,7 +164,7 @@ func (m costMeter) startRuns(n int) []*held {
 		owners[i] = protocol.NewOwner()
 	}
 	acquired, err := m.worker.AcquireRuns(m.ctx, store.AcquireRequest{
-		Owners: owners, Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl, Worker: "test", Edition: 2,
+		Owners: owners, Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl, Worker: "test",
 	})
 	if err != nil || len(acquired) != n {
 		m.t.Fatalf("acquired %d of %d runs: %v", len(acquired), n, err)

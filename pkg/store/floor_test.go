@@ -132,7 +132,7 @@ func TestClaimsOfManyTenantsSkipDeadRows(t *testing.T) {
 
 	for _, tenantRate := range []int{0, 100} {
 		claim := func(floor string) int {
-			return b.buffers(fmt.Sprintf(`SELECT 1 / count(operation_id) FROM leasehold.claim_operations_v5(gen_random_uuid()::text, '{pay}', '{20}', 60000, false,
+			return b.buffers(fmt.Sprintf(`SELECT 1 / count(operation_id) FROM leasehold.claim_operations(gen_random_uuid()::text, '{pay}', '{20}', 60000, false,
 			  '{0}', '{}', '{}', '{}', '{0}', '{0}', '{1}', NULL, '{%d}', '{100}', ARRAY[%s::timestamptz], '{false}')`, tenantRate, floor))
 		}
 		if bounded, all := claim("(now() - interval '30 minutes')"), claim("NULL"); bounded >= 300 || all < 1000 {

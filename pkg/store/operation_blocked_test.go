@@ -55,7 +55,7 @@ func TestClaimDoesNotWalkBlockedResourcesAgain(t *testing.T) {
 		b := setup(t)
 		b.blockResources(n)
 		free := b.running().onResource("pay", `"free"`)
-		buffers := b.buffers(`SELECT leasehold.claim_operations('x', '{pay}', '{10}', '{}', 60000, false)`)
+		buffers := b.buffers(`SELECT leasehold.claim_operations('x', '{pay}', '{10}', 60000, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`)
 		b.wantOnlyClaim(free[0].ID)
 		return buffers
 	})
@@ -72,7 +72,7 @@ func TestFreedResourceIsClaimedAtOnceAndInOrder(t *testing.T) {
 	b.asSuperuser(`DELETE FROM leasehold.blocked_ranges`)
 	tx, err := b.db.Conn(t, "").Begin(b.ctx)
 	b.noError(err)
-	_, err = tx.Exec(b.ctx, `SELECT leasehold.claim_operations('x', '{pay}', '{10}', '{}', 60000, false)`)
+	_, err = tx.Exec(b.ctx, `SELECT leasehold.claim_operations('x', '{pay}', '{10}', 60000, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`)
 	b.noError(err)
 	b.asSuperuser(freeAccountSQL, "150")
 	b.noError(tx.Commit(b.ctx))

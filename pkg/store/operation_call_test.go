@@ -5,6 +5,7 @@ package store_test
 import (
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -20,11 +21,11 @@ func TestCallWithAnAuthorizedResendIsNotReportedAsCancelled(t *testing.T) {
 	b.complete(refused)
 	b.noError(b.operator.AuthorizeResend(b.ctx, op.ID, b.shown(op.ID).Revision, false, ann))
 
-	if view, err := b.operator.ReadCall(b.ctx, call); err != nil || view.Unsent {
+	if view, err := dbquery.ReadCall(b.ctx, b.operator.Pool(), call); err != nil || view.Unsent {
 		t.Errorf("the caller can still withdraw it: %+v, %v", view, err)
 	}
 	b.cancel(h.lease.RunID)
-	if view, err := b.operator.ReadCall(b.ctx, call); err != nil || view.Status != "pending" {
+	if view, err := dbquery.ReadCall(b.ctx, b.operator.Pool(), call); err != nil || view.Status != "pending" {
 		t.Errorf("after the cancellation: %+v, %v", view, err)
 	}
 }

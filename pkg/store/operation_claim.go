@@ -13,7 +13,7 @@ import (
 const claimOperationsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name,
     request_digest, attempts, first_send_at, remote_id, waited_ms, registered_incarnation, registered_epoch,
     request_body, capabilities, lane, lane_head, limited_by, retry_ms
-  FROM leasehold.claim_operations_v5($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13::text::jsonb, $14, $15, $16, $17)`
+  FROM leasehold.claim_operations($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13::text::jsonb, $14, $15, $16, $17)`
 
 const readClaimedSQL = `SELECT operation_id, request_body, capabilities FROM leasehold.read_claimed($1, $2)`
 
@@ -73,7 +73,7 @@ func (s *Store) claimed(ctx context.Context, r ClaimRequest, rows []claimRow) ([
 	return list, nil
 }
 
-// claimColumns holds the array arguments of claim_operations_v5.
+// claimColumns holds the array arguments of claim_operations.
 type claimColumns struct {
 	tools                                 []string
 	slots                                 []int32

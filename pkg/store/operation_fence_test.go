@@ -29,7 +29,7 @@ func TestAnOperationKeepsTheFenceOfTheWriteThatRegisteredIt(t *testing.T) {
 	// Claim twice as one owner, as after a lost response.
 	owner := protocol.NewOwner()
 	for _, repeat := range []string{"false", "true"} {
-		got := b.text(`SELECT registered_incarnation || ' ' || registered_epoch FROM leasehold.claim_operations($1, '{a}', '{1}', '{epoch}', 3000, `+repeat+`)`, owner.String())
+		got := b.text(`SELECT registered_incarnation || ' ' || registered_epoch FROM leasehold.claim_operations($1, '{a}', '{1}', 3000, `+repeat+`, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`, owner.String())
 		if got != "1 1" {
 			t.Errorf("claimed (repeated: %s) with the fence %s", repeat, got)
 		}

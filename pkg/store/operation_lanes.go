@@ -58,7 +58,7 @@ var sweeps = [2]struct{ every, slack time.Duration }{
 
 func newLaneMarks() *laneMarks { return &laneMarks{tools: make(map[string]*toolMarks)} }
 
-// laneColumns holds the lane arguments of claim_operations_v5.
+// laneColumns holds the lane arguments of claim_operations.
 type laneColumns struct {
 	ends  []int32
 	names []string

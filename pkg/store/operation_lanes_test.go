@@ -128,8 +128,8 @@ func skipsDeadEntries(t *testing.T, tenants ...string) {
 			}
 			const read = `SELECT pg_stat_get_xact_tuples_returned('leasehold.tool_operations_lane_idx'::regclass)`
 			before := count(read)
-			if got := count(`SELECT count(*) FROM leasehold.claim_operations_v2('x', '{pay}', '{10}', 1000, false,
-			  $1, $2, array_fill($3::text::timestamptz, $1), $4, NULL, NULL, NULL)`, []int{len(lanes)}, lanes, since, last); got != 1 {
+			if got := count(`SELECT count(*) FROM leasehold.claim_operations('x', '{pay}', '{10}', 1000, false,
+			  $1, $2, array_fill($3::text::timestamptz, $1), $4, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL)`, []int{len(lanes)}, lanes, since, last); got != 1 {
 				t.Fatalf("claimed %d operations, want 1", got)
 			}
 			n = count(read) - before

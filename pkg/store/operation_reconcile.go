@@ -38,7 +38,7 @@ const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_ve
     attempts AS attempt, first_send_at, coalesce(remote_id, '') AS remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,
     run_live, coalesce(last_basis, '') AS last_basis, none_executed, taken_at, since_send_ms, cancelling, authorized,
     registered_incarnation, registered_epoch
-  FROM leasehold.take_doubts_v2($1, $2, $3, $4, $5::text::jsonb)`
+  FROM leasehold.take_doubts($1, $2, $3, $4, $5::text::jsonb)`
 
 const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_status, late_remote_id, late_result,
     coalesce(late_called_back, false)

@@ -268,8 +268,7 @@ func TestOtherHoldsDoNotReleaseAWaitingRepeat(t *testing.T) {
 	b.noError(b.operator.SetGate(b.ctx, "closed", ann))
 	_, err := b.operator.AcknowledgeFailover(b.ctx, store.Acknowledgement{Seen: 1, Next: 2, Lost: true, By: ann})
 	b.noError(err)
-	_, err = b.operator.ReleaseFailoverHolds(b.ctx, "", ann)
-	b.noError(err)
+	b.releaseTool("")
 	second.wantWaiting(first)
 
 	second.ID, err = b.operator.AmendOperation(b.ctx, store.Amendment{OperationID: op.ID, Digest: op.Digest, Request: []byte(`{"invoice":1,"n":2}`), Actor: ann})
@@ -310,17 +309,13 @@ func TestReplacementOfAHolderKeepsItsIntent(t *testing.T) {
 	}
 }
 
-func TestReleasedProcessesCannotBypassTheGuard(t *testing.T) {
+func TestRepeatCannotBeClaimedEvenWithoutItsHold(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	first, second := b.refund(""), b.refund("")
-	claim := `SELECT string_agg(operation_id, ' ') FROM leasehold.claim_operations('old', '{refund}', '{10}', '{-infinity}', 60000, false)`
+	claim := `SELECT string_agg(operation_id, ' ') FROM leasehold.claim_operations('old', '{refund}', '{10}', 60000, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`
 	if got := b.text(claim); got != string(first.ID) {
 		t.Errorf("claimed %s", got)
-	}
-	b.noError(b.worker.ReleaseLease(b.ctx, second.lease))
-	if got := b.text(`SELECT string_agg(run_id::text, ' ') FROM leasehold.acquire_runs_v2('{old}', '{wf}', '{default}', 60000, 'old', false, 2)`); got != "null" {
-		t.Errorf("a worker of journal format 2 has taken %s", got)
 	}
 	b.asSuperuser(`SELECT leasehold.lift_holds($1, '{repeat}', now())`, string(second.ID))
 	if _, err := b.probe.Exec(b.ctx, claim); !refused(err) {

@@ -61,7 +61,7 @@ func TestUncommittedClaimAlreadyHoldsItsResource(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const claimOne = `SELECT operation_id FROM leasehold.claim_operations('x', '{pay}', '{1}', '{epoch}', 60000, false)`
+	const claimOne = `SELECT operation_id FROM leasehold.claim_operations('x', '{pay}', '{1}', 60000, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`
 	var first string
 	if err := tx.QueryRow(b.ctx, claimOne).Scan(&first); err != nil || first != string(ops[0].ID) {
 		t.Fatalf("claimed %s: %v", first, err)
@@ -207,7 +207,7 @@ func TestClaimReadsABusyResourcesBacklogOnce(t *testing.T) {
 			}
 			defer func() { _ = tx.Rollback(b.ctx) }()
 			var claimed, read int
-			err = tx.QueryRow(b.ctx, `SELECT count(*) FROM leasehold.claim_operations('owner', '{pay}', '{10}', '{}', 60000, false)`).Scan(&claimed)
+			err = tx.QueryRow(b.ctx, `SELECT count(*) FROM leasehold.claim_operations('owner', '{pay}', '{10}', 60000, false, '{}', '{}', '{}', '{}', '{}', '{}', '{}', NULL, NULL, NULL, NULL, NULL)`).Scan(&claimed)
 			if err == nil {
 				err = tx.QueryRow(b.ctx, `SELECT sum(pg_stat_get_xact_tuples_returned(indexrelid))::integer
 				  FROM pg_index WHERE indrelid = 'leasehold.tool_operations'::regclass`).Scan(&read)

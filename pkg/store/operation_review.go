@@ -25,7 +25,7 @@ func (s *Store) AuthorizeResend(
 		string(id), int64(revision), acceptDuplicate, by.Name, by.Reason)
 }
 
-const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation_v2($1, $2, $3, $4, $5, $6, $7)`
+const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation($1, $2, $3, $4, $5, $6, $7)`
 
 // SettleOperation records that an effect has been undone in another way, or that it will not be undone. The operation
 // must be unknown or succeeded, and keeps its status. A succeeded operation must have a compensation, unless its task

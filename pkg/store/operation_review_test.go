@@ -64,15 +64,13 @@ func TestAuthorizeResendAllowsExactlyOneResend(t *testing.T) {
 	b.requireHealthy()
 }
 
-func TestCancelEndsAnEarlierAuthorizationUnderEdition2(t *testing.T) {
+func TestCancelEndsAnEarlierAuthorization(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	for _, c := range []struct {
-		format            int
 		cancelFirst, sent bool
-	}{{3, false, true}, {4, false, false}, {4, true, true}} {
+	}{{false, false}, {true, true}} {
 		h, sent, _ := b.expiredClaim(promiseless)
-		b.asSuperuser(`UPDATE leasehold.agent_runs SET journal_format = $2 WHERE run_id = $1`, h.lease.RunID.String(), c.format)
 		if c.cancelFirst {
 			b.cancel(h.lease.RunID)
 		}

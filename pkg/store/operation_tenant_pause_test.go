@@ -55,7 +55,7 @@ func TestHealthyTenantProbesAToolBeforeUrgentFailingOnes(t *testing.T) {
 	b.asSuperuser(`INSERT INTO leasehold.tenant_pauses SELECT 'pay', t, now() - interval '1 minute', '503' FROM unnest('{x,y}'::text[]) t`)
 	// One transaction has one time, so the claim comes exactly at the end of the tool's pause.
 	b.asSuperuser(`DO $$ BEGIN INSERT INTO leasehold.tool_state VALUES ('pay', now(), '503');
-	  PERFORM leasehold.claim_operations_v3(gen_random_uuid()::text, '{pay}', '{1}', 60000, false, '{0}', '{}', '{}', '{}', '{0}', '{0}', '{0}', NULL); END $$`)
+	  PERFORM leasehold.claim_operations(gen_random_uuid()::text, '{pay}', '{1}', 60000, false, '{0}', '{}', '{}', '{}', '{0}', '{0}', '{0}', NULL, NULL, NULL, NULL, NULL); END $$`)
 	if got := b.text(`SELECT left(operation_id, 1) FROM leasehold.tool_operations WHERE status = 'dispatching'`); got != "g" {
 		t.Fatalf("tenant %s probes the tool", got)
 	}

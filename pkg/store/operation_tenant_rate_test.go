@@ -223,7 +223,7 @@ func TestClaimDoesNotReadThrottledTenants(t *testing.T) {
 		b.backlog("t5-new", 0, 1, keyed)
 		b.buffers("SELECT") // waits for older transactions, which would keep the vacuum from removing dead index entries
 		b.asSuperuser(`VACUUM leasehold.tool_operations, leasehold.tenant_usage`)
-		return b.buffers(`SELECT 1 / count(operation_id) FROM leasehold.claim_operations_v4(gen_random_uuid()::text, '{pay}', '{20}', 60000, false,
-		  '{0}', '{}', '{}', '{}', '{0}', '{0}', '{1}', NULL, '{0.001}', '{2}')`)
+		return b.buffers(`SELECT 1 / count(operation_id) FROM leasehold.claim_operations(gen_random_uuid()::text, '{pay}', '{20}', 60000, false,
+		  '{0}', '{}', '{}', '{}', '{0}', '{0}', '{1}', NULL, '{0.001}', '{2}', NULL, NULL)`)
 	})
 }

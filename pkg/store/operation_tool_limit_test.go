@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -96,8 +97,8 @@ func TestCrossingClaimsKeepTheFleetLimitWithoutWaiting(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := tx.Exec(b.ctx, `SELECT FROM leasehold.claim_operations_v2('x', '{pay}', '{2}', 60000, false,
-	  '{}', '{}', '{}', '{}', '{2}', '{0}', '{1}')`); err != nil {
+	if _, err := tx.Exec(b.ctx, `SELECT FROM leasehold.claim_operations('x', '{pay}', '{2}', 60000, false,
+	  '{}', '{}', '{}', '{}', '{2}', '{0}', '{1}', NULL, NULL, NULL, NULL, NULL)`); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.claimWithin(store.FleetLimits{Slots: 2}, 5, ttl); len(got.ops) != 0 || got.retry <= 0 {
@@ -154,7 +155,7 @@ func TestBottlenecksListOnlyToolsWithWaitingOperations(t *testing.T) {
 	if err := b.dispatcher.ReportBottlenecks(b.ctx, map[string]store.ToolLimit{"pay": store.LimitSlots, "idle": store.LimitRate}, time.Hour); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := b.operator.Bottlenecks(b.ctx); err != nil || !slices.Equal(got, []store.Bottleneck{{Tool: "pay", Limit: store.LimitSlots}}) {
+	if got, err := dbquery.Bottlenecks(b.ctx, b.operator.Pool()); err != nil || !slices.Equal(got, []dbquery.Bottleneck{{Tool: "pay", Limit: string(store.LimitSlots)}}) {
 		t.Errorf("got %v, %v", got, err)
 	}
 }

@@ -35,7 +35,7 @@ func (s *Store) ListBlockedRuns(ctx context.Context) ([]BlockedRun, error) {
 	return query(ctx, s, retried("list blocked runs", listBlockedRunsSQL, dbconn.Tenants(ctx)), pgx.RowToStructByPos[BlockedRun])
 }
 
-const continueRunSQL = `SELECT leasehold.continue_run_v2($1, $2, $3, $4, $5)`
+const continueRunSQL = `SELECT leasehold.continue_run($1, $2, $3, $4, $5)`
 
 // ContinueRun lets a blocked run continue past the mismatch that the operator has seen. by.Reason must be set. The
 // error wraps ErrNotFound, ErrConflict (the run is blocked by another mismatch) or ErrNotAllowed (the run is not

@@ -10,7 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 )
 
-const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[], queued, more FROM leasehold.relay_child_updates_v3($1)`
+const relayChildUpdatesSQL = `SELECT last, skipped, parents::text[], queued, more FROM leasehold.relay_child_updates($1)`
 
 // relayPasses limits how often RelayChildUpdates retries skipped updates.
 const relayPasses = 6

@@ -64,7 +64,7 @@ func TestOutdatedChunksAreHiddenAndSwept(t *testing.T) {
 		h := b.running()
 		task := protocol.TaskID(b.text(`SELECT task_id FROM leasehold.agent_runs WHERE run_id = $1`, h.lease.RunID.String()))
 		shown := func() bool {
-			records, err := b.operator.StreamRecords(b.ctx, task, h.lease.RunID, 0, 0, "", 0)
+			records, err := dbquery.StreamRecords[store.JournalEntry](b.ctx, b.operator.Pool(), task, h.lease.RunID, 0, 0, "", 0)
 			b.noError(err)
 			return records[len(records)-1].Kind == "chunk"
 		}

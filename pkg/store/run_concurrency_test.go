@@ -62,7 +62,7 @@ func TestASlotIsHeldUntilItsRunEnds(t *testing.T) {
 	b.requeue()
 	b.starts(first)
 
-	b.asSuperuser(`SELECT leasehold.close_gate('test', 'test'); SELECT leasehold.acknowledge_failover(1, 2, true, 0, 0, 'test', 'test')`)
+	b.asSuperuser(`SELECT leasehold.close_gate('test', 'test'); SELECT leasehold.acknowledge_failover(1, 2, true, 0, 0, false, 'test', 'test', false, false, NULL)`)
 	h := b.starts(first)[0]
 
 	h.must(store.WritePark, withPayload(`{"events": ["go"]}`))
@@ -77,18 +77,18 @@ func TestALockedKeyIsSkippedAndAdmittedLater(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	first := b.task(withKey("k", 0, 0))
-	released := b.db.Conn(t, "worker") // calls the function of the released version
-	_, err := released.Exec(b.ctx, `BEGIN`)
+	acquiring := b.db.Conn(t, "worker")
+	_, err := acquiring.Exec(b.ctx, `BEGIN`)
 	b.noError(err)
 	var outcomes []string
-	b.noError(released.QueryRow(b.ctx, `SELECT array_agg(outcome) FROM leasehold.acquire_runs(
-		ARRAY[gen_random_uuid()::text], '{wf}', '{default}', 3600000, 'released', false)`).Scan(&outcomes))
+	b.noError(acquiring.QueryRow(b.ctx, `SELECT array_agg(outcome) FROM leasehold.acquire_runs(
+		ARRAY[gen_random_uuid()::text], '{wf}', '{default}', 3600000, 'test', false, 6, NULL, NULL)`).Scan(&outcomes))
 	if !slices.Equal(outcomes, []string{"ok"}) {
 		t.Errorf("outcomes %v", outcomes)
 	}
 	urgent := b.task(withKey("k", 0, -1))
 	b.starts(b.task(withKey("other", 0, 0)))
-	_, err = released.Exec(b.ctx, `COMMIT`)
+	_, err = acquiring.Exec(b.ctx, `COMMIT`)
 	b.noError(err)
 	b.starts()
 	b.cancel(first)
@@ -186,7 +186,7 @@ func TestAdmissionDoesNotReadABacklog(t *testing.T) {
 		b.noError(err)
 		var before int
 		b.noError(tx.QueryRow(b.ctx, read).Scan(&before))
-		_, err = tx.Exec(b.ctx, `SELECT FROM leasehold.acquire_runs_v2('{}', '{}', '{}', 1000, 'test', false, 2)`)
+		_, err = tx.Exec(b.ctx, `SELECT FROM leasehold.acquire_runs('{}', '{}', '{}', 1000, 'test', false, 6, NULL, NULL)`)
 		b.noError(err)
 		b.noError(tx.QueryRow(b.ctx, read).Scan(&n))
 		b.noError(tx.Commit(b.ctx))

@@ -12,12 +12,10 @@ import (
 
 const withRetryOption = `{"do": 1, "retry_instead_of_undo": true}`
 
-// limited starts a run with the given attempts and journal format. Format 4 is edition 2.
-func (b *bundle) limited(attempts, format int) *held {
+// limited starts a run with the given attempts.
+func (b *bundle) limited(attempts int) *held {
 	b.t.Helper()
-	h := b.acquire(b.task(func(n *store.NewTask) { n.MaxAttempts = attempts }), ttl)
-	b.asSuperuser(`UPDATE leasehold.agent_runs SET journal_format = $2 WHERE run_id = $1`, h.lease.RunID.String(), format)
-	return h
+	return b.acquire(b.task(func(n *store.NewTask) { n.MaxAttempts = attempts }), ttl)
 }
 
 // attempt acquires a run, whether or not it is due. It returns nil if that blocks or fails the run.
@@ -64,32 +62,22 @@ func (b *bundle) continueRun(run protocol.RunID) {
 func TestCrashesBlockARunOnlyIfItsFailureCouldUndo(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		format int
 		// prepare returns the run that crashes.
 		prepare func(*bundle, *held) *held
 		want    string
 	}{
-		"own undo":        {4, func(_ *bundle, h *held) *held { h.effect("a", compensated); return h }, "blocked"},
-		"nothing to undo": {4, func(_ *bundle, h *held) *held { h.effect("a", ""); return h }, "failed"},
-		"edition 1":       {3, func(_ *bundle, h *held) *held { h.effect("a", compensated); return h }, "failed"},
-		"edition 1 with the option": {3, func(_ *bundle, h *held) *held {
+		"own undo":        {func(_ *bundle, h *held) *held { h.effect("a", compensated); return h }, "blocked"},
+		"nothing to undo": {func(_ *bundle, h *held) *held { h.effect("a", ""); return h }, "failed"},
+		"the parent's undo": {func(b *bundle, h *held) *held {
 			h.effect("a", compensated)
-			h.record(store.WriteStep, "s", withRetryOption)
-			return h
-		}, "blocked"},
-		"the parent's undo and option": {3, func(b *bundle, h *held) *held {
-			h.effect("a", compensated)
-			h.record(store.WriteStep, "s", withRetryOption)
 			_, child := b.child(h, "c")
 			return child
 		}, "blocked"},
-		"the option and undo of the run before": {3, func(b *bundle, h *held) *held {
+		"the undo of the run before": {func(b *bundle, h *held) *held {
 			h.effect("a", inherited)
-			h.record(store.WriteStep, "s", withRetryOption)
 			return b.continued(h, "task-1")
 		}, "blocked"},
-		"a sibling's inherited undo": {3, func(b *bundle, h *held) *held {
-			h.record(store.WriteStep, "s", withRetryOption)
+		"a sibling's inherited undo": {func(b *bundle, h *held) *held {
 			_, sibling := b.child(h, "s")
 			sibling.effect("a", inherited)
 			sibling.must(store.WriteComplete, nil)
@@ -100,7 +88,7 @@ func TestCrashesBlockARunOnlyIfItsFailureCouldUndo(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			b := setup(t)
-			h := c.prepare(b, b.limited(3, c.format))
+			h := c.prepare(b, b.limited(3))
 			h.release()
 			if attempts := b.crashLoop(h.lease.RunID); attempts != 3 {
 				t.Errorf("the run got %d attempts", attempts)
@@ -120,7 +108,7 @@ func TestCrashesBlockARunOnlyIfItsFailureCouldUndo(t *testing.T) {
 func TestEachContinueGivesACrashedRunOneAttempt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.limited(3, 4)
+	h := b.limited(3)
 	run := h.lease.RunID
 	h.effect("a", compensated)
 	h.release()
@@ -156,7 +144,7 @@ func TestErrorsAloneFailARunWithoutTheOption(t *testing.T) {
 	t.Parallel()
 	for lostFirst, want := range map[bool]string{false: "failed", true: "blocked"} {
 		b := setup(t)
-		h := b.limited(3, 4)
+		h := b.limited(3)
 		h.effect("a", compensated)
 		h.release()
 		if lostFirst {
@@ -172,7 +160,7 @@ func TestErrorsAloneFailARunWithoutTheOption(t *testing.T) {
 func TestOneLostLeaseDuringRetriesNeedsNoOperator(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.limited(1, 4)
+	h := b.limited(1)
 	run := h.lease.RunID
 	h.effect("a", compensated)
 	h.record(store.WriteStep, "s", withRetryOption)
@@ -194,7 +182,7 @@ func TestOneLostLeaseDuringRetriesNeedsNoOperator(t *testing.T) {
 func TestDeadlineEndsACrashedRunWithItsUndos(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.limited(1, 4)
+	h := b.limited(1)
 	effect := h.effect("a", compensated)
 	h.release()
 	b.asSuperuser(`SET LOCAL session_replication_role = replica; UPDATE leasehold.agent_runs SET deadline = now() + interval '1 hour'`)
@@ -214,7 +202,7 @@ func TestContinuedRunsAreTriedOneAtATime(t *testing.T) {
 		b := setup(t)
 		var runs []protocol.RunID
 		for range 3 {
-			h := b.limited(attempts, 4)
+			h := b.limited(attempts)
 			h.effect("a", compensated)
 			h.release()
 			b.crashLoop(h.lease.RunID)
@@ -229,28 +217,6 @@ func TestContinuedRunsAreTriedOneAtATime(t *testing.T) {
 				t.Fatalf("with %d attempts, a worker tries %d runs at once", attempts, len(got))
 			}
 			(&held{b: b, lease: got[0].Lease, revision: got[0].Revision}).record(store.WriteStep, "progress", `{"do": 1}`)
-		}
-	}
-}
-
-// A retry keeps its run's edition, but a run that no worker has executed has none yet.
-func TestRetryOfAnUnstartedRunGetsItsWorkersEdition(t *testing.T) {
-	t.Parallel()
-	for executed, want := range map[bool]int{false: 2, true: 1} {
-		b := setup(t)
-		run := b.task(nil)
-		if executed {
-			b.acquire(run, ttl)
-		}
-		for range 2 {
-			b.cancel(b.activeRun("task-1"))
-			b.noError(b.retry(store.RetryTask{TaskID: "task-1"}))
-		}
-		got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-			Owners: newOwners(1), Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: ttl, Edition: 2,
-		})
-		if err != nil || len(got) != 1 || got[0].Edition != want {
-			t.Errorf("executed before: %t; acquired %+v, %v; want edition %d", executed, got, err, want)
 		}
 	}
 }

@@ -28,11 +28,8 @@ func acquireKey(r AcquireRequest) string {
 	return strings.Join(slices.Concat(r.Workflows, r.Queues, []string{strconv.FormatBool(r.SkipLarge)}), " ")
 }
 
-// of returns the last tenants by priority as a JSON object, or nil before edition 2.
+// of returns the last tenants by priority as a JSON object.
 func (s *lastServed) of(r AcquireRequest) json.RawMessage {
-	if r.Edition < 2 {
-		return nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	text, _ := json.Marshal(s.last[acquireKey(r)]) // a map of strings always encodes
@@ -42,7 +39,7 @@ func (s *lastServed) of(r AcquireRequest) json.RawMessage {
 // record notes the tenant that an acquisition served last. The database assigns r.Owners in the order in which it
 // serves runs, so the last run is the one whose owner comes last.
 func (s *lastServed) record(r AcquireRequest, runs []offeredRun) {
-	if r.Edition < 2 || len(runs) == 0 {
+	if len(runs) == 0 {
 		return
 	}
 	final := slices.MaxFunc(runs, func(a, b offeredRun) int {

@@ -12,7 +12,6 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
-	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -23,13 +22,13 @@ func (b *bundle) queueFor(tenant, workflow string, priority, n int) {
 		n, tenant, workflow, priority))
 }
 
-// acquireTenants makes one acquisition of each size under edition 2, and returns the sorted tenants of each.
+// acquireTenants makes one acquisition of each size, and returns the sorted tenants of each.
 func (b *bundle) acquireTenants(sizes ...int) string {
 	b.t.Helper()
 	var batches []string
 	for _, n := range sizes {
 		got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-			Owners: newOwners(n), Workflows: []string{"wf", "zz", "wf"}, Queues: []string{"default"}, TTL: time.Hour, Edition: 2,
+			Owners: newOwners(n), Workflows: []string{"wf", "zz", "wf"}, Queues: []string{"default"}, TTL: time.Hour,
 		})
 		if err != nil {
 			b.t.Fatal(err)
@@ -44,26 +43,22 @@ func (b *bundle) acquireTenants(sizes ...int) string {
 	return strings.Join(batches, " ")
 }
 
-func TestRunsAreAcquiredRoundRobinOnceTheFleetHasEdition2(t *testing.T) {
+func TestRunsAreAcquiredRoundRobin(t *testing.T) {
 	t.Parallel()
-	for edition, want := range map[int]string{1: "bu b b b bb bbbbbb bbbbbb", 2: "au b c a bc abbbcc bbbbbb"} {
-		b := setup(t)
-		b.reportAs("other", rules.Report{Edition: edition})
-		b.queueFor("b", "wf", 0, 50)
-		b.queueFor("c", "zz", 0, 4)
-		b.queueFor("a", "wf", 0, 3)
-		b.queueFor("u", "wf", -1, 1)
-		b.queueFor("l", "wf", 1, 1)
-		if got := b.acquireTenants(2, 1, 1, 1, 2, 6, 6); got != want {
-			t.Errorf("edition %d: took %q, want %q", edition, got, want)
-		}
+	b := setup(t)
+	b.queueFor("b", "wf", 0, 50)
+	b.queueFor("c", "zz", 0, 4)
+	b.queueFor("a", "wf", 0, 3)
+	b.queueFor("u", "wf", -1, 1)
+	b.queueFor("l", "wf", 1, 1)
+	if got, want := b.acquireTenants(2, 1, 1, 1, 2, 6, 6), "au b c a bc abbbcc bbbbbb"; got != want {
+		t.Errorf("took %q, want %q", got, want)
 	}
 }
 
 func TestUrgentRunsDoNotResetTheRoundRobinOfOthers(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.reportAs("other", rules.Report{Edition: 2})
 	b.queueFor("a", "wf", 0, 5)
 	b.queueFor("b", "wf", 0, 5)
 	for _, want := range []string{"z a", "z b", "z a"} {
@@ -77,7 +72,6 @@ func TestUrgentRunsDoNotResetTheRoundRobinOfOthers(t *testing.T) {
 func TestSmallRunsGoRoundRobinPastLargeOnes(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.reportAs("other", rules.Report{Edition: 2})
 	b.queueFor("a", "wf", 0, 5)
 	b.queueFor("b", "wf", 0, 5)
 	b.asSuperuser(`UPDATE leasehold.run_queue SET large = true`)
@@ -86,7 +80,7 @@ func TestSmallRunsGoRoundRobinPastLargeOnes(t *testing.T) {
 	tenants := ""
 	for range 4 {
 		got, err := b.worker.AcquireRuns(b.ctx, store.AcquireRequest{
-			Owners: newOwners(1), Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: time.Hour, Edition: 2, SkipLarge: true,
+			Owners: newOwners(1), Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: time.Hour, SkipLarge: true,
 		})
 		if err != nil {
 			t.Fatal(err)
@@ -104,7 +98,6 @@ func TestRoundRobinReadsNeitherAllRunsNorAllTenants(t *testing.T) {
 	t.Parallel()
 	pgtest.UseFresh(t)
 	b := setup(t)
-	b.reportAs("other", rules.Report{Edition: 2})
 	conn, err := b.db.Pool(t, "worker").Acquire(b.ctx)
 	if err != nil {
 		t.Fatal(err)
@@ -115,8 +108,8 @@ func TestRoundRobinReadsNeitherAllRunsNorAllTenants(t *testing.T) {
 		var before int
 		batch := &pgx.Batch{}
 		batch.Queue(entries).QueryRow(func(r pgx.Row) error { return r.Scan(&before) })
-		batch.Queue(`SELECT FROM leasehold.acquire_runs_v3(ARRAY[gen_random_uuid(), gen_random_uuid()]::text[], '{wf}', '{default}', 60000, 'w', false, 4, 2,
-		  nullif($1, '')::jsonb)`, lastTenants)
+		batch.Queue(`SELECT FROM leasehold.acquire_runs(ARRAY[gen_random_uuid(), gen_random_uuid()]::text[], '{wf}', '{default}', 60000, 'w', false, 6,
+		  nullif($1, '')::jsonb, NULL)`, lastTenants)
 		batch.Queue(entries).QueryRow(func(r pgx.Row) error { return r.Scan(&read) })
 		if err := conn.SendBatch(b.ctx, batch).Close(); err != nil {
 			t.Fatal(err)

@@ -54,7 +54,7 @@ func TestChildsEndIsNeverVisibleBeforeItsSignal(t *testing.T) {
 	child.must(store.WriteEvent, sending("", 1))
 	child.must(store.WriteComplete, nil)
 	b.relay()
-	got := b.text(`SELECT string_agg(e.name, ' ' ORDER BY e.created_at) FROM leasehold.read_events_v3($1, $2, $3, ARRAY[$4, 'go']) e`,
+	got := b.text(`SELECT string_agg(e.name, ' ' ORDER BY e.created_at) FROM leasehold.read_events($1, $2, $3, ARRAY[$4, 'go']) e`,
 		parent.lease.RunID.String(), parent.lease.Owner.String(), int64(parent.lease.Epoch), string(task))
 	if want := "go " + string(task); got != want {
 		t.Errorf("the parent reads %q, want %q", got, want)

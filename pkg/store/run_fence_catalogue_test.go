@@ -14,9 +14,7 @@ import (
 // TestStaleLeaseChangesNoRow.
 var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
-	"read_events", "read_compensated", "read_traceparent", "read_runs_v2", "read_runs_operations_v2", "finished_operations_v2",
-	"read_events_v2", "read_runs_operations_v3", "finished_operations_v3", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
-	"read_events_v3", "read_compensated_v2",
+	"read_events", "read_compensated", "read_traceparent", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
 	"report_steps", "release_large_run", "read_recorded_request", "read_live_writer_shape", "failure_may_undo", "is_last_attempt",
 	"retries_instead_of_undo",
 }
@@ -57,8 +55,7 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			"release_large_run":    {`SELECT (leasehold.release_large_run($1, $2, $3) = 'ok')::integer`, []any{run, owner, l.Epoch}},
 			"chunk_is_current":     {`SELECT leasehold.chunk_is_current($1, $2, $3, $4)::integer`, []any{run, owner, l.Epoch, h.revision}},
 			"read_runs":            {`SELECT count(*) FROM leasehold.read_runs(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
-			"read_compensated_v2":  {`SELECT count(*) FROM leasehold.read_compensated_v2($1, $2, $3, NULL)`, []any{run, owner, l.Epoch}},
-			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"read_compensated":     {`SELECT count(*) FROM leasehold.read_compensated($1, $2, $3, NULL)`, []any{run, owner, l.Epoch}},
 			"read_events":          {`SELECT count(*) FROM leasehold.read_events($1, $2, $3, '{go}')`, []any{run, owner, l.Epoch}},
 			"read_traceparent":     {`SELECT count(*) FROM leasehold.read_traceparent($1, $2, $3)`, []any{run, owner, l.Epoch}},
 			"read_writer_shape":    {`SELECT count(*) FROM leasehold.read_writer_shape($1, $2, $3, '')`, []any{run, owner, l.Epoch}},
@@ -71,15 +68,6 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			"is_last_attempt":         {`SELECT count(*) FROM leasehold.is_last_attempt($1, $2, $3)`, []any{run, owner, l.Epoch}},
 			"retries_instead_of_undo": {`SELECT count(*) FROM leasehold.retries_instead_of_undo($1, $2, $3, true)`, []any{run, owner, l.Epoch}},
 			"failure_may_undo":        {`SELECT count(*) FROM leasehold.failure_may_undo($1, $2, $3)`, []any{run, owner, l.Epoch}},
-		}
-		for _, name := range []string{"read_runs", "read_runs_operations", "finished_operations", "read_events"} {
-			c := calls[name]
-			c.sql = strings.Replace(c.sql, name, name+"_v2", 1)
-			calls[name+"_v2"] = c
-			if name != "read_runs" {
-				c.sql = strings.Replace(c.sql, "_v2", "_v3", 1)
-				calls[name+"_v3"] = c
-			}
 		}
 		for _, kind := range []string{"step", "checkpoint"} {
 			calls["commit_step "+kind] = struct {

@@ -18,20 +18,15 @@ import (
 )
 
 // journalFormat is the newest journal format that this release replays.
-//
-//   - Format 2 adds notes.
-//   - Format 3 adds calls to tools with once_within.
-//   - Format 4 marks a run of edition 2.
-//   - Format 5 marks an agent of edition 1 that uses newer features, such as interrupts, bind or approve_unless.
-//   - Format 6 marks such an agent of edition 2.
+// A worker skips runs with a higher one.
 const journalFormat = "6"
 
 const acquiredColumns = `run_id, owner, epoch, task_id, tenant_id, workflow, queue, status, revision, attempts,
   deadline, takeover, since_expiry_ms, exhausted, fresh, input, created_at, read_at`
 
-const acquireRunsSQL = `SELECT outcome, coalesce(mark::text, '') AS mark, keyed IS TRUE AS keyed, coalesce(edition, 1) AS edition,
+const acquireRunsSQL = `SELECT outcome, coalesce(mark::text, '') AS mark, keyed IS TRUE AS keyed,
     coalesce(priority, 0) AS priority, ` + acquiredColumns + `
-  FROM leasehold.acquire_runs_v4($1, $2, $3, $4, $5, $6, ` + journalFormat + `, $7, $8, $9::text::jsonb, $10)`
+  FROM leasehold.acquire_runs($1, $2, $3, $4, $5, $6, ` + journalFormat + `, $7, $8::text::jsonb, $9)`
 
 // offeredRun is a row of acquireRunsSQL.
 type offeredRun struct {
@@ -48,19 +43,19 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 	owners := mapSlice(r.Owners, protocol.Owner.String)
 	lastTenants := s.lastServed.of(r)
 	args := func(repeat bool, mark string) []any {
-		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, r.Edition, lastTenants, mark, r.SkipLarge}
+		return []any{owners, r.Workflows, r.Queues, r.TTL.Milliseconds(), r.Worker, repeat, lastTenants, mark, r.SkipLarge}
 	}
 	acquire := s.shrinking(retried("acquire runs", acquireRunsSQL, args(false, s.marks.of(r))...))
 	acquire.RetryArgs = args(true, noMark)
 	list, err := query(ctx, s, acquire, func(row pgx.CollectableRow) (offeredRun, error) {
 		v, err := pgx.RowToStructByName[struct {
 			acquiredRow
-			Outcome, Mark     string
-			Keyed             bool
-			Edition, Priority int
+			Outcome, Mark string
+			Keyed         bool
+			Priority      int
 		}](row)
 		a := v.acquired(r.TTL)
-		a.Keyed, a.Edition = v.Keyed, v.Edition
+		a.Keyed = v.Keyed
 		return offeredRun{Acquired: a, outcome: v.Outcome, mark: v.Mark, priority: v.Priority}, err
 	})
 	s.lastServed.record(r, list)
@@ -85,7 +80,7 @@ func (s *Store) AcquireRuns(ctx context.Context, r AcquireRequest) ([]Acquired, 
 }
 
 const acquireLeaseSQL = `SELECT outcome, lock_wait_us, ` + acquiredColumns + `
-  FROM leasehold.acquire_lease_v2($1, $2, $3, $4, $5, ` + journalFormat + `)`
+  FROM leasehold.acquire_lease($1, $2, $3, $4, $5, ` + journalFormat + `)`
 
 // AcquireLease takes the lease of one run, queued or not. It waits at most ttl/10 for the row lock.
 // The error wraps ErrLeaseHeld, ErrLeaseLost (owner has held this lease before), ErrNotFound,

@@ -12,7 +12,7 @@ import (
 )
 
 func requestFor(runs int) store.AcquireRequest {
-	return store.AcquireRequest{Owners: newOwners(runs), Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: time.Hour, Edition: 2}
+	return store.AcquireRequest{Owners: newOwners(runs), Workflows: []string{"wf"}, Queues: []string{"default"}, TTL: time.Hour}
 }
 
 // wantAcquired makes one acquisition, which must find n runs. Unless it is full, it must leave a mark.
@@ -27,7 +27,7 @@ func (b *bundle) wantAcquired(what string, n int) {
 
 // pollSQL is an acquisition with the worker's mark, as if its sweep were age ago.
 func (b *bundle) pollSQL(age string) string {
-	return fmt.Sprintf(`SELECT count(run_id)::text FROM leasehold.acquire_runs_v4('{a,b}', '{wf}', '{default}', 60000, 'w', false, 6, 2, '{}',
+	return fmt.Sprintf(`SELECT count(run_id)::text FROM leasehold.acquire_runs('{a,b}', '{wf}', '{default}', 60000, 'w', false, 6, '{}',
 	  '%s' || jsonb_build_object('swept', now() - interval '%s'))`, b.worker.QueueMark(requestFor(0)), age)
 }
 

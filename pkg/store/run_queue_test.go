@@ -106,7 +106,7 @@ func TestAcquireReturnsOnlySmallInputs(t *testing.T) {
 	b.task(func(n *store.NewTask) { n.Input = []byte(`"` + strings.Repeat("a", 100_000) + `"`) })
 	var got string
 	if err := b.db.Pool(t, "worker").QueryRow(b.ctx, `SELECT count(*) || ' ' || coalesce(string_agg(run_id::text, ' ') FILTER (WHERE input IS NOT NULL), '')
-	  FROM leasehold.acquire_runs(ARRAY['a','b','c'], '{wf}', '{default}', 60000, 'test', false)`).Scan(&got); err != nil {
+	  FROM leasehold.acquire_runs(ARRAY['a','b','c'], '{wf}', '{default}', 60000, 'test', false, 6, NULL, NULL)`).Scan(&got); err != nil {
 		t.Fatal(err)
 	}
 	if want := "3 " + small.String(); got != want {

@@ -16,7 +16,7 @@ import (
 
 const readRunsSQL = `SELECT run_id, task_id, tenant_id, workflow, status, revision, attempts, input, checkpoint, read_at,
     created_at, allowed
-  FROM leasehold.read_runs_v2($1, $2, $3)`
+  FROM leasehold.read_runs($1, $2, $3)`
 
 const readJournalsSQL = `SELECT for_run, run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at
   FROM leasehold.read_journals($1, $2, $3)`
@@ -25,7 +25,7 @@ const operationColumns = `operation_id, run_id, step_id, effect_version, tool_na
   status, remote_id, result, revision, resolved_by, coalesce(amended_version, 0) AS amended_version`
 
 const readRunsOperationsSQL = `SELECT for_run, ` + operationColumns + `, created_at, updated_at, reason, NULL::timestamptz AS first_send_at, detail
-  FROM leasehold.read_runs_operations_v3($1, $2, $3)`
+  FROM leasehold.read_runs_operations($1, $2, $3)`
 
 // ReadRun is [Store.ReadRuns] for one run. The error wraps ErrLeaseLost if the lease is no longer
 // held.
@@ -230,7 +230,7 @@ func (s *Store) ReadTraceParent(ctx context.Context, lease protocol.Lease) (stri
 }
 
 const finishedOperationsSQL = `SELECT ` + operationColumns + `, created_at, updated_at, reason, first_send_at, detail
-  FROM leasehold.finished_operations_v3($1, $2, $3, $4)`
+  FROM leasehold.finished_operations($1, $2, $3, $4)`
 
 // ReadOperations returns the final operations among ids that belong to runs with the given live leases. A worker makes one
 // call for all of its runs that are waiting for operations and are not parked.
@@ -242,7 +242,7 @@ func (s *Store) ReadOperations(
 
 const readCompensatedSQL = `SELECT ` + operationColumns + `, NULL::timestamptz AS created_at, NULL::timestamptz AS updated_at,
     '' AS reason, NULL::timestamptz AS first_send_at, NULL::jsonb AS detail
-  FROM leasehold.read_compensated($1, $2, $3)`
+  FROM leasehold.read_compensated($1, $2, $3, NULL)`
 
 // ReadCompensated returns the operations that a compensation run must undo. It returns none if the lease is no longer
 // held, or for any other kind of run.

@@ -94,10 +94,10 @@ func (g *Signal) check() ([]byte, error) {
 }
 
 const sendSignalSQL = `SELECT outcome, run_id, coalesce(task_id, ''), accepted_at, false
-  FROM leasehold.send_signal_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
+  FROM leasehold.send_signal($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 const signalWithStartSQL = `SELECT outcome, run_id, task_id, accepted_at, created
-  FROM leasehold.signal_with_start_v4($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
+  FROM leasehold.signal_with_start($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20)`
 
 const isSignalPurgedSQL = `SELECT EXISTS (SELECT FROM leasehold.purged_signal_keys k WHERE k.task_id = $1 AND k.key = $2 AND k.name = $3)`
 
@@ -154,9 +154,6 @@ func (s *Store) SendSignal(ctx context.Context, g Signal, by Actor) (SentSignal,
 		err = protocol.ErrTaskConflict
 	case "key_conflict":
 		err = fmt.Errorf("%w: key %q was used with other data", protocol.ErrConflict, g.Key)
-	case "older_worker":
-		err = fmt.Errorf("%w: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; "+
-			"try again, or cancel the run, which starts its undos", protocol.ErrNotAllowed)
 	case "not_asked":
 		err = fmt.Errorf("%w: question %q is not open", protocol.ErrConflict, g.Question)
 	case "needs_time":
@@ -229,7 +226,7 @@ func (s *Store) ListQuestions(ctx context.Context, page Page) ([]OpenQuestion, e
 }
 
 const readEventsSQL = `SELECT event_id, name, data, sender, status, created_at, effects, from_submitter
-  FROM leasehold.read_events_v3($1, $2, $3, $4)`
+  FROM leasehold.read_events($1, $2, $3, $4)`
 
 // ReadEvents returns the oldest unreceived event of each name. It returns none if the lease is no longer held.
 //

@@ -144,17 +144,3 @@ func TestParkNeverMissesAnEvent(t *testing.T) {
 		}
 	}
 }
-
-func TestRunsWithSignalsOrChildrenRequireANewerJournalFormat(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	plain := b.task(func(n *store.NewTask) {
-		n.Workflow, n.Input = "plan", []byte(`{"steps": [{"request": {"signal": 1}}]}`)
-	})
-	b.task(func(n *store.NewTask) { n.Workflow, n.Input = "plan", []byte(`{"steps": [{}, {"signal": "go"}]}`) })
-	b.withSignal()
-	b.withEndedChild()
-	if got := b.text(`SELECT string_agg(run_id::text, ' ') FROM leasehold.agent_runs WHERE journal_format = 1`); got != plain.String() {
-		t.Errorf("runs of format 1: %s, want only %s", got, plain)
-	}
-}

@@ -81,8 +81,6 @@ type AcquireRequest struct {
 	// "busy" if the lease is held or the rows are locked, and "missing" if the run has ended and
 	// has no lease.
 	Missed func(outcome string)
-	// Edition is given to the runs that are acquired for the first time. Zero means 1.
-	Edition int
 	// SkipLarge leaves out the runs that a worker has released for lack of memory.
 	SkipLarge bool
 }
@@ -115,8 +113,6 @@ type Acquired struct {
 	LockWait time.Duration
 	// Budget may be set by the caller to limit the responses that [Store.ReadRuns] reads.
 	Budget *ResponseBudget
-	// Edition is the edition of the run. [Store.AcquireRuns] sets it.
-	Edition int
 	// Loaded reports that [Store.ReadRuns] needs no query for the run.
 	Loaded bool
 
@@ -144,7 +140,7 @@ const (
 	WritePlan       WriteKind = vocab.RunPlan       // registers a step's operations; unrelated to the built-in workflow "plan"
 	WriteCheckpoint WriteKind = vocab.RunCheckpoint // replaces the run's checkpoint
 	WriteNote       WriteKind = vocab.RunNote       // needed for replay, but no progress; raises the journal format to 2
-	WriteEvent      WriteKind = vocab.RunEvent      // starts a child, receives an event, or records a select or cancel; journal format 2
+	WriteEvent      WriteKind = vocab.RunEvent      // starts a child, receives an event, or records a select or cancel
 	WritePark       WriteKind = vocab.RunPark       // waits; releases the lease
 	WriteRetry      WriteKind = vocab.RunRetry      // gives up this attempt; releases the lease
 	WriteComplete   WriteKind = vocab.RunComplete   // running -> succeeded

@@ -78,7 +78,7 @@ type createdRow struct {
 }
 
 const createTasksSQL = `SELECT outcome, run_id
-  FROM leasehold.create_tasks_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ORDER BY item`
+  FROM leasehold.create_tasks($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16) ORDER BY item`
 
 // insertTasks returns one row for each task, in order. A lockTimeout of 0 sets none.
 func (s *Store) insertTasks(ctx context.Context, actor string, tasks []taskRow, lockTimeout time.Duration) ([]createdRow, error) {

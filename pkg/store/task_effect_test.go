@@ -219,29 +219,11 @@ func TestRequestsThatPredateAnAmendmentAwaitApproval(t *testing.T) {
 	}
 }
 
-func TestEdition1UndoesAFamilyAtOnceAndFreesTheKey(t *testing.T) {
+func TestChildrenAreUndoneFirstAndTheKeyIsKept(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	parent := b.starts(b.task(withKey("k", 1, 0)))[0]
 	next := b.task(withKey("k", 1, 0))
-	parent.effect("network", compensated)
-	_, child := b.child(parent, "machine")
-	child.effect("machine", compensated)
-	b.cancel(parent.lease.RunID)
-	b.relay()
-	outer := b.compensation(parent)
-	b.starts(next)
-	if got := b.originals(outer)[0]; got != "succeeded" {
-		t.Errorf("the parent's compensation reads %s", got)
-	}
-}
-
-func TestEdition2UndoesChildrenFirstAndKeepsTheKey(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	parent := b.starts(b.task(withKey("k", 1, 0)))[0]
-	next := b.task(withKey("k", 1, 0))
-	b.asSuperuser(`UPDATE leasehold.agent_runs SET journal_format = 4 WHERE run_id = $1`, parent.lease.RunID.String())
 	parent.effect("network", compensated)
 	_, child := b.child(parent, "machine")
 	machine := child.effect("machine", compensated)

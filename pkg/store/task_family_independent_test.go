@@ -17,11 +17,10 @@ func (b *bundle) independent(parent *held, step protocol.StepID) (*held, protoco
 	return child, child.effect(string(step), inherited)
 }
 
-// failUnder fails a run that has the given journal format. Format 4 is edition 2.
-func (h *held) failUnder(format int) {
+// relayAndFail delivers the ends of a run's children, and fails it.
+func (h *held) relayAndFail() {
 	h.b.t.Helper()
 	h.b.relay()
-	h.b.asSuperuser(`UPDATE leasehold.agent_runs SET journal_format = $2 WHERE run_id = $1`, h.lease.RunID.String(), format)
 	h.must(store.WriteFail, nil)
 }
 
@@ -35,7 +34,7 @@ func TestRefusedUndoDelaysNoIndependentSibling(t *testing.T) {
 	own := parent.effect("network", compensated)
 	later, second := b.independent(parent, "second")
 	later.must(store.WriteComplete, nil)
-	parent.failUnder(4)
+	parent.relayAndFail()
 	b.wantStanding(parent)
 	b.wantRefusal(store.RetryTask{TaskID: "t"}, "run_live")
 	b.relay()
@@ -66,7 +65,7 @@ func TestIndependenceReachesOnlyThroughIndependentChildren(t *testing.T) {
 	for _, h := range []*held{machine, cluster, below, ordered} {
 		h.must(store.WriteComplete, nil)
 	}
-	root.failUnder(4)
+	root.relayAndFail()
 	b.relay()
 	b.wantUndoing(root, disk)
 	b.wantUndoing(cluster, network)
@@ -76,23 +75,17 @@ func TestIndependenceReachesOnlyThroughIndependentChildren(t *testing.T) {
 	}
 }
 
-func TestIndependentUndoNeedsEdition2AndRespectsADischarge(t *testing.T) {
+func TestIndependentUndoRespectsADischarge(t *testing.T) {
 	t.Parallel()
-	for format, discharged := range map[int]bool{3: false, 4: true} {
-		b := setup(t)
-		parent := b.runningAs("t")
-		child, effect := b.independent(parent, "c")
-		child.must(store.WriteComplete, nil)
-		want := []protocol.OperationID{effect}
-		if discharged {
-			parent.record(store.WriteEvent, "c/discharge", `{"discharge": "c", "discharged_child": "`+string(protocol.ChildTaskID(parent.lease.RunID, "c"))+`"}`)
-			want = nil
-		}
-		parent.failUnder(format)
-		b.relay()
-		b.wantUndoing(parent, want...)
-		b.wantUndoing(child)
-	}
+	b := setup(t)
+	parent := b.runningAs("t")
+	child, _ := b.independent(parent, "c")
+	child.must(store.WriteComplete, nil)
+	parent.record(store.WriteEvent, "c/discharge", `{"discharge": "c", "discharged_child": "`+string(protocol.ChildTaskID(parent.lease.RunID, "c"))+`"}`)
+	parent.relayAndFail()
+	b.relay()
+	b.wantUndoing(parent)
+	b.wantUndoing(child)
 }
 
 func TestIndependentChildIsNotArchivedBeforeItsUndoStarts(t *testing.T) {
@@ -101,7 +94,7 @@ func TestIndependentChildIsNotArchivedBeforeItsUndoStarts(t *testing.T) {
 	parent := b.runningAs("t")
 	child, _ := b.independent(parent, "c")
 	child.must(store.WriteComplete, nil)
-	b.continued(parent, "t").failUnder(4)
+	b.continued(parent, "t").relayAndFail()
 	if kept := b.text(`SELECT leasehold.parent_needs(r)::text FROM leasehold.agent_runs r WHERE run_id = $1`, child.lease.RunID.String()); kept != "true" {
 		t.Error("the child may be archived")
 	}

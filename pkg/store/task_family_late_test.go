@@ -15,7 +15,6 @@ func TestChildThatOutlastsItsParentIsUndoneFirst(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	parent := b.runningAs("t")
-	b.asSuperuser(`UPDATE leasehold.agent_runs SET journal_format = 4`) // edition 2
 	own := parent.effect("own", compensated)
 	_, child := b.child(parent, "c")
 	_, grandchild := b.child(child, "g")

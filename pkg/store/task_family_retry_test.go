@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -192,7 +193,7 @@ func TestEndedRunReportsItsUnreceivedSignals(t *testing.T) {
 	b.age("2 hours")
 	b.archive(afterAnHour)
 	b.wantUnreceived(h, map[string]int{"a": 2, "b": 1})
-	records, err := b.operator.StepRecords(b.ctx, h.lease.RunID)
+	records, err := dbquery.StepRecords[store.JournalEntry](b.ctx, b.operator.Pool(), h.lease.RunID)
 	b.noError(err)
 	if buffered, _ := protocol.Lookup(records[len(records)-1].Payload, "/buffered/a"); string(buffered) != "2" {
 		t.Errorf("the archived run's steps count %q signals named a, want 2", buffered)
@@ -243,25 +244,5 @@ func TestAdoptionResumesACancelledChildWithItsSignals(t *testing.T) {
 	b.relay()
 	if got := b.events(parent, string(task)); len(got) != 1 || string(got[0].Data) != "7" {
 		t.Errorf("the new parent has %+v", got)
-	}
-}
-
-func TestReleasedSignaturesRelayReadAndRetry(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	parent := b.runningAs("t")
-	task, child := b.child(parent, "c")
-	child.must(store.WriteFail, nil)
-	for _, c := range []struct{ role, sql, want string }{
-		{"worker", `SELECT skipped::text FROM leasehold.relay_child_updates(0) WHERE last > 0`, "0"},
-		{"worker", fmt.Sprintf(`SELECT status FROM leasehold.read_events('%s', '%s', %d, '{%s}')`,
-			parent.lease.RunID, parent.lease.Owner, parent.lease.Epoch, task), "failed"},
-		{"operator", fmt.Sprintf(`SELECT outcome FROM leasehold.retry_task('%s', false, false, 'ann', '')`, task), "parent_live"},
-		{"operator", fmt.Sprintf(`SELECT outcome FROM leasehold.retry_task('%s', true, true, 'ann', 'test')`, task), "ok"},
-	} {
-		var got string
-		if err := b.db.Conn(t, c.role).QueryRow(b.ctx, c.sql).Scan(&got); err != nil || got != c.want {
-			t.Errorf("%s: %q, %v", c.sql, got, err)
-		}
 	}
 }

@@ -113,14 +113,3 @@ func TestEventThatWasReadBeforeAnErasureIsNotAnnounced(t *testing.T) {
 		t.Errorf("the text is in %v", tables)
 	}
 }
-
-func TestReleasedReconcilerStillAnnounces(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	op := b.runningAs("a").plan("pay", "pay", approved)
-	_, err := b.db.Pool(t, "reconciler").Exec(b.ctx, `SELECT leasehold.send_notifications('chat', '{approval}', 'default', 'https://old', false)`)
-	b.noError(err)
-	if got := b.notify(chatRoute()); len(got) != 1 || got[0].TaskID != "a" || got[0].Text != "approval https://old/operations/"+string(op.ID) {
-		t.Errorf("announced %+v", got)
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -209,10 +210,10 @@ func TestNotificationsDoNotCountAsPlans(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	b.runningAs("a").plan("pay", "pay", approved)
-	before, err := b.operator.BrowseWorkflows(b.ctx, time.Hour, nil)
+	before, err := dbquery.Workflows(b.ctx, b.operator.Pool(), time.Hour, nil)
 	b.noError(err)
 	sent := b.notify(chatRoute())
-	after, err := b.operator.BrowseWorkflows(b.ctx, time.Hour, nil)
+	after, err := dbquery.Workflows(b.ctx, b.operator.Pool(), time.Hour, nil)
 	if err != nil || len(sent) != 1 || !slices.Equal(before.Workflows, after.Workflows) {
 		t.Errorf("%+v became %+v after %d notifications: %v", before, after, len(sent), err)
 	}

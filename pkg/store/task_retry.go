@@ -9,7 +9,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-const retryTaskSQL = `SELECT outcome, run_id, effects FROM leasehold.retry_task_v3($1, $2, $3, $4, $5, $6, $7)`
+const retryTaskSQL = `SELECT outcome, run_id, effects FROM leasehold.retry_task($1, $2, $3, $4, $5, $6, $7)`
 
 // RetryTask gives a task a new run and returns its id. The error is an *EffectsExistError, or wraps one of these:
 //   - ErrNotFound.

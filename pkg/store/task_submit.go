@@ -101,7 +101,7 @@ func signalError(db Querier, err error) error {
 			return protocol.ErrTerminal
 		case "23505 key":
 			return fmt.Errorf("%w: %s", protocol.ErrConflict, pg.Message)
-		case "54000 name", "55006 data":
+		case "54000 name":
 			return fmt.Errorf("%w: %s", protocol.ErrNotAllowed, pg.Message)
 		}
 	}

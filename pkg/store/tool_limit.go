@@ -43,7 +43,7 @@ const (
 var ErrFleetLimit = errors.New("fleet-wide limit reached")
 
 const grantLimitedResendSQL = `SELECT outcome, revision, why
-  FROM leasehold.grant_limited_resend_v2($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
+  FROM leasehold.grant_limited_resend($1, $2, $3, $4, $5, $6, $7, $8, $9, $10)`
 
 // GrantLimitedResend is [Store.GrantResend] for a tool with fleet-wide limits. If they
 // leave no room, the error wraps both ErrFleetLimit and ErrNotAllowed.

@@ -30,7 +30,7 @@ func TestEachRoleListsItsTools(t *testing.T) {
 func TestWorkerChecksARequestAgainstAReportedSchema(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.reportAs("other", rules.Report{Edition: 2, Tools: toolRules{"pay": {ChecksInput: true, InputSchema: `{"required":["amount"]}`}}})
+	b.reportAs("other", rules.Report{Tools: toolRules{"pay": {ChecksInput: true, InputSchema: `{"required":["amount"]}`}}})
 	for request, want := range map[string]error{`{"amount":1}`: nil, `{}`: protocol.ErrInvalid} {
 		if err := rules.On(b.worker.Pool()).CheckRequest(b.ctx, "pay", "", []byte(request), false); !errors.Is(err, want) {
 			t.Errorf("%s: %v", request, err)

@@ -51,6 +51,18 @@ func TestCallsWorkWhenOnlyLiveTablesHaveNewColumns(t *testing.T) {
 	}
 }
 
+// The previous release reads this format as its edition 2, which a rollback needs.
+func TestEveryAcquisitionSetsJournalFormat6(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.acquire(b.task(nil), ttl)
+	b.starts(b.task(nil))
+	b.starts(b.task(nil), b.task(nil))
+	if got := b.text(`SELECT string_agg(journal_format::text, '') FROM leasehold.agent_runs`); got != "6666" {
+		t.Errorf("the formats are %s", got)
+	}
+}
+
 func TestWorkerSkipsRunsOfANewerJournalFormat(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
@@ -96,7 +108,7 @@ func TestTemporaryObjectsCannotShadowNames(t *testing.T) {
 	// other functions without a search path, with pg_temp first.
 	other := b.running().lease.RunID
 	for _, step := range []struct{ role, sql, want string }{
-		{"worker", fmt.Sprintf(`SELECT outcome FROM leasehold.acquire_lease('%s', 'me', 30000, 'w', 1000)`, run), "ok"},
+		{"worker", fmt.Sprintf(`SELECT outcome FROM leasehold.acquire_lease('%s', 'me', 30000, 'w', 1000, 6)`, run), "ok"},
 		{"operator", fmt.Sprintf(`SELECT outcome FROM leasehold.cancel_run('%s', gen_random_uuid(), 'me', 'test')`, run), "ok"},
 		{"", `SELECT concat('ok', leasehold.enter_gate(false), leasehold.new_run_id())`, "ok"},
 		{"", fmt.Sprintf(`DELETE FROM leasehold.worker_leases WHERE run_id = '%s' RETURNING owner`, other), "ERROR: DELETE on worker_leases: the lease of a live run cannot be deleted"},

@@ -14,6 +14,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -157,7 +158,7 @@ func TestOverviewCountsRunsLeasesAndOperations(t *testing.T) {
 		o.NextExpiry <= 0 || o.At.IsZero() {
 		t.Errorf("overview: %+v", o)
 	}
-	minutes, err := b.operator.BrowseThroughput(b.ctx)
+	minutes, err := dbquery.Throughput(b.ctx, b.operator.Pool())
 	if err != nil || len(minutes) != 60 {
 		t.Fatalf("throughput: %d minutes, %v", len(minutes), err)
 	}
@@ -172,7 +173,7 @@ func TestOverviewCountsRunsLeasesAndOperations(t *testing.T) {
 	if err != nil || len(loads) != 1 || loads[0].Worker != "test" || loads[0].Leases != 2 {
 		t.Errorf("workers: %+v, %v", loads, err)
 	}
-	activity, err := b.operator.ToolActivity(b.ctx)
+	activity, err := dbquery.ReadToolActivity(b.ctx, b.operator.Pool())
 	if err != nil || len(activity) != 2 {
 		t.Errorf("tools: %+v, %v", activity, err)
 	}
@@ -199,12 +200,12 @@ func TestSearchMatchesEveryKindOfIdentifier(t *testing.T) {
 		{"r-1", "operation", string(op.ID)},
 		{" task- ", "task", "task-1"},
 	} {
-		hits, err := b.operator.Search(b.ctx, c.text)
-		if err != nil || !slices.ContainsFunc(hits, func(f store.Hit) bool { return f.Kind == c.kind && f.ID == c.id }) {
+		hits, err := dbquery.Search(b.ctx, b.operator.Pool(), c.text)
+		if err != nil || !slices.ContainsFunc(hits, func(f dbquery.Hit) bool { return f.Kind == c.kind && f.ID == c.id }) {
 			t.Errorf("%q: %+v, %v", c.text, hits, err)
 		}
 	}
-	if hits, err := b.operator.Search(b.ctx, "no such thing"); err != nil || len(hits) != 0 {
+	if hits, err := dbquery.Search(b.ctx, b.operator.Pool(), "no such thing"); err != nil || len(hits) != 0 {
 		t.Errorf("%+v, %v", hits, err)
 	}
 }
@@ -290,7 +291,7 @@ func TestBrowseQueriesAvoidSequentialScans(t *testing.T) {
 			_, err := auditor.BrowseOperations(b.ctx, store.OperationQuery{Status: protocol.OperationUnknown})
 			return err
 		},
-		"throughput": func() error { _, err := auditor.BrowseThroughput(b.ctx); return err },
+		"throughput": func() error { _, err := dbquery.Throughput(b.ctx, auditor.Pool()); return err },
 	} {
 		s.list = nil
 		if err := f(); err != nil {

@@ -64,11 +64,6 @@ type Outcome struct {
 	OwnDetail string
 	// Ended says how a call with the kind [Unknown] ended, if the adapter knows.
 	Ended Ending
-	// MaxRequest is ignored.
-	//
-	// Deprecated: A service can go on working after its caller got an error, so every attempt
-	// gets the tool's whole [Capabilities.MaxRequestMS].
-	MaxRequest time.Duration
 	// PauseByTenant reports that the call depended on its tenant, for example by using that tenant's own credential. It has
 	// the effect of [Tool.PauseByTenant] for this call.
 	PauseByTenant bool
@@ -88,7 +83,7 @@ const (
 	EndedWithError Ending = "error"
 	// EndedWithBadResult means that the tool's function returned a value that cannot be stored.
 	EndedWithBadResult Ending = "bad_result"
-	// EndedWithBug is like EndedWithError, but for a programming error in the tool. Under edition 2, a call whose last attempt
+	// EndedWithBug is like EndedWithError, but for a programming error in the tool. A call whose last attempt
 	// ends this way waits for a fix instead of failing, if failing could start a compensation.
 	EndedWithBug Ending = "bug"
 	// EndedByTimeout means that the call reached the tool's timeout.

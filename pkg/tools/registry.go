@@ -15,8 +15,6 @@ import (
 // Deps holds the dependencies passed to an adapter's constructor.
 type Deps struct {
 	Logger *slog.Logger
-	// Edition is that of the process's configuration. Zero means 1.
-	Edition int
 }
 
 // Factory creates adapters of one kind, such as "http". Add it to

@@ -92,7 +92,6 @@ func (w *Worker) acquire(ctx context.Context, o offer) int {
 		Queues:    w.cfg.Queues,
 		TTL:       w.cfg.LeaseTTL,
 		Worker:    w.cfg.Name,
-		Edition:   w.cfg.Edition,
 		SkipLarge: o.skipLarge,
 		Missed:    w.metrics.LeaseAcquired,
 	})

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"maps"
 	"sync"
 	"testing"
@@ -39,7 +40,7 @@ func TestMetricsCountEveryAcquisitionOutcome(t *testing.T) {
 	// A wake-up that races with the end of a run leaves such a row.
 	exec(`INSERT INTO leasehold.run_queue (run_id, workflow, queue, priority, available_at, ready)
 	      VALUES ($1, 'quick', 'default', 0, clock_timestamp(), true)`, ended.String())
-	exec(`REVOKE EXECUTE ON FUNCTION leasehold.acquire_runs_v4 FROM leasehold_worker`)
+	exec(`REVOKE EXECUTE ON FUNCTION leasehold.acquire_runs FROM leasehold_worker`)
 
 	var mu sync.Mutex // guards counted
 	counted := map[string]int{}
@@ -52,10 +53,10 @@ func TestMetricsCountEveryAcquisitionOutcome(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		counted[outcome]++
-	}}, workflow.New("quick", func(context.Context, *workflow.Run) (any, error) { return "done", nil }))
+	}}, workflow.Define("quick", func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return "done", nil }))
 
 	eventually(t, "a refusal", func() bool { return seen()["error"] > 0 }, func() any { return seen() })
-	exec(`GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v4 TO leasehold_worker`)
+	exec(`GRANT EXECUTE ON FUNCTION leasehold.acquire_runs TO leasehold_worker`)
 	// Each poll finds the locked run again.
 	eventually(t, "two polls", func() bool { return seen()["busy"] > 1 }, func() any { return seen() })
 	if err := tx.Rollback(t.Context()); err != nil {

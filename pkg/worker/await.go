@@ -3,7 +3,6 @@ package worker
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -164,18 +163,15 @@ func (s *session) readArrivals(wait *wait, events, operations bool) error {
 
 func (s *session) readEvents(wait *wait) error {
 	names := wait.events
-	if wait.interruptible && s.worker.store.events != nil {
+	if wait.interruptible {
 		names = append(slices.Clip(names), stepctx.InterruptEvent)
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	if s.worker.store.events == nil {
-		return fmt.Errorf("the worker's store has no ReadEvents and RelayChildUpdates: %w", errors.ErrUnsupported)
-	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.worker.cfg.LeaseTTL)
 	defer cancel()
-	events, err := s.worker.store.events.ReadEvents(ctx, s.lease.Lease, names)
+	events, err := s.worker.store.ReadEvents(ctx, s.lease.Lease, names)
 	if err == nil {
 		wait.addEvents(events)
 	}

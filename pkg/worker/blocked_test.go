@@ -32,18 +32,16 @@ func TestContinuedRunUsesTheRecordedOutcomeOfAChangedCall(t *testing.T) {
 	}
 }
 
-func TestSkippedCallBlocksOnlyStrictCodeAndIsAlwaysReported(t *testing.T) {
+func TestSkippedCallBlocksAndIsReported(t *testing.T) {
 	t.Parallel()
 	other := code(func(ctx context.Context, r *workflow.Run) error {
 		return errors.Join(pay(ctx, r, "x"), pay(ctx, r, "y"))
 	})
-	strict := redeployed(t, other.strict())
-	strict.continuePast("a recorded call was skipped")
-	for _, s := range []*shop{strict, redeployed(t, other.workflow())} {
-		s.ends(protocol.RunSucceeded, "charge", "x", "y")
-		if !s.reportsSkippedEffect() {
-			t.Error("doctor does not report the skipped charge")
-		}
+	s := redeployed(t, other.workflow())
+	s.continuePast("a recorded call was skipped")
+	s.ends(protocol.RunSucceeded, "charge", "x", "y")
+	if !s.reportsSkippedEffect() {
+		t.Error("doctor does not report the skipped charge")
 	}
 }
 
@@ -66,7 +64,7 @@ func TestPatchAppliesOnlyToRunsThatHaveNotPassedIt(t *testing.T) {
 			return err
 		}
 		return pay(ctx, r, "receipt")
-	}).strict())
+	}).workflow())
 	s.ends(protocol.RunSucceeded, "charge", "receipt")
 	s.id = s.create(t, store.NewTask{Workflow: "w"})
 	s.ends(protocol.RunSucceeded, "charge", "receipt", "wallet")
@@ -85,33 +83,4 @@ func TestOtherPathAfterAReplayedErrorBlocks(t *testing.T) {
 	s.shows("blocked: the code took another path")
 	s.deploy(workflow.WithOptions(wf, workflow.Options{Errors: []error{errNoQuote}}))
 	s.ends(protocol.RunSucceeded, "list")
-}
-
-func TestTaskRetryBlocksInsteadOfRepeatingFallback(t *testing.T) {
-	t.Parallel()
-	step, quote := newShop(t, store.NewTask{}), failsOnce(errNoQuote)
-	step.cfg.Edition = 1 // edition 2 refuses these retries
-	step.deploy(code(func(ctx context.Context, r *workflow.Run) error {
-		if _, err := workflow.Do(ctx, r, "quote", quote); err != nil {
-			return errors.Join(err, pay(ctx, r, "list"))
-		}
-		return pay(ctx, r, "quoted")
-	}).workflow())
-	step.ends(protocol.RunFailed, "list")
-	step.retry()
-	step.shows("blocked: the tool was already called")
-	step.ends(protocol.RunRunning, "list")
-
-	call := newShop(t, store.NewTask{})
-	call.cfg.Edition = 1
-	call.deploy(code(func(ctx context.Context, r *workflow.Run) error {
-		if err := pay(ctx, r, "declined"); err != nil {
-			return errors.Join(err, pay(ctx, r, "notify"))
-		}
-		return nil
-	}).workflow())
-	call.ends(protocol.RunFailed, "notify")
-	call.retry()
-	call.continuePast("the code took another path")
-	call.ends(protocol.RunSucceeded, "declined", "notify")
 }

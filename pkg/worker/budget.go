@@ -33,10 +33,10 @@ func (w *waiter) readWithinBudgets(
 			budgets[item.wait.lease.RunID] = item.wait.budget
 		}
 	}
-	if w.store.budgets == nil || len(budgets) == 0 {
+	if len(budgets) == 0 {
 		return w.store.ReadOperations(ctx, leases, ids)
 	}
-	ops, err := w.store.budgets.ReadOperationsWithin(ctx, leases, ids, budgets)
+	ops, err := w.store.ReadOperationsWithin(ctx, leases, ids, budgets)
 	for _, item := range due {
 		if err != nil && item.wait.budget.Err() != nil {
 			signal(item.wait.changed)

@@ -17,7 +17,7 @@ import (
 func TestResponseLimitFailsOnlyTheRunThatExceedsIt(t *testing.T) {
 	t.Parallel()
 	response := json.RawMessage(`"` + strings.Repeat("x", 1<<20-2) + `"`)
-	twoCalls := func(ctx context.Context, r *workflow.Run) (any, error) {
+	twoCalls := func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		_, err := r.CallAll(ctx, workflow.Call{Step: "a", Tool: "echo", Request: 1}, workflow.Call{Step: "b", Tool: "echo", Request: 2})
 		return nil, err
 	}
@@ -29,8 +29,8 @@ func TestResponseLimitFailsOnlyTheRunThatExceedsIt(t *testing.T) {
 			over := b.create(t, store.NewTask{TaskID: "over", Workflow: "over"})
 			exact := b.create(t, store.NewTask{TaskID: "exact", Workflow: "exact"})
 			unlimited := b.create(t, store.NewTask{TaskID: "unlimited", Workflow: "unlimited"})
-			b.start(t, cfg, b.open(t, "worker", 4), workflow.New("unlimited", twoCalls),
-				limitedWorkflow{workflow.New("over", twoCalls), 1 << 20}, limitedWorkflow{workflow.New("exact", twoCalls), 2 << 20})
+			b.start(t, cfg, b.open(t, "worker", 4), workflow.Define("unlimited", twoCalls),
+				limitedWorkflow{workflow.Define("over", twoCalls), 1 << 20}, limitedWorkflow{workflow.Define("exact", twoCalls), 2 << 20})
 			if name == "replayed" {
 				b.await(t, over, "parked", func(row) bool { return strings.Contains(b.kinds(t, over), "park") })
 			}

@@ -193,7 +193,7 @@ func TestResumedExecutionStopsWhenItsNewLeaseEnds(t *testing.T) {
 	b := setup(t)
 	resumed, cause := make(chan struct{}), make(chan error, 1)
 	b.startParker(t, 1<<20, func(ctx context.Context, r *workflow.Run) error {
-		if _, err := r.Call(ctx, "a", "echo", json.RawMessage(`1`)); err != nil {
+		if _, err := (workflow.Tool[any, json.RawMessage]{Name: "echo"}).Call(ctx, r, "a", json.RawMessage(`1`)); err != nil {
 			return err
 		}
 		close(resumed)

@@ -30,7 +30,7 @@ const (
 // chunkWriter stores the streamed text of all sessions, in one write for each chunkInterval. No step
 // waits for it, and it uses one connection at most.
 type chunkWriter struct {
-	store chunkStore
+	store Store
 	log   *slog.Logger
 	wake  chan struct{}
 
@@ -97,7 +97,7 @@ func (e *execution) startStream(step protocol.StepID) bool {
 	s := e.session.Load()
 	// An invalid id could fail the write for all runs. The retry of a framework's model request has the id "ID/N".
 	valid := protocol.ValidateStepID(protocol.StepID(strings.Replace(string(step), "/", ".", 1))) == nil
-	if s.worker.chunks.store == nil || !valid || e.stream != nil && !e.stream.outdated() {
+	if !valid || e.stream != nil && !e.stream.outdated() {
 		return false
 	}
 	revision := s.journal.revision()

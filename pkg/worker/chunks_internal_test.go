@@ -19,6 +19,7 @@ import (
 
 // chunkLog records writes, and reports each third one as failed although it keeps its chunks.
 type chunkLog struct {
+	Store
 	writes int
 	chunks []store.Chunk
 	ended  []protocol.RunID

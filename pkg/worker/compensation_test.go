@@ -70,12 +70,12 @@ func TestEachUndoReadsItsOwnOriginal(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	_, err := b.admin.Exec(t.Context(), `CREATE TABLE public.reads (steps text, at timestamptz DEFAULT clock_timestamp());
-	  ALTER FUNCTION leasehold.read_compensated_v2 RENAME TO unlogged_read;
+	  ALTER FUNCTION leasehold.read_compensated RENAME TO unlogged_read;
 	  DO $do$ BEGIN EXECUTE format($f$
-	    CREATE FUNCTION leasehold.read_compensated_v2(uuid, text, bigint, text) RETURNS %s LANGUAGE sql SECURITY DEFINER AS $$
+	    CREATE FUNCTION leasehold.read_compensated(uuid, text, bigint, text) RETURNS %s LANGUAGE sql SECURITY DEFINER AS $$
 	      INSERT INTO public.reads SELECT string_agg(r.step_id, '+') FROM leasehold.unlogged_read($1, $2, $3, $4) r;
 	      SELECT * FROM leasehold.unlogged_read($1, $2, $3, $4) $$$f$, pg_get_function_result('leasehold.unlogged_read'::regproc)); END $do$;
-	  GRANT EXECUTE ON FUNCTION leasehold.read_compensated_v2 TO PUBLIC`)
+	  GRANT EXECUTE ON FUNCTION leasehold.read_compensated TO PUBLIC`)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"testing"
 	"time"
@@ -27,8 +28,7 @@ func TestWorkersRespectConcurrencyLimitWithoutPolling(t *testing.T) {
 	cfg := fast()
 	cfg.PollInterval, cfg.LeaseTTL = time.Hour, time.Hour
 	for i := range 2 * workflows {
-		b.start(t, cfg, b.open(t, "worker", 2), workflow.New(fmt.Sprint("wf", i%workflows),
-			func(context.Context, *workflow.Run) (any, error) { return "done", nil }))
+		b.start(t, cfg, b.open(t, "worker", 2), workflow.Define(fmt.Sprint("wf", i%workflows), func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return "done", nil }))
 	}
 	count := func(sql string) (n int) {
 		if err := b.admin.QueryRow(t.Context(), sql).Scan(&n); err != nil {

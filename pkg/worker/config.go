@@ -55,8 +55,6 @@ type Config struct {
 	Tracer *tracing.Tracer
 	// Seal encrypts the request fields that the tools' data policies hide. Nil disables encryption.
 	Seal workflow.Seal
-	// Edition is that of the runs which this worker is the first to execute: 1 or 2. Zero means 1.
-	Edition int
 	// ActiveBytes limits the total size of the inputs, journals and responses of the large runs that execute at once. A
 	// run is large from 256 KiB. The limit is checked before a run starts, so the total can exceed it. Those runs use
 	// about four times their size in memory. Zero means no limit.
@@ -89,8 +87,6 @@ func (c Config) Validate() error {
 	switch {
 	case c.Slots < 1:
 		return refuse("Slots must be at least 1, not %d", c.Slots)
-	case c.Edition < 0 || c.Edition > 2:
-		return refuse("Edition must be 1 or 2, not %d", c.Edition)
 	case len(c.Queues) == 0:
 		return refuse("Queues is empty")
 	case c.PollInterval <= 0:

@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"strings"
@@ -47,11 +48,11 @@ func TestValidateNamesInvalidSetting(t *testing.T) {
 
 func TestNewRequiresWorkflowsWithDistinctNames(t *testing.T) {
 	t.Parallel()
-	none := func(context.Context, *workflow.Run) (any, error) { return nil, nil }
+	none := func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return nil, nil }
 	cases := map[string][]workflow.Workflow{
 		"none":          nil,
-		"without names": {workflow.New("", none)},
-		"twice":         {workflow.New("a", none), workflow.New("a", none)},
+		"without names": {workflow.Define("", none)},
+		"twice":         {workflow.Define("a", none), workflow.Define("a", none)},
 	}
 	for name, wfs := range cases {
 		t.Run(name, func(t *testing.T) {

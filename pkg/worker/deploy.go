@@ -14,20 +14,14 @@ import (
 // RecordedRequest returns the stored request of one of the run's operations, or the input of the child that id names.
 func (e *execution) RecordedRequest(id protocol.OperationID) (json.RawMessage, error) {
 	s := e.session.Load()
-	if s.worker.store.load == nil {
-		return nil, nil
-	}
-	return dbquery.ReadRecordedRequest(s.ctx, s.worker.store.load, s.lease.Lease, id)
+	return dbquery.ReadRecordedRequest(s.ctx, s.worker.store, s.lease.Lease, id)
 }
 
 // LiveWriterShape returns the field paths of the type with which the previous run encoded this run's input when it
 // continued as new. It returns nil unless another worker wrote that input and is still alive.
 func (e *execution) LiveWriterShape() ([]string, error) {
 	s := e.session.Load()
-	if s.worker.store.load == nil {
-		return nil, nil
-	}
-	return dbquery.ReadLiveWriterShape(s.ctx, s.worker.store.load, s.lease.Lease, s.worker.cfg.Name)
+	return dbquery.ReadLiveWriterShape(s.ctx, s.worker.store, s.lease.Lease, s.worker.cfg.Name)
 }
 
 // BlocksOnRenamedCall implements engine.Backend.
@@ -35,7 +29,7 @@ func (*execution) BlocksOnRenamedCall() bool { return true }
 
 // InputType implements engine.Backend.
 func (e *execution) InputType(tool string) engine.InputType {
-	return e.session.Load().worker.store.rules.InputType(tool)
+	return e.session.Load().worker.rules.InputType(tool)
 }
 
 // WarnOfLostFields implements engine.Backend.
@@ -48,10 +42,7 @@ func (e *execution) WarnOfLostFields(value reflect.Value) {
 // safe: the caller may then block the run rather than risk failing it, and a blocked run is tried again later.
 func (e *execution) IsLastAttempt() bool {
 	s := e.session.Load()
-	if s.worker.store.load == nil {
-		return false
-	}
-	last, err := dbquery.IsLastAttempt(s.ctx, s.worker.store.load, s.lease.Lease)
+	last, err := dbquery.IsLastAttempt(s.ctx, s.worker.store, s.lease.Lease)
 	return last || err != nil
 }
 
@@ -61,13 +52,13 @@ func (e *execution) BlocksOnBug() bool {
 	return e.flush() == nil && e.session.Load().blocksOnBug()
 }
 
-// blocksOnBug reports whether a programming error must block the run instead of failing it. That is so under edition 2
+// blocksOnBug reports whether a programming error must block the run instead of failing it. That is so
 // if the run's failure could start an undo, except in the built-in workflows. If the query for that fails, blocksOnBug
 // returns true, and the run's next execution asks again.
 func (s *session) blocksOnBug() bool {
-	if !engine.BugsMayBlock(s.acquired.Workflow, s.acquired.Edition) || s.worker.store.load == nil {
+	if engine.IsBuiltIn(s.acquired.Workflow) {
 		return false
 	}
-	undoes, err := dbquery.FailureMayUndo(s.ctx, s.worker.store.load, s.lease.Lease)
+	undoes, err := dbquery.FailureMayUndo(s.ctx, s.worker.store, s.lease.Lease)
 	return undoes || err != nil
 }

@@ -44,7 +44,7 @@ func TestEachPermissionToContinueIsKept(t *testing.T) {
 	release := func(o order) workflow.Workflow {
 		return code(func(ctx context.Context, r *workflow.Run) error {
 			return errors.Join(charge(ctx, r, "a", "echo", o), charge(ctx, r, "b", "echo", o), r.Sleep(ctx, "wait", time.Hour))
-		}).strict()
+		}).workflow()
 	}
 	s := newShop(t, store.NewTask{})
 	s.deploy(release(order{1, map[string]string{"gift": "no"}}))
@@ -66,7 +66,7 @@ func TestChangedChildNamesItsFields(t *testing.T) {
 		return code(func(ctx context.Context, r *workflow.Run) error {
 			_, err := workflow.Child[order, int]("elsewhere").Call(ctx, r, "child", order{Cents: cents})
 			return err
-		}).strict()
+		}).workflow()
 	}
 	s := newShop(t, store.NewTask{})
 	s.deploy(release(1))
@@ -91,7 +91,7 @@ func TestRollbackIgnoresADoThatRanAheadOfARecordedCall(t *testing.T) {
 			err = errors.Join(err, charge(ctx, r, "charge", "echo", order{Cents: 100 + tax}), r.Sleep(ctx, "wait", time.Hour))
 			_, late := workflow.Do(ctx, r, "receipt", five)
 			return errors.Join(err, late)
-		}).strict()
+		}).workflow()
 	}
 	s := newShop(t, store.NewTask{})
 	s.deploy(release(false))
@@ -114,7 +114,7 @@ func TestCallOfARenamedToolNeedsPermissionToRepeat(t *testing.T) {
 			// The shop serves only "echo", so this call stays open.
 			workflow.Tool[order, order]{Name: tool}.Start(ctx, r, protocol.StepID(tool), order{Cents: 1})
 			return errors.Join(err, r.Sleep(ctx, "wait", time.Hour))
-		}).strict()
+		}).workflow()
 	}
 	s.deploy(release("bill", false))
 	s.sleeps("wait")
@@ -145,7 +145,7 @@ func TestEachRenamedCallNeedsItsOwnPermission(t *testing.T) {
 	release := func(a, b protocol.StepID) workflow.Workflow {
 		return code(func(ctx context.Context, r *workflow.Run) error {
 			return errors.Join(charge(ctx, r, a, "echo", order{Cents: 1}), charge(ctx, r, b, "echo", order{Cents: 2}), r.Sleep(ctx, "wait", time.Hour))
-		}).strict()
+		}).workflow()
 	}
 	s := newShop(t, store.NewTask{})
 	s.deploy(release("a", "b"))
@@ -253,19 +253,16 @@ func TestRollbackFreesEveryRunWhoseResultCouldNotBeReadBack(t *testing.T) {
 			return code(func(ctx context.Context, r *workflow.Run) error {
 				_, err := step(ctx, r, func(context.Context) (fmt.Stringer, error) { return delay, nil })
 				return err
-			}).strict()
+			}).workflow()
 		}
-		for _, edition := range []int{1, 2} {
-			t.Run(fmt.Sprint(name, " in edition ", edition), func(t *testing.T) {
-				t.Parallel()
-				s := newShop(t, store.NewTask{})
-				s.cfg.Edition = edition
-				s.deploy(release(time.Second))
-				s.blocked("cannot be read back")
-				s.deploy(release(nil))
-				s.ends(protocol.RunSucceeded)
-			})
-		}
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, store.NewTask{})
+			s.deploy(release(time.Second))
+			s.blocked("cannot be read back")
+			s.deploy(release(nil))
+			s.ends(protocol.RunSucceeded)
+		})
 	}
 }
 
@@ -288,27 +285,25 @@ func TestBugInAChildBlocksIfAnAncestorWouldBeUndone(t *testing.T) {
 
 func TestOtherFailuresAreNotBlocked(t *testing.T) {
 	t.Parallel()
-	for name, c := range map[string]struct {
-		edition int
-		wf      workflow.Workflow
-	}{
-		"edition 1":          {1, chargedThen(bugs["a runtime error"])},
-		"a panic on purpose": {2, chargedThen(func(context.Context, *workflow.Run) (float64, error) { panic("sold out") })},
-		"an unreadable result that the code makes final": {1, chargedThen(func(ctx context.Context, r *workflow.Run) (float64, error) {
+	for name, wf := range map[string]workflow.Workflow{
+		"a panic on purpose": chargedThen(func(context.Context, *workflow.Run) (float64, error) { panic("sold out") }),
+		"an unreadable result that the code makes final": workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ struct{}) (float64, error) {
+			if err := r.Sleep(ctx, "cool-off", time.Hour); err != nil {
+				return 0, err
+			}
 			_, err := workflow.Do(ctx, r, "delay", func(context.Context) (fmt.Stringer, error) { return time.Second, nil })
 			return 0, workflow.Fail(err)
-		})},
-		"no undo": {2, workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ struct{}) (float64, error) {
+		}),
+		"no undo": workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ struct{}) (float64, error) {
 			return math.NaN(), errors.Join(charge(ctx, r, "charge", "echo", order{}), r.Sleep(ctx, "cool-off", time.Hour))
-		})},
+		}),
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newShop(t, store.NewTask{})
-			s.cfg.Edition = c.edition
-			s.deploy(c.wf)
+			s.deploy(wf)
 			s.sleeps("cool-off")
-			s.deploy(c.wf)
+			s.deploy(wf)
 			s.shows(`"status":"failed"`)
 		})
 	}

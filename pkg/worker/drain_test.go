@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"testing"
 	"time"
 
@@ -18,7 +19,7 @@ func TestDrainReleasesWaitingRunWithoutUsingAnAttempt(t *testing.T) {
 	t.Parallel()
 	waits := map[string]workflow.Workflow{
 		"for an operation": calls(1),
-		"for a sleep": workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
+		"for a sleep": workflow.Define("calls", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 			return 1, r.Sleep(ctx, "nap", time.Hour)
 		}),
 	}
@@ -51,11 +52,11 @@ func TestDrainFinishesAndSavesRunningStep(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	h := newHeld()
-	wf := workflow.New("held", func(ctx context.Context, r *workflow.Run) (any, error) {
+	wf := workflow.Define("held", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		if _, err := h.Run(ctx, r); err != nil {
 			return nil, err
 		}
-		return r.Do(ctx, "next", func(context.Context) (any, error) { return "next", nil })
+		return workflow.Do(ctx, r, "next", func(context.Context) (any, error) { return "next", nil })
 	})
 	w := b.start(t, fast(), b.open(t, "worker", 4), wf)
 	run := b.create(t, store.NewTask{Workflow: "held"})
@@ -92,7 +93,7 @@ func TestDrainDoesNotReleaseRunWhoseCodeIsStuck(t *testing.T) {
 	t.Cleanup(func() { close(release) })
 	cfg := fast()
 	cfg.DrainTimeout = 50 * time.Millisecond
-	w := b.start(t, cfg, b.open(t, "worker", 4), workflow.New("deaf", func(context.Context, *workflow.Run) (any, error) {
+	w := b.start(t, cfg, b.open(t, "worker", 4), workflow.Define("deaf", func(context.Context, *workflow.Run, json.RawMessage) (any, error) {
 		close(began)
 		<-release
 		return 1, nil

@@ -109,7 +109,6 @@ func (s *session) resumeOrStart() (*execution, error) {
 	s.journal.lastPark = lastPark(state.Journal)
 	s.begin(state.ReadAt, time.Now().Add(state.CreatedAt.Sub(state.ReadAt)))
 	from := stateOf(state)
-	from.Edition = s.acquired.Edition
 	// The logger has no lease attributes, because an execution can outlive its session.
 	from.Logger = s.worker.log
 	from.IntentKeys = s.worker.intents.keys

@@ -45,7 +45,7 @@ func runFanOut(b *testing.B, wait string, children int) {
 		return workflow.AllOrError(ctx, run, "children", futures...)
 	})
 	scene, cfg := ledgertest.New(b), worker.DefaultConfig()
-	cfg.Name, cfg.Edition, cfg.ParkAfter = "bench", 2, time.Millisecond
+	cfg.Name, cfg.ParkAfter = "bench", time.Millisecond
 	role, err := worker.New(cfg, scene.Worker, []workflow.Workflow{parent, child}, slog.New(slog.DiscardHandler), worker.Metrics{})
 	if err == nil {
 		_, err = scene.Operator.CreateTasks(b.Context(), store.Actor{Name: "bench"}, []store.NewTask{{TaskID: "parent", Workflow: "parent"}})

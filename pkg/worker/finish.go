@@ -142,10 +142,10 @@ func (s *session) failAttempt(cause error, steps ...protocol.StepID) error {
 // run's next attempt asks again.
 func (s *session) retriesInsteadOfUndo() bool {
 	asked := s.code.retriesInsteadOfUndo
-	if !asked && !s.acquired.TaskID.IsChild() || s.worker.store.load == nil {
+	if !asked && !s.acquired.TaskID.IsChild() {
 		return false
 	}
-	retries, err := dbquery.RetriesInsteadOfUndo(s.ctx, s.worker.store.load, s.lease.Lease, asked)
+	retries, err := dbquery.RetriesInsteadOfUndo(s.ctx, s.worker.store, s.lease.Lease, asked)
 	return retries || err != nil
 }
 
@@ -207,12 +207,10 @@ func (s *session) loggable(text string) string {
 		}
 	}
 	// A related task may have run on a worker with other tools, or under an earlier policy.
-	if st := s.worker.store.policies; st != nil {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), policyTimeout)
-		defer cancel()
-		if private, err := st.TasksWithHiddenFields(ctx, []protocol.TaskID{s.acquired.TaskID}); err != nil || len(private) > 0 {
-			return "withheld because the task may have hidden fields"
-		}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(s.ctx), policyTimeout)
+	defer cancel()
+	if private, err := s.worker.store.TasksWithHiddenFields(ctx, []protocol.TaskID{s.acquired.TaskID}); err != nil || len(private) > 0 {
+		return "withheld because the task may have hidden fields"
 	}
 	return text
 }

@@ -22,7 +22,7 @@ func (w *Worker) parkHeld(ctx context.Context) {
 	var found time.Time
 	queues := newCongestion(w.parkPolicy)
 	counted := time.Now()
-	for pause := heldCheck; w.store.load != nil && loops.Sleep(ctx, pause); {
+	for pause := heldCheck; loops.Sleep(ctx, pause); {
 		if period := time.Since(counted); period >= heldCheck {
 			queues.recordPace(w.parkPolicy.finished.Swap(0), period)
 			counted = time.Now()
@@ -47,7 +47,7 @@ func (w *Worker) markHeld(ctx context.Context, waits map[protocol.OperationID]*w
 	defer cancel()
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(waits)), maps.Values(queues.markers))
 	samples := queues.outflow.due()
-	calls, err := dbquery.WaitingCalls(ctx, w.store.load, append(ids, samples...))
+	calls, err := dbquery.WaitingCalls(ctx, w.store, append(ids, samples...))
 	if err != nil {
 		w.log.DebugContext(ctx, "failed to check for held operations", "error", err)
 		return false

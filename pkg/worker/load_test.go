@@ -141,7 +141,7 @@ func TestLargeRunsAreAdmittedByBytes(t *testing.T) {
 					if _, err := workflow.Do(ctx, run, "step", func(context.Context) (string, error) { return c.step, nil }); err != nil {
 						return 0, err
 					}
-					if _, err := run.Call(ctx, "call", "echo", 1); err != nil {
+					if _, err := (workflow.Tool[any, json.RawMessage]{Name: "echo"}).Call(ctx, run, "call", 1); err != nil {
 						return 0, err
 					}
 					return 0, last(ctx, run)

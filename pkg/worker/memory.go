@@ -110,7 +110,7 @@ func (w *Worker) fitOffer(o offer) offer {
 
 // admit measures the runs of new sessions, and marks those for which there is no memory.
 func (w *Worker) admit(ctx context.Context, sessions []*session) {
-	if w.cfg.ActiveBytes == 0 || w.store.load == nil {
+	if w.cfg.ActiveBytes == 0 {
 		return
 	}
 	m := w.memoryUse(nil)
@@ -145,7 +145,7 @@ func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) [
 	for i, s := range sessions {
 		runs[i] = s.acquired.Lease.RunID
 	}
-	sizes, err := dbquery.MeasureRuns(ctx, w.store.load, runs, room)
+	sizes, err := dbquery.MeasureRuns(ctx, w.store, runs, room)
 	if err != nil {
 		w.log.WarnContext(ctx, "failed to measure runs", "error", err)
 		return slices.Repeat([]int64{room}, len(sessions))
@@ -155,7 +155,7 @@ func (w *Worker) measure(ctx context.Context, sessions []*session, room int64) [
 
 // releaseLarge returns a refused run to the queue, where the workers without memory then skip it.
 func (w *Worker) releaseLarge(ctx context.Context, lease protocol.Lease) error {
-	err := dbquery.ReleaseLargeRun(ctx, w.store.load, lease)
+	err := dbquery.ReleaseLargeRun(ctx, w.store, lease)
 	signal(w.runsQueued) // memory may have been freed since the refusal
 	return err
 }

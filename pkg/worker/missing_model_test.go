@@ -4,31 +4,23 @@ import (
 	"context"
 	"testing"
 
-	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-func TestOnlyEdition2WaitsForAModelPastTheGracePeriod(t *testing.T) {
+func TestRunWaitsForAModelPastTheGracePeriod(t *testing.T) {
 	t.Parallel()
 	wf := code(func(ctx context.Context, r *workflow.Run) error {
 		_, err := agent.Complete(ctx, r, "ask", "absent", agent.Request{Messages: []agent.Message{{Role: agent.RoleUser, Content: "Hi"}}})
 		return workflow.Fail(err)
 	}).workflow()
 	const waiting = "waiting for a worker with model absent"
-	for edition := 1; edition <= 2; edition++ {
-		s := newShop(t, store.NewTask{})
-		s.cfg.Edition = edition
-		s.deploy(wf)
-		s.shows(waiting)
-		s.exec(`UPDATE leasehold.run_journal SET payload = payload || jsonb_build_object('since', now() - interval '1 day') WHERE kind = 'park'`)
-		s.deploy(wf)
-		if edition == 1 {
-			s.ends(protocol.RunFailed)
-			continue
-		}
-		first := s.shows(waiting).Revision
-		eventually(t, "the run to park again", func() bool { return s.shows(waiting).Revision > first }, func() any { return first })
-	}
+	s := newShop(t, store.NewTask{})
+	s.deploy(wf)
+	s.shows(waiting)
+	s.exec(`UPDATE leasehold.run_journal SET payload = payload || jsonb_build_object('since', now() - interval '1 day') WHERE kind = 'park'`)
+	s.deploy(wf)
+	first := s.shows(waiting).Revision
+	eventually(t, "the run to park again", func() bool { return s.shows(waiting).Revision > first }, func() any { return first })
 }

@@ -49,7 +49,7 @@ func TestManyLeasesAreRenewedInBatchesAfterAnOutage(t *testing.T) {
 	b.start(t, cfg, st, code(func(ctx context.Context, _ *workflow.Run) error {
 		<-ctx.Done()
 		return ctx.Err()
-	}).strict())
+	}).workflow())
 	renewed := func() any { return st.renewed.Load() }
 	eventually(t, "all renewals to fail", func() bool { return b.log.count("lease renewal is unconfirmed") >= runs }, renewed)
 	st.down.Store(false)
@@ -91,7 +91,7 @@ func TestStepIsNotRepeatedBecauseItsCommitCannotConnect(t *testing.T) {
 	b.start(t, fast(), &unreachable{Store: b.open(t, "worker", 2), cutOff: cutOff}, code(func(ctx context.Context, r *workflow.Run) error {
 		_, err := workflow.Do(ctx, r, "s", func(context.Context) (int64, error) { return executions.Add(1), nil })
 		return err
-	}).strict())
+	}).workflow())
 	if r := b.awaitStatus(t, b.create(t, store.NewTask{Workflow: "w"}), protocol.RunSucceeded); r.Epoch != 1 || executions.Load() != 1 {
 		t.Errorf("the step ran %d times, in %d epochs", executions.Load(), r.Epoch)
 	}

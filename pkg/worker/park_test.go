@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -14,7 +15,7 @@ import (
 )
 
 func calls(n int) workflow.Workflow {
-	return workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
+	return workflow.Define("calls", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		list := make([]workflow.Call, n)
 		for i := range list {
 			list[i] = workflow.Call{Step: protocol.StepID(string(rune('a' + i))), Tool: "echo", Request: i}
@@ -30,7 +31,7 @@ func TestParkedRunFreesSlotAndWakesAfterAllOperations(t *testing.T) {
 	cfg := fast()
 	cfg.Slots = 1
 	cfg.ParkAfter = 100 * time.Millisecond
-	b.start(t, cfg, b.open(t, "worker", 4), calls(3), workflow.New("quick", func(context.Context, *workflow.Run) (any, error) { return 1, nil }))
+	b.start(t, cfg, b.open(t, "worker", 4), calls(3), workflow.Define("quick", func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return 1, nil }))
 	run := b.create(t, store.NewTask{Workflow: "calls"})
 	b.await(t, run, "the run to be parked", func(row) bool { return strings.HasSuffix(b.kinds(t, run), "park") })
 	if parked := b.run(t, run); parked.Owned || parked.Queued || parked.Attempts != 0 {
@@ -98,7 +99,7 @@ func TestSleepParksOnlyIfLongAndLastsItsFullDuration(t *testing.T) {
 			b := setup(t)
 			cfg := fast()
 			cfg.ParkAfter = c.parkAfter
-			b.start(t, cfg, b.open(t, "worker", 4), workflow.New("nap", func(ctx context.Context, r *workflow.Run) (any, error) {
+			b.start(t, cfg, b.open(t, "worker", 4), workflow.Define("nap", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 				return nil, r.Sleep(ctx, "nap", 400*time.Millisecond)
 			}))
 			run := b.create(t, store.NewTask{Workflow: "nap"})

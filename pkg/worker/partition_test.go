@@ -4,6 +4,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"sync/atomic"
 	"testing"
@@ -68,8 +69,8 @@ func TestPartitionedWorkerCancelsStepWithinLeaseTTL(t *testing.T) {
 	}
 	ended := make(chan end, 1)
 	var later atomic.Int32
-	b.start(t, cfg, st, workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
-		_, err := r.Do(ctx, "long", func(ctx context.Context) (any, error) {
+	b.start(t, cfg, st, workflow.Define("calls", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+		_, err := workflow.Do(ctx, r, "long", func(ctx context.Context) (any, error) {
 			st.cut.Store(true)
 			from := time.Now()
 			<-ctx.Done()
@@ -80,7 +81,7 @@ func TestPartitionedWorkerCancelsStepWithinLeaseTTL(t *testing.T) {
 			return nil, errors.New("the step was not stopped")
 		}
 		// Code that continues anyway cannot start another step.
-		_, err = r.Do(ctx, "next", func(context.Context) (any, error) { later.Add(1); return 1, nil })
+		_, err = workflow.Do(ctx, r, "next", func(context.Context) (any, error) { later.Add(1); return 1, nil })
 		return nil, err
 	}))
 	run := b.create(t, store.NewTask{Workflow: "calls"})
@@ -98,7 +99,7 @@ func TestPartitionedWorkerCancelsStepWithinLeaseTTL(t *testing.T) {
 		t.Errorf("%d steps started afterwards, journal %q", later.Load(), b.kinds(t, run))
 	}
 	// A worker that can reach the database takes the run over and completes it.
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("calls", func(context.Context, *workflow.Run) (any, error) { return "second", nil }))
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("calls", func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return "second", nil }))
 	if r := b.awaitStatus(t, run, protocol.RunSucceeded); r.Epoch != 2 || string(r.Result) != `"second"` {
 		t.Errorf("run is %+v", r)
 	}
@@ -134,11 +135,11 @@ func TestStepWaitsUntilRenewalIsConfirmed(t *testing.T) {
 	st := &unconfirmedStore{Store: b.open(t, "worker", 4), confirming: make(chan struct{}, 1), unblock: make(chan struct{})}
 	const waiting, confirmed, early = 0, 1, 2
 	var state atomic.Int32
-	b.start(t, fast(), st, workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
+	b.start(t, fast(), st, workflow.Define("calls", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		<-st.confirming // the renewal has failed, and its confirmation has started
 		// A step that did not wait for the confirmation would start within this time.
 		time.AfterFunc(200*time.Millisecond, func() { state.CompareAndSwap(waiting, confirmed); close(st.unblock) })
-		return r.Do(ctx, "a", func(context.Context) (any, error) {
+		return workflow.Do(ctx, r, "a", func(context.Context) (any, error) {
 			state.CompareAndSwap(waiting, early)
 			return 1, nil
 		})
@@ -158,7 +159,7 @@ func TestFrequentWritesReplaceRenewals(t *testing.T) {
 	st := &faulty{Store: b.open(t, "worker", 4)}
 	cfg := fast()
 	cfg.HeartbeatInterval = 2 * time.Second
-	b.start(t, cfg, st, workflow.New("calls", func(ctx context.Context, r *workflow.Run) (any, error) {
+	b.start(t, cfg, st, workflow.Define("calls", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		from := time.Now()
 		for i := 0; time.Since(from) < 2*cfg.HeartbeatInterval; i++ {
 			if err := r.Checkpoint(ctx, i); err != nil {

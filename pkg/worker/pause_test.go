@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -22,7 +23,7 @@ func TestPausedQueueFinishesRunningRunsAndHoldsWokenOnes(t *testing.T) {
 	cfg.ParkAfter = 100 * time.Millisecond
 	finish := make(chan struct{})
 	b.start(t, cfg, b.open(t, "worker", 4), calls(1),
-		workflow.New("long", func(ctx context.Context, r *workflow.Run) (any, error) {
+		workflow.Define("long", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 			select {
 			case <-finish:
 			case <-ctx.Done():
@@ -30,7 +31,7 @@ func TestPausedQueueFinishesRunningRunsAndHoldsWokenOnes(t *testing.T) {
 			}
 			return 1, r.Checkpoint(ctx, "half way")
 		}),
-		workflow.New("quick", func(context.Context, *workflow.Run) (any, error) { return 1, nil }))
+		workflow.Define("quick", func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return 1, nil }))
 	long := b.create(t, store.NewTask{Workflow: "long", Queue: "bulk"})
 	parks := b.create(t, store.NewTask{Workflow: "calls", Queue: "bulk"})
 	b.await(t, long, "the long run to be executed", func(r row) bool { return r.Owned })

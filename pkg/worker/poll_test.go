@@ -2,11 +2,16 @@ package worker_test
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/google/uuid"
+	"github.com/jackc/pgx/v5"
+	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/worker"
@@ -17,7 +22,8 @@ import (
 // database whose queue table is locked.
 type emptyQueue struct {
 	worker.Store
-	stall time.Time // calls block until this time
+	pool  *pgxpool.Pool // never connects
+	stall time.Time     // calls block until this time
 
 	mu    sync.Mutex // guards polls
 	polls []time.Time
@@ -37,6 +43,14 @@ func (e *emptyQueue) RequeueExpired(context.Context, int) ([]store.RequeueOutcom
 	return nil, nil
 }
 
+func (e *emptyQueue) Pool() *pgxpool.Pool { return e.pool }
+
+func (*emptyQueue) DecideRepeats(context.Context) (map[string]int, error) { return nil, nil }
+
+func (*emptyQueue) ReportWorker(context.Context, store.WorkerReport, time.Duration) error { return nil }
+
+func (*emptyQueue) WithdrawWorker(context.Context, uuid.UUID) error { return nil }
+
 func (e *emptyQueue) Listen(ctx context.Context, _ string, _ func(store.Hint)) error {
 	<-ctx.Done()
 	return nil
@@ -47,7 +61,14 @@ func TestPollsSpreadOutAfterDatabaseStall(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const workers, poll, bucket = 16, time.Second, 50 * time.Millisecond
 		released := time.Now().Add(3 * time.Second)
-		st := &emptyQueue{stall: released}
+		unreachable, _ := pgxpool.ParseConfig("host=127.0.0.1")
+		unreachable.BeforeConnect = func(context.Context, *pgx.ConnConfig) error { return errors.ErrUnsupported }
+		pool, err := pgxpool.NewWithConfig(t.Context(), unreachable)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer pool.Close()
+		st := &emptyQueue{pool: pool, stall: released}
 		ctx, stop := context.WithCancel(t.Context())
 		var done sync.WaitGroup
 		for range workers {

@@ -24,7 +24,7 @@ func (w *Worker) startRead(ctx context.Context, runs []store.Acquired) *runRead 
 		defer close(r.done)
 		call, cancel := context.WithTimeout(ctx, w.cfg.LeaseTTL)
 		defer cancel()
-		r.err = w.store.rules.Load(call)
+		r.err = w.rules.Load(call)
 		if r.err == nil {
 			r.states, r.err = w.store.ReadRuns(call, runs)
 		}

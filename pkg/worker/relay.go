@@ -10,16 +10,13 @@ import (
 // relay delivers child updates to their parents whenever a session may have written one. The sweep
 // is the fallback.
 func (w *Worker) relay(ctx context.Context) {
-	if w.store.events == nil {
-		return
-	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-w.childUpdates:
 		}
-		if err := w.store.events.RelayChildUpdates(ctx); err != nil && ctx.Err() == nil {
+		if err := w.store.RelayChildUpdates(ctx); err != nil && ctx.Err() == nil {
 			w.log.WarnContext(ctx, "child updates not relayed", "error", err)
 		}
 		loops.Sleep(ctx, batch.ShortDelay) // children that end together share the next call

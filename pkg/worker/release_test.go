@@ -3,7 +3,6 @@ package worker_test
 import (
 	"context"
 	"errors"
-	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -18,10 +17,6 @@ type (
 	byPage   struct{ Page int }
 	byCursor struct{ Cursor int }
 )
-
-func (c code) strictly() workflow.Workflow {
-	return workflow.WithOptions(c.workflow(), workflow.Options{Strict: true})
-}
 
 // follow makes the shop watch the newest run, once there are n.
 func (s *shop) follow(n int) {
@@ -66,98 +61,72 @@ func TestRenamedFieldOfAContinuationBlocks(t *testing.T) {
 	}
 }
 
-func TestRetypedFieldOfAContinuationFailsOnlyUnderEdition1(t *testing.T) {
+func TestRetypedFieldOfAContinuationBlocks(t *testing.T) {
 	t.Parallel()
 	type byName struct{ Page string }
-	for edition, want := range map[int]string{1: `"status":"failed"`, 2: "blocked: the recorded input does not fit its type"} {
-		s := newShop(t, store.NewTask{Input: []byte(`{}`)})
-		s.cfg.Edition = edition
-		s.deploy(workflow.Define("w", func(context.Context, *workflow.Run, byPage) (int, error) {
-			s.exec(`INSERT INTO leasehold.queue_pauses (queue, actor, reason) VALUES ('default', 'test', 'hand over')`)
-			return 0, workflow.ContinueAsNew(byPage{1})
-		}))
-		s.follow(2)
-		s.deploy(workflow.Define("w", func(context.Context, *workflow.Run, byName) (int, error) { return 0, nil }))
-		s.exec(`DELETE FROM leasehold.queue_pauses`)
-		s.shows(want)
-	}
+	s := newShop(t, store.NewTask{Input: []byte(`{}`)})
+	s.deploy(workflow.Define("w", func(context.Context, *workflow.Run, byPage) (int, error) {
+		s.exec(`INSERT INTO leasehold.queue_pauses (queue, actor, reason) VALUES ('default', 'test', 'hand over')`)
+		return 0, workflow.ContinueAsNew(byPage{1})
+	}))
+	s.follow(2)
+	s.deploy(workflow.Define("w", func(context.Context, *workflow.Run, byName) (int, error) { return 0, nil }))
+	s.exec(`DELETE FROM leasehold.queue_pauses`)
+	s.shows("blocked: the recorded input does not fit its type")
 }
 
-func TestRenamedFieldOfAChildBlocksUnderEdition2(t *testing.T) {
+func TestRenamedFieldOfAChildBlocks(t *testing.T) {
 	t.Parallel()
 	parent := code(func(ctx context.Context, r *workflow.Run) error {
 		_, err := workflow.Child[byPage, byPage]("child").Call(ctx, r, "c", byPage{1})
 		return err
-	}).strictly()
+	}).workflow()
 	for noun, child := range map[string]workflow.Workflow{
 		"input":  workflow.Define("child", func(context.Context, *workflow.Run, byCursor) (byPage, error) { return byPage{1}, nil }),
 		"result": workflow.Define("child", func(context.Context, *workflow.Run, byPage) (byCursor, error) { return byCursor{1}, nil }),
 	} {
-		for _, edition := range []int{1, 2} {
-			t.Run(fmt.Sprint(noun, edition), func(t *testing.T) {
-				t.Parallel()
-				s := newShop(t, store.NewTask{})
-				s.cfg.Edition = edition
-				s.start(t, s.cfg, s.open(t, "worker", 2), parent, child)
-				if edition == 1 {
-					s.ends(protocol.RunSucceeded)
-					return
-				}
-				if noun == "input" {
-					s.follow(2)
-				}
-				s.shows("blocked: the recorded " + noun + " does not fit its type")
-			})
-		}
+		t.Run(noun, func(t *testing.T) {
+			t.Parallel()
+			s := newShop(t, store.NewTask{})
+			s.start(t, s.cfg, s.open(t, "worker", 2), parent, child)
+			if noun == "input" {
+				s.follow(2)
+			}
+			s.shows("blocked: the recorded " + noun + " does not fit its type")
+		})
 	}
 }
 
 func TestCodeWithoutARecordedPatchSendsNothing(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, store.NewTask{})
-	s.cfg.Edition = 1 // edition 2 also blocks the new local step
 	wallet := code(func(ctx context.Context, r *workflow.Run) error {
 		return errors.Join(r.Sleep(ctx, "cool-off", time.Hour), pay(ctx, r, "wallet"))
 	})
 	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {
 		_, err := r.Patched(ctx, "wallet")
 		return errors.Join(err, wallet(ctx, r))
-	}).strictly())
+	}).workflow())
 	s.sleeps("cool-off")
-	s.deploy(code(func(ctx context.Context, r *workflow.Run) error { return pay(ctx, r, "card") }).strictly())
+	s.deploy(code(func(ctx context.Context, r *workflow.Run) error { return pay(ctx, r, "card") }).workflow())
 	s.shows("blocked: the code lacks a recorded patch")
-	// This release has dropped the marker with the old path, and added a local step.
-	s.deploy(code(func(ctx context.Context, r *workflow.Run) error {
-		_, err := workflow.Do(ctx, r, "log", func(context.Context) (bool, error) { return true, nil })
-		return errors.Join(err, wallet(ctx, r))
-	}).strictly())
+	s.deploy(wallet.workflow()) // this release has dropped the marker with the old path
 	s.ends(protocol.RunSucceeded, "wallet")
 }
 
-func TestRenamedDoBlocksARunThatBeganUnderEdition2(t *testing.T) {
+func TestRenamedDoBlocks(t *testing.T) {
 	t.Parallel()
 	quoting := func(id, price protocol.StepID) workflow.Workflow {
 		return code(func(ctx context.Context, r *workflow.Run) error {
 			quoted, err := workflow.Do(ctx, r, id, func(context.Context) (protocol.StepID, error) { return price, nil })
 			return errors.Join(err, r.Sleep(ctx, "ask", time.Hour), pay(ctx, r, quoted))
-		}).strictly()
+		}).workflow()
 	}
-	for _, first := range []int{1, 2} {
-		s := newShop(t, store.NewTask{})
-		s.cfg.Edition = first
-		s.deploy(quoting("quote", "100"))
-		s.sleeps("ask")
-		s.cfg.Edition = 3 - first
-		s.deploy(quoting("price", "130"))
-		if first == 1 {
-			s.ends(protocol.RunSucceeded, "130")
-			continue
-		}
-		s.shows("blocked: a recorded step was skipped")
-		if format := s.number(t, `SELECT journal_format FROM leasehold.agent_runs`); format != 4 {
-			t.Errorf("released workers would take the journal format %d", format)
-		}
-		s.deploy(quoting("quote", "130"))
-		s.ends(protocol.RunSucceeded, "100")
-	}
+	s := newShop(t, store.NewTask{})
+	s.deploy(quoting("quote", "100"))
+	s.sleeps("ask")
+	s.deploy(quoting("price", "130"))
+	s.shows("blocked: a recorded step was skipped")
+	s.deploy(quoting("quote", "130"))
+	s.ends(protocol.RunSucceeded, "100")
 }

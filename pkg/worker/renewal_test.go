@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"sync/atomic"
 	"testing"
@@ -43,7 +44,7 @@ func TestOnlySomeWritesRenewTheLease(t *testing.T) {
 	cfg.LeaseTTL, cfg.HeartbeatInterval, cfg.HeartbeatTimeout = 5*time.Second, time.Second, time.Second
 	st := &renewalCounter{Store: b.open(t, "worker", 4)}
 	began := protocol.Now()
-	b.start(t, cfg, st, workflow.New("busy", func(ctx context.Context, run *workflow.Run) (any, error) {
+	b.start(t, cfg, st, workflow.Define("busy", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		tick := time.NewTicker(10 * time.Millisecond)
 		defer tick.Stop()
 		for i := 0; began.Elapsed() < 2*cfg.LeaseTTL; i++ {

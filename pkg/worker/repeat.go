@@ -49,9 +49,6 @@ func (r *intentRules) noteCall(tool string) {
 // decideRepeats releases or stops the operations that wait for the holder of their intent. Even if no tool has once_within, it
 // polls at a long interval, because such operations may be left from an earlier configuration.
 func (w *Worker) decideRepeats(ctx context.Context) {
-	if w.store.repeats == nil {
-		return
-	}
 	interval := w.cfg.LeaseTTL
 	if len(w.intents.once) > 0 {
 		interval = min(interval, w.cfg.PollInterval)
@@ -63,7 +60,7 @@ func (w *Worker) decideRepeats(ctx context.Context) {
 		case <-w.intents.changed:
 		case <-time.After(backoff.Spread(interval)):
 		}
-		stopped, err := w.store.repeats.DecideRepeats(ctx)
+		stopped, err := w.store.DecideRepeats(ctx)
 		for tool, n := range stopped {
 			if _, own := w.tools[tool]; !own && w.tools[protocol.ToolPattern(tool)] != nil {
 				tool = protocol.ToolPattern(tool) // label the metric with the pattern, because its tool names are unbounded

@@ -22,7 +22,7 @@ import (
 type code func(context.Context, *workflow.Run) error
 
 func (c code) workflow() workflow.Workflow {
-	return workflow.New("w", func(ctx context.Context, r *workflow.Run) (any, error) { return nil, c(ctx, r) })
+	return workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) { return nil, c(ctx, r) })
 }
 
 // shop is a fixture with one task, on workers that park and replay at every wait. Its tool rejects
@@ -120,7 +120,7 @@ UPDATE leasehold.run_queue SET available_at = now() WHERE run_id IN (SELECT run_
 // pay calls the tool, and parks afterwards. A short sleep could pass before the run parks, and then
 // nothing would be replayed.
 func pay(ctx context.Context, r *workflow.Run, step protocol.StepID) error {
-	if _, err := r.Call(ctx, step, "echo", step); err != nil {
+	if _, err := (workflow.Tool[any, json.RawMessage]{Name: "echo"}).Call(ctx, r, step, step); err != nil {
 		return err
 	}
 	return r.Sleep(ctx, "after-"+step, time.Hour)

@@ -230,7 +230,7 @@ func TestUnknownToolBecomesAnErrorAfterTheGracePeriod(t *testing.T) {
 	s := newShop(t, store.NewTask{})
 	s.shows("workflow w on queue default")
 	wf := code(func(ctx context.Context, r *workflow.Run) error {
-		_, err := r.Call(ctx, "a", "ecko", 1)
+		_, err := workflow.Tool[any, json.RawMessage]{Name: "ecko"}.Call(ctx, r, "a", 1)
 		if err != nil && strings.Contains(err.Error(), "not configured") {
 			return pay(ctx, r, "fallback")
 		}
@@ -248,11 +248,11 @@ func TestUsingAnOversizedResultIsAnError(t *testing.T) {
 	const big = `{"limit":262144,"oversized":true}` // the tool echoes it
 	input := `{"steps":[{"id":"a","tool":"echo","request":` + big + `},{"id":"b","tool":"echo","request":{"$ref":"steps.a"}}]}`
 	for _, wf := range []workflow.Workflow{plan.New(), code(func(ctx context.Context, r *workflow.Run) error {
-		result, err := r.Call(ctx, "a", "echo", json.RawMessage(big))
+		result, err := workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "a", json.RawMessage(big))
 		if err != nil {
 			return pay(ctx, r, "fallback")
 		}
-		_, err = r.Call(ctx, "b", "echo", result)
+		_, err = workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "b", result)
 		return err
 	}).workflow()} {
 		s := newShop(t, store.NewTask{Workflow: wf.Name(), Input: json.RawMessage(input)})
@@ -312,7 +312,7 @@ func TestLogOmitsWorkflowErrorsIfTheTaskHasHiddenFields(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, store.NewTask{})
 	serve := code(func(ctx context.Context, r *workflow.Run) error {
-		if _, err := r.Call(ctx, "lookup", "echo", 1); err != nil {
+		if _, err := (workflow.Tool[any, json.RawMessage]{Name: "echo"}).Call(ctx, r, "lookup", 1); err != nil {
 			return err
 		}
 		return errors.New("cannot serve Ann")

@@ -54,7 +54,7 @@ func TestIdleWorkersLeaveANotificationToOne(t *testing.T) {
 	const workers, tasks = 6, 10
 	var polls atomic.Int64
 	for n := range workers {
-		b.startReplica(t, n, &countedPolls{polls: &polls}, sequence(0).strict())
+		b.startReplica(t, n, &countedPolls{polls: &polls}, sequence(0).workflow())
 	}
 	finish := func() { b.awaitStatus(t, b.create(t, store.NewTask{Workflow: "w"}), protocol.RunSucceeded) }
 	eventually(t, "all workers to listen", func() bool {

@@ -21,19 +21,15 @@ const (
 
 // report tells operators what this worker serves, until ctx ends. A failure affects no run.
 func (w *Worker) report(ctx context.Context) {
-	st := w.store.reports
-	if st == nil {
-		return
-	}
 	r := store.WorkerReport{
 		ID: uuid.New(), Name: w.cfg.Name, Workflows: w.names, Queues: w.cfg.Queues, Models: w.cfg.Models, Slots: w.cfg.Slots,
 	}
 	for live := true; live; live = loops.Sleep(ctx, backoff.Spread(reportInterval)) {
-		if err := st.ReportWorker(ctx, r, reportTTL); err != nil && ctx.Err() == nil {
+		if err := w.store.ReportWorker(ctx, r, reportTTL); err != nil && ctx.Err() == nil {
 			w.log.DebugContext(ctx, "failed to report the worker", "error", err)
 		}
 	}
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), withdrawTimeout)
 	defer stop()
-	_ = st.WithdrawWorker(ctx, r.ID) // the report expires anyway
+	_ = w.store.WithdrawWorker(ctx, r.ID) // the report expires anyway
 }

@@ -52,17 +52,14 @@ func (s *shop) undos() (n int) {
 
 func TestOutageThatOutlastsTheAttemptsUndoesNothing(t *testing.T) {
 	t.Parallel()
-	for _, edition := range []int{1, 2} {
-		s, service := newShop(t, store.NewTask{}), new(stock)
-		s.cfg.Edition = edition
-		s.deploy(afterCharge(service.read).RetryInsteadOfUndo())
-		if view := s.blocked(); !view.BlockedDetail.Retrying || !strings.Contains(view.Cause.Summary, "the stock service is down") {
-			t.Errorf("the run shows %+v and %+v", view.BlockedDetail, view.Cause)
-		}
-		eventually(t, "an attempt after the last", func() bool { return service.reads.Load() > 3 }, func() any { return s.run(t, s.id) })
-		service.up.Store(true)
-		s.ends(protocol.RunSucceeded, "charge")
+	s, service := newShop(t, store.NewTask{}), new(stock)
+	s.deploy(afterCharge(service.read).RetryInsteadOfUndo())
+	if view := s.blocked(); !view.BlockedDetail.Retrying || !strings.Contains(view.Cause.Summary, "the stock service is down") {
+		t.Errorf("the run shows %+v and %+v", view.BlockedDetail, view.Cause)
 	}
+	eventually(t, "an attempt after the last", func() bool { return service.reads.Load() > 3 }, func() any { return s.run(t, s.id) })
+	service.up.Store(true)
+	s.ends(protocol.RunSucceeded, "charge")
 }
 
 func TestDescendantsInheritRetryInsteadOfUndo(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 
 // missingRule returns a rule in force that this worker cannot apply to the tool's requests, or "".
 func (w *Worker) missingRule(tool string) string {
-	inForce := w.store.rules.InForce(w.alive)
+	inForce := w.rules.InForce(w.alive)
 	own := w.ownRules(tool, inForce.For(tool).Protected)
 	return inForce.Missing(tool, "request", own.With(w.adoptable(tool, inForce)...))
 }
@@ -39,7 +39,7 @@ func (e *execution) seal(tool, document, tenant string, request json.RawMessage,
 	if err != nil || as != nil {
 		return request, own, err
 	}
-	inForce := w.store.rules.InForce(w.alive)
+	inForce := w.rules.InForce(w.alive)
 	fields := rules.EncryptedPointers(w.adoptable(tool, inForce))
 	if template && slices.ContainsFunc(fields, func(field string) bool { return enclosesReference(request, field) }) {
 		s.unsealedTool.Store(&tool)
@@ -71,7 +71,7 @@ func enclosesReference(template json.RawMessage, field string) bool {
 // which may be none. From Config it then takes once_within, intent_key, resource_key, and each rule in wanted whose field
 // Config.Seal encrypts.
 func (w *Worker) ownRules(tool string, wanted []rules.Field) rules.Tool {
-	own := w.store.rules.Own(tool)
+	own := w.rules.Own(tool)
 	c, _ := protocol.LookupTool(w.cfg.Tools, tool)
 	own.OnceWithinMS = c.OnceWithinMS
 	own.IntentKey = c.IntentKey

@@ -15,7 +15,7 @@ func TestWorkerThatReportsNothingAppliesTheStoredRules(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	st := b.open(t, "worker", 4)
-	report := rules.Report{Role: "worker", Edition: 2, Tools: map[string]rules.Tool{
+	report := rules.Report{Role: "worker", Tools: map[string]rules.Tool{
 		"echo": {Protected: []rules.Field{{Part: "request", Field: "", Action: "encrypt"}}},
 	}}
 	if _, err := rules.On(st.Pool()).NewProcess("other", report).Report(t.Context(), time.Minute); err != nil {

@@ -94,7 +94,7 @@ func TestErrorIsRetriedUntilAttemptsAreExhausted(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var executed atomic.Int32
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("flaky", func(context.Context, *workflow.Run) (any, error) {
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("flaky", func(context.Context, *workflow.Run, json.RawMessage) (any, error) {
 		executed.Add(1)
 		return nil, errors.New("no luck")
 	}))
@@ -114,7 +114,7 @@ func TestErrorIsRetriedUntilAttemptsAreExhausted(t *testing.T) {
 func TestFailEndsRunWithoutRetry(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("no", func(context.Context, *workflow.Run) (any, error) {
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("no", func(context.Context, *workflow.Run, json.RawMessage) (any, error) {
 		return nil, workflow.Fail(errors.New("out of stock \x00 for good"))
 	}))
 	run := b.create(t, store.NewTask{Workflow: "no"})
@@ -127,7 +127,7 @@ func TestFailEndsRunWithoutRetry(t *testing.T) {
 func TestRunOfUnknownWorkflowIsNotAcquired(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("known", func(context.Context, *workflow.Run) (any, error) { return 1, nil }))
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("known", func(context.Context, *workflow.Run, json.RawMessage) (any, error) { return 1, nil }))
 	other := b.create(t, store.NewTask{Workflow: "unknown", Priority: -1})
 	known := b.create(t, store.NewTask{Workflow: "known"})
 	b.awaitStatus(t, known, protocol.RunSucceeded)
@@ -144,7 +144,9 @@ func TestMissingToolParksRunWithoutUsingAnAttempt(t *testing.T) {
 	b.serve(t, echo)
 	withoutTool := fast()
 	withoutTool.Tools = nil
-	wf := workflow.New("call", func(ctx context.Context, r *workflow.Run) (any, error) { return r.Call(ctx, "a", "echo", 1) })
+	wf := workflow.Define("call", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+		return workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "a", 1)
+	})
 	old := b.start(t, withoutTool, b.open(t, "worker", 4), wf)
 	run := b.create(t, store.NewTask{Workflow: "call"})
 	b.await(t, run, "the run to be passed on", func(r row) bool {
@@ -174,8 +176,8 @@ func TestCancelStopsExecutionAndRefusesLateStep(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	began, ended := make(chan struct{}), make(chan error, 1)
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("long", func(ctx context.Context, r *workflow.Run) (any, error) {
-		return r.Do(ctx, "long", func(ctx context.Context) (any, error) {
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("long", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+		return workflow.Do(ctx, r, "long", func(ctx context.Context) (any, error) {
 			close(began)
 			<-ctx.Done()
 			ended <- context.Cause(ctx)

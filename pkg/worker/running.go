@@ -39,12 +39,12 @@ func (e *execution) SetRunningStep(id protocol.StepID) {
 
 // reportSteps tells operators of long steps, until ctx ends. A failure affects no run.
 func (w *Worker) reportSteps(ctx context.Context) {
-	for w.store.load != nil && loops.Sleep(ctx, backoff.Spread(stepReportInterval)) {
+	for loops.Sleep(ctx, backoff.Spread(stepReportInterval)) {
 		steps, reports := w.unreportedSteps()
 		if len(steps) == 0 {
 			continue
 		}
-		if err := dbquery.ReportSteps(ctx, w.store.load, reports); err != nil {
+		if err := dbquery.ReportSteps(ctx, w.store, reports); err != nil {
 			w.log.DebugContext(ctx, "failed to report running steps", "error", err)
 			continue
 		}

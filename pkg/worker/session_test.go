@@ -2,6 +2,7 @@ package worker_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"slices"
 	"strings"
@@ -108,7 +109,7 @@ func TestDatabaseRefusesStepOfStaleWorker(t *testing.T) {
 func TestTakeoverReplaysJournalAndReportsItsDuration(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	wf := workflow.New("two", func(ctx context.Context, r *workflow.Run) (any, error) {
+	wf := workflow.Define("two", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		a, err := workflow.Do(ctx, r, "a", func(context.Context) (string, error) { return "second owner's", nil })
 		if err != nil {
 			return nil, err
@@ -191,11 +192,11 @@ func TestWriteIsAppliedOnceAfterLostResponse(t *testing.T) {
 					}
 					return res
 				}}
-				b.start(t, fast(), st, workflow.New("three", func(ctx context.Context, r *workflow.Run) (any, error) {
-					if _, err := r.Do(ctx, "a", func(context.Context) (any, error) { return 1, nil }); err != nil {
+				b.start(t, fast(), st, workflow.Define("three", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+					if _, err := workflow.Do(ctx, r, "a", func(context.Context) (any, error) { return 1, nil }); err != nil {
 						return nil, err
 					}
-					return r.Call(ctx, "b", "echo", 2)
+					return workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "b", 2)
 				}))
 				run := b.create(t, store.NewTask{Workflow: "three"})
 				r := b.awaitStatus(t, run, protocol.RunSucceeded)
@@ -224,8 +225,8 @@ func TestUnconfirmedCommitEndsSessionWithoutRelease(t *testing.T) {
 		return res
 	}}
 	began := make(chan struct{})
-	w := b.start(t, fast(), st, workflow.New("one", func(ctx context.Context, r *workflow.Run) (any, error) {
-		return r.Do(ctx, "a", func(context.Context) (any, error) { close(began); return 1, nil })
+	w := b.start(t, fast(), st, workflow.Define("one", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+		return workflow.Do(ctx, r, "a", func(context.Context) (any, error) { close(began); return 1, nil })
 	}))
 	run := b.create(t, store.NewTask{Workflow: "one"})
 	<-began
@@ -397,11 +398,11 @@ func TestCompletionWaitsForOperationOfEarlierAttempt(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var executed atomic.Int32
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("forgetful", func(ctx context.Context, r *workflow.Run) (any, error) {
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("forgetful", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
 		if executed.Add(1) > 1 {
 			return "done", nil // the new version of the code makes no call
 		}
-		return r.Call(b.untilPlanned(ctx), "a", "echo", 1)
+		return workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(b.untilPlanned(ctx), r, "a", 1)
 	}))
 	run := b.create(t, store.NewTask{Workflow: "forgetful"})
 	b.await(t, run, "the second execution to find the operation open", func(row) bool {
@@ -418,8 +419,8 @@ func TestChangedRequestInLaterAttemptIsNotRegistered(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	var executed atomic.Int64
-	b.start(t, fast(), b.open(t, "worker", 4), workflow.New("fickle", func(ctx context.Context, r *workflow.Run) (any, error) {
-		return r.Call(b.untilPlanned(ctx), "a", "echo", executed.Add(1))
+	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("fickle", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+		return workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(b.untilPlanned(ctx), r, "a", executed.Add(1))
 	}))
 	run := b.create(t, store.NewTask{Workflow: "fickle", MaxAttempts: 2})
 	b.await(t, run, "the run to be blocked", func(row) bool { return b.log.count("run blocked", "the request changed") > 0 })

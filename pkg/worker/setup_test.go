@@ -68,7 +68,6 @@ UPDATE leasehold.run_journal SET created_at = created_at - interval '1 day' WHER
 // fast returns a configuration with durations short enough for tests.
 func fast() worker.Config {
 	c := worker.DefaultConfig()
-	c.Edition = 2
 	c.Name = "test"
 	c.Slots = 20
 	c.PollInterval = 100 * time.Millisecond
@@ -326,10 +325,6 @@ func (l *logbook) all() string {
 	return strings.Join(l.lines, "\n")
 }
 
-func (c code) strict() workflow.Workflow {
-	return workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (bool, error) { return true, c(ctx, r) })
-}
-
 func (s *shop) continuePast(reason string) {
 	s.t.Helper()
 	seen := *s.shows("blocked: " + reason).Blocked
@@ -356,7 +351,7 @@ func (b *bundle) number(t *testing.T, sql string) (n int) {
 func sequence(n int) code {
 	return func(ctx context.Context, r *workflow.Run) error {
 		for i := range n {
-			if got, err := r.Call(ctx, protocol.StepID(fmt.Sprint("s", i)), "echo", i); err != nil {
+			if got, err := (workflow.Tool[any, json.RawMessage]{Name: "echo"}).Call(ctx, r, protocol.StepID(fmt.Sprint("s", i)), i); err != nil {
 				return err
 			} else if string(got) != fmt.Sprint(i) {
 				return workflow.Fail(fmt.Errorf("step %d returned %s", i, got))

@@ -68,7 +68,7 @@ func (w *Worker) tool(ctx context.Context, name string) *toolSnapshot {
 func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 	t := s.worker.tool(s.ctx, in.Tool)
 	if t.keyless != nil && checkKeys(in, t.Capabilities) != nil &&
-		s.worker.store.rules.KeysAreNew(s.worker.alive, in.Tool, s.worker.ownRules(in.Tool, nil), s.lease.RunID.MintedAt()) {
+		s.worker.rules.KeysAreNew(s.worker.alive, in.Tool, s.worker.ownRules(in.Tool, nil), s.lease.RunID.MintedAt()) {
 		return t.keyless
 	}
 	return t
@@ -78,7 +78,7 @@ func (s *session) snapshotFor(in workflow.Intent) *toolSnapshot {
 // written for. The sender cannot take that digest from its own configuration, which may belong to another release.
 func (s *session) storedSnapshot(in workflow.Intent) json.RawMessage {
 	stored := s.snapshotFor(in).stored
-	signature := cmp.Or(in.Signature, s.worker.store.rules.Own(in.Tool).Signature)
+	signature := cmp.Or(in.Signature, s.worker.rules.Own(in.Tool).Signature)
 	if signature == "" {
 		return stored
 	}
@@ -105,12 +105,12 @@ func (w *Worker) readOnlyTools(ctx context.Context) []string {
 	a := &w.annotations
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if w.store.annotations == nil || time.Since(a.readAt) < annotationsMaxAge {
+	if time.Since(a.readAt) < annotationsMaxAge {
 		return a.readOnly
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), annotationsTimeout)
 	defer cancel()
-	if names, err := w.store.annotations.ReadOnlyTools(ctx); err != nil {
+	if names, err := w.store.ReadOnlyTools(ctx); err != nil {
 		w.log.WarnContext(ctx, "failed to read tool annotations", "error", err)
 	} else {
 		a.readOnly = names

@@ -31,7 +31,7 @@ const (
 // polls each wait at growing intervals. Reads that are due together share one query. For a wait on events, it only
 // wakes the session, which then reads the run's events (its mailbox) itself.
 type waiter struct {
-	store adaptedStore
+	store Store
 	log   *slog.Logger
 	woken chan struct{}
 	// observe receives the operations of each read.
@@ -99,7 +99,7 @@ func mailboxName(run protocol.RunID) string {
 	return store.HintName(protocol.OperationID(run.String()))
 }
 
-func newWaiter(st adaptedStore, log *slog.Logger, observe func([]store.Operation)) *waiter {
+func newWaiter(st Store, log *slog.Logger, observe func([]store.Operation)) *waiter {
 	return &waiter{
 		store: st, log: log, observe: observe, woken: make(chan struct{}, 1),
 		waits: make(map[*wait]struct{}), byName: make(map[string]waitItem),

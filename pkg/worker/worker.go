@@ -34,9 +34,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/engine"
-	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/internal/loops"
+	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/internal/contexts"
 	"github.com/leasehold/leasehold/pkg/internal/leader"
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
@@ -51,7 +50,8 @@ var errDrained = errors.New("worker is draining")
 // Worker executes the runs of a set of workflows.
 type Worker struct {
 	cfg         Config
-	store       adaptedStore
+	store       Store
+	rules       *rules.Process
 	workflows   map[string]workflow.Workflow
 	names       []string // sorted keys of workflows
 	tools       map[string]*toolSnapshot
@@ -93,15 +93,14 @@ type Worker struct {
 	usesModel map[string]bool
 }
 
-// New returns a worker for the given workflows. It never acquires runs of other workflows. New logs
-// a warning if st lacks optional methods; see [Store].
+// New returns a worker for the given workflows. It never acquires runs of other workflows.
 func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, metrics Metrics) (*Worker, error) {
 	if err := cmp.Or(cfg.Validate(), contexts.Check()); err != nil {
 		return nil, err
 	}
 	w := &Worker{
 		cfg:          cfg,
-		store:        adaptStore(st),
+		store:        st,
 		workflows:    make(map[string]workflow.Workflow, len(workflows)),
 		log:          log,
 		metrics:      metrics.withDefaults(),
@@ -121,9 +120,6 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 		}
 		w.tools[tool] = snapshot
 	}
-	if w.store.repeats == nil && len(w.intents.once) > 0 {
-		return nil, fmt.Errorf("worker: a tool has once_within, but the store has no DecideRepeats: %w", errors.ErrUnsupported)
-	}
 	if err := w.register(workflows); err != nil {
 		return nil, err
 	}
@@ -132,8 +128,8 @@ func New(cfg Config, st Store, workflows []workflow.Workflow, log *slog.Logger, 
 	w.renewer = newRenewer(st, cfg.timing(), w.metrics)
 	w.cache, w.parkPolicy = newCache(cfg.CacheBytes), newParkPolicy(cfg)
 	w.waiter = newWaiter(w.store, log, w.parkPolicy.observe)
-	w.chunks = &chunkWriter{store: w.store.chunks, log: log, wake: make(chan struct{}, 1)}
-	w.store.warnMissing(log)
+	w.chunks = &chunkWriter{store: w.store, log: log, wake: make(chan struct{}, 1)}
+	w.rules = rulesOf(st)
 	return w, nil
 }
 
@@ -147,10 +143,6 @@ func (w *Worker) register(workflows []workflow.Workflow) error {
 		if _, dup := w.workflows[name]; dup {
 			return fmt.Errorf("worker: %w: workflow %q is given twice", protocol.ErrInvalid, name)
 		}
-		if lacksOptions(wf) {
-			w.log.Warn("workflow has no options, so its replay is not strict; create it with workflow.Define, and add middleware with workflow.Wrap",
-				"workflow", name)
-		}
 		w.workflows[name] = wf
 		w.names = append(w.names, name)
 	}
@@ -159,13 +151,6 @@ func (w *Worker) register(workflows []workflow.Workflow) error {
 	}
 	slices.Sort(w.names)
 	return nil
-}
-
-// lacksOptions reports whether wf is a user's Go workflow without [workflow.Options]. It may have lost them by being embedded.
-func lacksOptions(wf workflow.Workflow) bool {
-	_, hasOptions := workflow.OptionsOf(wf)
-	_, hosted := wf.(hosting.Workflow[*workflow.Run])
-	return !hasOptions && !hosted && !engine.IsBuiltIn(wf.Name())
 }
 
 // Run acquires and executes runs until ctx ends. It then drains and returns nil. Call it only once.
@@ -180,7 +165,7 @@ func (w *Worker) Run(ctx context.Context) error {
 	services.Go(func() { w.waiter.run(alive) })
 	services.Go(func() { w.listen(alive, store.ChannelResults, w.onResults) })
 	services.Go(func() { w.listen(ctx, store.ChannelRuns, w.onRuns) })
-	services.Go(func() { w.election.Run(ctx, w.store.load, w.listen) })
+	services.Go(func() { w.election.Run(ctx, w.store, w.listen) })
 	services.Go(func() { w.chunks.run(alive) })
 	services.Go(func() { w.relay(alive) })
 	services.Go(func() { w.decideRepeats(alive) })

@@ -55,7 +55,9 @@ func TestRetryRepeatsAmendedCallThatHadNoEffect(t *testing.T) {
 	l.answer = func(workflow.Intent) workflow.Operation {
 		return workflow.Operation{Status: protocol.OperationCancelled}
 	}
-	wf := func(ctx context.Context, r *workflow.Run) (any, error) { return r.Call(ctx, "charge", "payments", 1) }
+	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
+		return workflow.Tool[any, json.RawMessage]{Name: "payments"}.Call(ctx, r, "charge", 1)
+	}
 	if out := l.execute(t.Context(), wf); out.Kind != workflow.Failed {
 		t.Fatalf("outcome is %d (%v), want failed", out.Kind, out.Err)
 	}

@@ -6,22 +6,24 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // Backend is the worker's side of a [Run]. Any method may return a [*Stopped],
-// which the Run then returns from all later calls.
+// which the Run then returns from all later calls. Only Leasehold implements it; test workflows with package workflowtest.
 type Backend interface {
+	engine.Backend[Record, Operation]
+
 	// Ready blocks until the lease is confirmed and a step may start. It returns a
 	// *Stopped if the execution has ended or the worker is draining.
 	Ready(ctx context.Context) error
 	// Commit writes a record under the lease. It tries even if ctx has ended, so that
 	// a finished step's result is not lost.
 	Commit(ctx context.Context, rec Record) error
-	// Wait blocks until all the named operations of this run are final, and returns them in any order. Wait and Pause
-	// end at the deadline of ctx, even if they park the run. If the backend is an [EventBackend], the Run calls Await
-	// instead of Wait.
-	Wait(ctx context.Context, ids []protocol.OperationID) ([]Operation, error)
+	// Await waits until w is satisfied or ctx ends, and returns the operations and events that have arrived. It checks for
+	// arrivals at least once, even if ctx has already ended. Await and Pause end at the deadline of ctx, even if they park the run.
+	Await(ctx context.Context, w Awaited) ([]Operation, []protocol.Event, error)
 	// Pause returns after d; a long pause parks the run instead.
 	Pause(ctx context.Context, d time.Duration) error
 	// Compensated returns the current state of the operations that this run
@@ -37,7 +39,7 @@ const (
 	RecordStep RecordKind = iota + 1
 	RecordPlan
 	RecordCheckpoint
-	// RecordEvent starts a child, receives an event, selects or cancels. Only an [EventBackend] gets it.
+	// RecordEvent starts a child, receives an event, selects or cancels.
 	RecordEvent
 )
 
@@ -48,7 +50,7 @@ type Record struct {
 	Payload json.RawMessage
 	Intents []Intent // for RecordPlan: the operations to register
 	// Note marks a step record that is not a result, such as a handled error. It does not count as progress, so it does
-	// not reset the run's count of attempts. Replaying it requires journal format 2.
+	// not reset the run's count of attempts.
 	Note bool
 	// Repeated marks a checkpoint that an earlier execution also wrote. It does not
 	// count as progress.
@@ -110,14 +112,12 @@ type State struct {
 	// [Outcome.Unreached].
 	DryRun bool
 	// Awaiting has the names of the events that the run waited for when it last parked. It is empty if a journal entry follows
-	// that park. Older releases did not journal the start of a wait, so a replay learns of such a wait from here.
+	// that park. Older journals lack the start of a wait, so a replay learns of such a wait from here.
 	Awaiting []string
 	// Logger is the basis of [Run.Logger]. It may be nil.
 	Logger *slog.Logger
 	// IntentKeys has the intent_key of each tool or pattern that has no once_within. "" means none.
 	IntentKeys map[string]string
-	// Edition is the edition of the run. Zero means 1.
-	Edition int
 }
 
 // CheckpointEntry is one journaled checkpoint.

@@ -134,7 +134,7 @@ func (b *batch) match(ctx context.Context, c *pendingCall) error {
 	if latest.rejected() && j.retried[in.Step] > latest.position {
 		// An earlier execution returned this rejection as its error, and the step is now retried. Calls recorded after
 		// the rejection may be a reaction to it, so the replay must not skip them.
-		b.strictAfter = min(b.strictAfter, latest.position)
+		b.firstError = min(b.firstError, latest.position)
 	}
 	j.forgetFailed(in.Step, b.planned[latest.RunID])
 	if latest, ok = j.latest(in.Step); !ok {
@@ -191,7 +191,7 @@ func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 		in := c.sealed
 		_, earlier := b.journal.latest(in.Step)
 		intents[i], replaces = in, replaces || earlier
-		byModel := b.hosted[in.Step].ByModel && b.state.Edition >= 2
+		byModel := b.hosted[in.Step].ByModel
 		if in.Sealed != nil || in.Compensate != nil || in.Version > 1 || b.undoes != "" || c.follows != "" || byModel {
 			rec.Calls = append(rec.Calls, callRecord{
 				OperationID: in.ID, Sealed: in.Sealed, Compensate: in.Compensate, Once: earlier && !c.repeat, Undoes: b.undoes,
@@ -261,7 +261,7 @@ func (b *batch) checkSettled() error {
 }
 
 // wentOnAfter reports whether an earlier execution continued past the current step after op had ended. Callers then
-// omit errors that workers of earlier releases did not return, such as the error for a settled operation, so that the
+// omit errors that the writer of an older journal did not see, such as the error for a settled operation, so that the
 // replay takes the same path.
 func (r *Run) wentOnAfter(op operation) bool {
 	return !r.live.Load() && r.state.Journal[r.journal.end-1].CreatedAt.After(op.UpdatedAt)
@@ -313,8 +313,8 @@ func (b *batch) rejection(op operation, response json.RawMessage, continued bool
 	case !continued || returned || b.async || b.journal.cancels[op.Step].position > 0:
 		b.pending = append(b.pending, note{step: op.Step, Rejected: true})
 	default:
-		// The code continued past this rejection, but the journal has no Rejected note. So the worker used journal
-		// format 1, and its error text had no reason. Omit the reason here too, because the code may have put that text
+		// The code continued past this rejection, but the journal has no Rejected note. In such older
+		// journals, the error's text had no reason. Omit the reason here too, because the code may have put that text
 		// into a recorded request.
 		err.Reason = ""
 		if op.RunID != b.state.RunID && b.journal.reused[op.Step] == 0 {

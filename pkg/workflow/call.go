@@ -62,17 +62,6 @@ type Result struct {
 	Oversized json.RawMessage
 }
 
-// Call is the untyped form of [Tool.Call].
-//
-// Deprecated: Use [Tool.Call], with json.RawMessage for a value without a Go type.
-func (r *Run) Call(ctx context.Context, id protocol.StepID, tool string, request any) (json.RawMessage, error) {
-	results, err := r.CallAll(ctx, Call{Step: id, Tool: tool, Request: request})
-	if err != nil {
-		return nil, err
-	}
-	return results[0].Value, results[0].Err
-}
-
 // CallAll registers all calls and then waits for all of them, even if some fail. Results are in the order of calls.
 // Registration is atomic for up to 100 calls that total at most 512 KiB. A larger group takes several writes.
 func (r *Run) CallAll(ctx context.Context, calls ...Call) ([]Result, error) {

@@ -20,17 +20,6 @@ func (r *Run) RawInput() json.RawMessage {
 	return r.state.Input
 }
 
-// Input decodes the run's input into v. Numbers read into an untyped value
-// stay exact (json.Number).
-//
-// Deprecated: Use [Define], which passes the input to the workflow and notices a renamed field.
-func (r *Run) Input(v any) error {
-	if err := decode(r.RawInput(), v); err != nil {
-		return fmt.Errorf("decode input: %w", err)
-	}
-	return nil
-}
-
 // Checkpoint replaces the run's checkpoint, a small value that operators can see
 // and later executions can read with [Run.LastCheckpoint].
 func (r *Run) Checkpoint(ctx context.Context, v any) error {

@@ -109,7 +109,7 @@ func (r *Run) restoreDeadlines(recorded []time.Time) {
 		case len(recorded) == len(d.scopes):
 			put(&d.fixed, s.key, r.local(recorded[i]))
 		case len(recorded) > 0 && s.end.Equal(d.scopes[len(d.scopes)-1].end):
-			// The nesting has changed, or an older release journaled only the innermost deadline.
+			// The nesting has changed, or an older entry has only the innermost deadline.
 			put(&d.fixed, s.key, r.local(recorded[len(recorded)-1]))
 		}
 	}

@@ -40,7 +40,7 @@
 //
 // These names are exported for the worker, the built-in workflows and workflowtest:
 //
-//   - executing a run: [Execute], [Outcome], [OutcomeKind], [Backend], [EventBackend] and [Awaited];
+//   - executing a run: [Execute], [Outcome], [OutcomeKind], [Backend] and [Awaited];
 //   - its stored state: [State], [Entry], [CheckpointEntry] and [Operation];
 //   - journal writes: [Record], [RecordKind], [Intent], [Undo] and [Seal];
 //   - compensation runs: [FillCompensation] and [Run.Original].

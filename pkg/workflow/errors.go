@@ -90,7 +90,7 @@ func final(err error) bool {
 	return errors.As(err, &f) || errors.As(err, &c) || errors.As(err, &r)
 }
 
-// PanicError reports a panic in workflow code. The run is retried as for any other error. Under edition 2, a
+// PanicError reports a panic in workflow code. The run is retried as for any other error. A
 // [runtime.Error] blocks the run instead, if failing the run could start a compensation.
 type PanicError struct {
 	Value any

@@ -58,9 +58,6 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	if err != nil {
 		return Outcome{Kind: Retry, Err: err}
 	}
-	if out, fails := run.prepareRetry(ctx, wf); fails {
-		return out
-	}
 	result, err := invoke(ctx, wf, run)
 	err = run.withoutSecrets(err)
 	stopped, misuse := run.close()
@@ -86,7 +83,7 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 		return out
 	}
 	// Each attempt replays the same replies of the model, so an agent that cannot use one fails each time. That is no reason to undo.
-	if state.Edition >= 2 && run.endsWithAgentFailure(err) {
+	if run.endsWithAgentFailure(err) {
 		run.backend.RetryInsteadOfUndo()
 	}
 	return run.finish(ctx, result, err)

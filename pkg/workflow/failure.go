@@ -43,9 +43,7 @@ func (r *Run) fail(id protocol.StepID, err error) error {
 			n.Expired = &expiry{Step: r.deadlines.step, Depth: depth}
 		}
 	}
-	if r.options.Strict {
-		err = n.Error.replay(r.options.Errors)
-	}
+	err = n.Error.replay(r.options.Errors) // the first execution must see the error that a replay restores
 	r.pending = append(r.pending, n)
 	r.addFailure(stepFailure{steps: []protocol.StepID{id}, errs: []error{err}, expiry: n.Expired})
 	return err
@@ -57,7 +55,7 @@ func (r *Run) replayError(id protocol.StepID) error {
 	if !ok {
 		return nil
 	}
-	r.strictAfter = min(r.strictAfter, failed.position)
+	r.firstError = min(r.firstError, failed.position)
 	err := failed.record.replay(r.options.Errors)
 	r.addFailure(stepFailure{steps: []protocol.StepID{id}, errs: []error{err}, journaled: true, expiry: failed.expiry})
 	return err

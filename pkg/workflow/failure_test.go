@@ -33,41 +33,18 @@ func TestErrorThatTheCodeHasActedOnIsFinal(t *testing.T) {
 	s.retry(`step "receipt" was followed by refund`, "charge refund")
 }
 
-func TestEdition1RepeatsAllReturnedErrorsEvenIfReworded(t *testing.T) {
-	t.Parallel()
-	for _, verb := range []string{"%w", "%v"} {
-		s := newScene(t)
-		s.env.Edition = 1
-		s.run(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
-			var errs error
-			for i, intent := range []string{"a", "declined-b", "c", "declined-d", "e"} {
-				if _, err := act.Call(ctx, r, numbered("pay", i), intent); err != nil {
-					errs = errors.Join(errs, workflow.Fail(fmt.Errorf("payee: "+verb, err)))
-				}
-			}
-			for range 50 {
-				errs = errors.Join(errs, nil)
-			}
-			return "", errs
-		}, "failed", "a c e")
-		s.retry("ok", "a c e declined-b declined-d")
-	}
-}
-
-func TestEdition1RetryDoesNotSendACallWhoseFailureWasAnswered(t *testing.T) {
+func TestRetryDoesNotSendACallWhoseFailureWasAnswered(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		call, reaction workflow.StepID
 		reacts         func(result string, err error) bool
 	}{
-		"a fallback with a similar id": {"carrier-a", "carrier-b", func(_ string, err error) bool { return err != nil }},
-		// A rehearsal takes this path too, and succeeds.
+		"a fallback with a similar id":   {"carrier-a", "carrier-b", func(_ string, err error) bool { return err != nil }},
 		"a refund after an empty result": {"ship", "refund", func(result string, _ error) bool { return result == "" }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScene(t)
-			s.env.Edition = 1
 			s.run(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
 				result, err := act.Call(ctx, r, c.call, "declined")
 				if c.reacts(result, err) {
@@ -75,16 +52,16 @@ func TestEdition1RetryDoesNotSendACallWhoseFailureWasAnswered(t *testing.T) {
 				}
 				return result, err
 			}, "failed", "reaction")
-			s.retry("followed by other calls", "reaction")
+			s.retry("it is unclear", "reaction")
 		})
 	}
 }
 
 func TestRetryRestartsNothingOnTopOfARefund(t *testing.T) {
 	t.Parallel()
-	for want, returned := range map[string]func(error) error{
-		"followed by other calls": func(err error) error { return err },
-		"failed: no stock":        func(error) error { return workflow.Fail(errors.New("no stock")) },
+	for name, returned := range map[string]func(error) error{
+		"returned": func(err error) error { return err },
+		"replaced": func(error) error { return workflow.Fail(errors.New("no stock")) },
 	} {
 		s, executions := newScene(t), 0
 		counted := workflow.Define("now", func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
@@ -92,7 +69,6 @@ func TestRetryRestartsNothingOnTopOfARefund(t *testing.T) {
 			return workflow.Signal[string]("never").Receive(ctx, r, "never")
 		})
 		s.env = workflowtest.New(s, counted)
-		s.env.Edition = 1 // edition 2 refuses the retry
 		s.env.SkipReplay = true
 		workflowtest.Stub(s.env, "act", func(request string) (string, error) {
 			s.effects = append(s.effects, request)
@@ -108,9 +84,9 @@ func TestRetryRestartsNothingOnTopOfARefund(t *testing.T) {
 			return "", returned(err)
 		}, "failed", "refund")
 		before := executions
-		s.retry(want, "refund")
+		s.retry("it is unclear", "refund")
 		if executions != before {
-			t.Errorf("%s: the child was resumed", want)
+			t.Errorf("%s: the child was resumed", name)
 		}
 	}
 }
@@ -155,29 +131,6 @@ func TestFinalErrorReplaysUntilTheRunHasFailed(t *testing.T) {
 			t.Fatalf("%+v after %d attempts, with %d records", out, attempts, len(l.records))
 		}
 	}
-}
-
-// Without strict replay, a call that times out ends the attempt, and the next one waits for it again.
-func TestRetryKeepsARejectionThatALaterAttemptHandled(t *testing.T) {
-	t.Parallel()
-	s := newScene(t)
-	wf := workflow.WithOptions(workflow.Define("lenient", func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
-		limited, cancel := context.WithTimeout(ctx, 45*time.Minute)
-		defer cancel()
-		_, err := slow.Call(limited, r, "card", "declined-card")
-		if _, rejected := errors.AsType[*workflow.CallError](err); rejected {
-			_, err = act.Call(ctx, r, "invoice", "invoice")
-		}
-		if err != nil {
-			return "", err
-		}
-		return act.Call(ctx, r, "ship", "declined-ship")
-	}), workflow.Options{})
-	s.expect(`"ship"`, "invoice", func() (string, error) {
-		_, err := s.env.RunJSON(wf, []byte("0"))
-		return "", err
-	})
-	s.retry("ok", "invoice declined-ship")
 }
 
 func TestRefusedStartInAFanOutFailsTheRunAndCanBeRetried(t *testing.T) {

@@ -50,8 +50,7 @@ type future struct {
 	source source
 	// startFailure is set if the step failed to start in this execution.
 	startFailure *stepFailure
-	// refusedAt is the value of Run.actions when this call or child failed to start. It stays nil for a call without strict
-	// replay, because a later attempt may start such a call even if the journal has calls that followed it.
+	// refusedAt is the value of Run.actions when this call or child failed to start.
 	refusedAt *int
 	// resolvedAt is Run.actions when the outcome became available to the code.
 	resolvedAt int
@@ -96,9 +95,7 @@ func (r *Run) start(ctx context.Context, id protocol.StepID, kind string, begin 
 	if (kind == "Call" || kind == "Child") && r.journal.startOf(id) == 0 {
 		r.sequels.mark(id)
 		r.unstarted = append(r.unstarted, f)
-		if kind == "Child" || r.options.Strict {
-			f.refusedAt = new(r.actions)
-		}
+		f.refusedAt = new(r.actions)
 	}
 	return f
 }

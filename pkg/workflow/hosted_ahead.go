@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -23,7 +22,7 @@ func (h *hostedRun) Ahead(ctx context.Context, id protocol.StepID) (context.Cont
 	} else {
 		ctx, cancel = context.WithCancel(ctx)
 	}
-	inside := r.withProgress(stepctx.WithEdition(ctx, r.state.Edition), id)
+	inside := r.withProgress(ctx, id)
 	r.setRunningStep(id)
 	return inside, func() {
 		r.setRunningStep("")
@@ -39,7 +38,7 @@ func (h *hostedRun) wouldExecute(id protocol.StepID) bool {
 	if recorded || h.Reached(id) || r.state.DryRun || r.endedError() != nil || len(h.Skipped()) > 0 {
 		return false
 	}
-	if r.state.Edition < 2 || r.localsReached {
+	if r.localsReached {
 		return true
 	}
 	_, skipped := r.skippedLocal(0, func(s step) bool { return s.Do != nil })

@@ -29,12 +29,6 @@ func (o scopeOpener) Open(ctx context.Context, id protocol.StepID) (hosting.Scop
 		return nil, err
 	}
 	defer r.leave()
-	// A call's id comes from its request, so a changed request has a new id. Only strict replay keeps it from being a second effect.
-	if !r.options.Strict {
-		return nil, o.Refuse(protocol.Mismatch{
-			Reason: "framework.Run needs strict replay. Create the workflow with workflow.Define", Requested: fmt.Sprintf("framework.Run %q", id),
-		})
-	}
 	if err := r.use(id); err != nil {
 		return nil, err
 	}

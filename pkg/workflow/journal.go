@@ -426,16 +426,6 @@ func (j *journal) spanOf(id protocol.StepID) span {
 	return span{j.startOf(id), j.ends[op.RunID]}
 }
 
-// followsMissedPatch reports whether op was registered after a patch that this code lacks.
-func (j *journal) followsMissedPatch(op milestone) bool {
-	for _, p := range j.patches {
-		if p.applied && !p.reached && p.position < op.position {
-			return true
-		}
-	}
-	return false
-}
-
 // put stores a value in a map that may be nil. Most runs never need most of the maps.
 func put[K comparable, V any](m *map[K]V, key K, value V) {
 	if *m == nil {

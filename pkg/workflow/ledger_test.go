@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/replay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -16,6 +17,8 @@ import (
 // whose rules concern only the journal's content. Package worker tests the real backend against
 // PostgreSQL.
 type ledger struct {
+	replay.Offline
+
 	run protocol.RunID
 	now time.Time
 	// committed is the real time of the last commit that no pause has followed.
@@ -52,9 +55,16 @@ func (l *ledger) state(input string) workflow.State {
 	}
 }
 
+// untyped is a workflow that reads its input itself.
+type untyped func(context.Context, *workflow.Run) (any, error)
+
+func (untyped) Name() string { return "test" }
+
+func (u untyped) Run(ctx context.Context, r *workflow.Run) (any, error) { return u(ctx, r) }
+
 // execute runs fn once against the ledger's current state.
 func (l *ledger) execute(ctx context.Context, fn func(context.Context, *workflow.Run) (any, error)) workflow.Outcome {
-	return workflow.Execute(ctx, workflow.New("test", fn), l.state(`{"order": 9007199254740993}`), l)
+	return workflow.Execute(ctx, untyped(fn), l.state(`{"order": 9007199254740993}`), l)
 }
 
 func (l *ledger) Ready(context.Context) error { return l.stop }
@@ -81,13 +91,13 @@ func (l *ledger) Commit(_ context.Context, rec workflow.Record) error {
 	return nil
 }
 
-func (l *ledger) Wait(_ context.Context, ids []protocol.OperationID) ([]workflow.Operation, error) {
+func (l *ledger) Await(_ context.Context, w workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
 	if l.stop != nil {
-		return nil, l.stop
+		return nil, nil, l.stop
 	}
 	var out []workflow.Operation
 	for i, op := range l.ops {
-		for _, id := range ids {
+		for _, id := range w.Operations {
 			if op.ID == id {
 				l.ops[i] = l.decide(op)
 				out = append(out, l.ops[i])
@@ -101,7 +111,7 @@ func (l *ledger) Wait(_ context.Context, ids []protocol.OperationID) ([]workflow
 			}
 		}
 	}
-	return out, nil
+	return out, nil, nil
 }
 
 func (l *ledger) decide(op workflow.Operation) workflow.Operation {
@@ -186,7 +196,7 @@ var errBoom = errors.New("boom")
 
 // executeWith is like execute, and calls after for each accepted record.
 func (l *ledger) executeWith(ctx context.Context, fn func(context.Context, *workflow.Run) (any, error), after func(workflow.Record)) workflow.Outcome {
-	return workflow.Execute(ctx, workflow.New("test", fn), l.state(`null`), &watched{ledger: l, after: after})
+	return workflow.Execute(ctx, untyped(fn), l.state(`null`), &watched{ledger: l, after: after})
 }
 
 type watched struct {

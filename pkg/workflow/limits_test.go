@@ -15,7 +15,7 @@ func TestOversizedValueFailsRunAndNamesLimit(t *testing.T) {
 	for want, code := range map[string]func(context.Context, *workflow.Run) (any, error){
 		"result of the run": func(context.Context, *workflow.Run) (any, error) { return large, nil },
 		`result of step "a"`: func(ctx context.Context, r *workflow.Run) (any, error) {
-			return r.Do(ctx, "a", func(context.Context) (any, error) { return large, nil })
+			return workflow.Do(ctx, r, "a", func(context.Context) (any, error) { return large, nil })
 		},
 		`request of step "a"`: func(ctx context.Context, r *workflow.Run) (any, error) {
 			return r.CallAll(ctx, workflow.Call{Step: "a", Tool: "echo", Request: large})

@@ -135,7 +135,7 @@ func (r *Run) checkRequest(in Intent, op operation) error {
 
 // skipped returns the milestones that this execution has not reached, oldest first.
 func (r *Run) skipped() []milestone {
-	if len(r.journal.unvisited) == 0 || r.rehearsing {
+	if len(r.journal.unvisited) == 0 {
 		return nil
 	}
 	return slices.SortedFunc(maps.Values(r.journal.unvisited), func(a, b milestone) int {
@@ -145,11 +145,10 @@ func (r *Run) skipped() []milestone {
 
 // skippedBefore returns the unreached milestones that should have come before the step with span s. If a task retry repeats
 // that step, two kinds may rightly come after it, and are left out. The first kind is independent of the failure, according to
-// an operator's choice or edition 1's guess. The second kind started within s, before the workflow saw any failure.
+// an operator's choice. The second kind started within s, before the workflow saw any failure.
 func (r *Run) skippedBefore(s span) []milestone {
 	return slices.DeleteFunc(r.skipped(), func(m milestone) bool {
-		_, independent := r.independent[m.Step]
-		return independent || r.journal.precedesChoice(m) || s.contains(m.position) && m.position < r.journal.firstResumed && s.first <= r.journal.inherited
+		return r.journal.precedesChoice(m) || s.contains(m.position) && m.position < r.journal.firstResumed && s.first <= r.journal.inherited
 	})
 }
 
@@ -174,7 +173,7 @@ func (r *Run) checkRenamedAhead(s span, requested func() string, same func(miles
 func (r *Run) checkSkipped(skipped []milestone, requested func() string, starts bool, conflict func(milestone) string) error {
 	for _, op := range skipped {
 		reason := conflict(op)
-		if reason == "" && op.position > r.strictAfter {
+		if reason == "" && op.position > r.firstError {
 			reason = "the code took another path after a recorded error"
 		}
 		if reason == "" {
@@ -214,7 +213,7 @@ func (j *journal) isOvertaken(id protocol.StepID) bool {
 	return ok && !failedAgain && j.startOf(id) == 0
 }
 
-// checkNewCall blocks a new operation that may repeat a skipped one.
+// checkNewCall blocks a new operation while anything recorded is skipped.
 func (r *Run) checkNewCall(c *pendingCall) error {
 	if r.journal.isOvertaken(c.intent.Step) {
 		return nil
@@ -232,15 +231,12 @@ func (r *Run) checkNewCall(c *pendingCall) error {
 			return reasonRenamed
 		case op.Tool == c.intent.Tool && op.position > r.journal.firstRetried:
 			return "the tool was already called to handle an error that is now retried"
-		case r.options.Strict || r.journal.followsMissedPatch(op):
-			return reasonSkipped
 		}
-		return ""
+		return reasonSkipped
 	})
 }
 
-// checkNewChild blocks a new or resumed child while anything recorded is skipped, with or without
-// strict replay.
+// checkNewChild blocks a new or resumed child while anything recorded is skipped.
 func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
 	if r.journal.isOvertaken(id) {
 		return nil
@@ -252,7 +248,7 @@ func (r *Run) checkNewChild(id protocol.StepID, c childRecord) error {
 	return r.checkSkipped(r.skippedBefore(s), requested, true, func(milestone) string { return reasonSkipped })
 }
 
-// checkNewSignal blocks a wait for a signal that a skipped step has already received. With strict replay, it blocks the run in
+// checkNewSignal blocks a wait for a signal that a skipped step has already received. It blocks the run in
 // two more cases: the code has skipped a recorded wait for a signal; or, in a task retry, the code starts a new wait although
 // it has skipped a call or child that followed the retried failure.
 func (r *Run) checkNewSignal(id protocol.StepID, name string) error {
@@ -262,9 +258,9 @@ func (r *Run) checkNewSignal(id protocol.StepID, name string) error {
 		switch {
 		case m.signal == name && !m.waiting:
 			reason = "a received signal is awaited under another step id"
-		case m.waiting && !m.parked && r.options.Strict:
+		case m.waiting && !m.parked:
 			reason = reasonWaitSkipped
-		case s.first == 0 && r.options.Strict && m.mayBeEffect() && m.position > r.journal.firstResumed:
+		case s.first == 0 && m.mayBeEffect() && m.position > r.journal.firstResumed:
 			reason = reasonReacted
 		default:
 			continue
@@ -289,13 +285,11 @@ func (r *Run) sameRequest(in Intent, step protocol.StepID) bool {
 // a returned error would use up attempts and start compensation, and a success would hide the effect of a skipped call.
 func (r *Run) checkEnd(failed bool) error {
 	requested := func() string { return "the end of the workflow" }
-	if r.options.Strict || !failed {
-		if err := r.checkPatches(requested); err != nil {
-			return err
-		}
+	if err := r.checkPatches(requested); err != nil {
+		return err
 	}
 	return r.checkSkipped(r.skipped(), requested, false, func(m milestone) string {
-		if r.options.Strict && (failed || m.mayBeEffect()) {
+		if failed || m.mayBeEffect() {
 			return reasonSkipped
 		}
 		return ""

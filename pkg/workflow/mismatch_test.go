@@ -20,8 +20,8 @@ func TestRenamedStepWithAnEncryptedRequestBlocks(t *testing.T) {
 		state.Seal = func(_, document, _ string, request json.RawMessage, _ *protocol.Sealing, _ bool) (json.RawMessage, *protocol.Sealing, error) {
 			return fmt.Appendf(nil, "[%q,%s]", document, request), &protocol.Sealing{}, nil
 		}
-		out := workflow.Execute(t.Context(), workflow.New("test", func(ctx context.Context, r *workflow.Run) (any, error) {
-			return r.Call(ctx, step, "pay", 1)
+		out := workflow.Execute(t.Context(), workflow.Define("test", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
+			return workflow.Tool[any, json.RawMessage]{Name: "pay"}.Call(ctx, r, step, 1)
 		}), state, l)
 		if _, blocked := errors.AsType[*workflow.MismatchError](out.Err); blocked != (step == "payment") || len(l.ops) != 1 {
 			t.Errorf("step %s: %v, with %d operations", step, out.Err, len(l.ops))
@@ -38,7 +38,7 @@ func TestStepsBeforeACheckpointMayBeSkipped(t *testing.T) {
 			if _, err := r.LastCheckpoint(&step); err != nil {
 				return nil, err
 			}
-			return r.Call(ctx, step, "pay", 1)
+			return workflow.Tool[any, json.RawMessage]{Name: "pay"}.Call(ctx, r, step, 1)
 		})
 		succeeded(t, workflow.Execute(t.Context(), wf, l.state("null"), l), "1")
 		state := l.state("null")
@@ -61,7 +61,6 @@ func TestChangedCodeBlocksAndRegistersNothing(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		before, after code
-		strict        bool
 		reason        string
 	}{
 		"rollback past a patch": {
@@ -72,8 +71,8 @@ func TestChangedCodeBlocksAndRegistersNothing(t *testing.T) {
 			after: call("card", 1), reason: "a recorded call was skipped",
 		},
 		"rollback past a raised version": {before: call("card", 2), after: call("card", 1), reason: "the effect version went back"},
-		"strict code fails before a recorded call": {
-			before: call("card", 1), strict: true, reason: "a recorded call was skipped",
+		"the code fails before a recorded call": {
+			before: call("card", 1), reason: "a recorded call was skipped",
 			after: func(context.Context, *workflow.Run) error { return workflow.Fail(errors.New("new validation")) },
 		},
 		"result type": {before: doZero[string], after: doZero[int], reason: "the recorded result does not fit its type"},
@@ -83,7 +82,7 @@ func TestChangedCodeBlocksAndRegistersNothing(t *testing.T) {
 			l := newLedger()
 			execute := func(c code) workflow.Outcome {
 				wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (bool, error) { return true, c(ctx, r) })
-				return workflow.Execute(t.Context(), workflow.WithOptions(wf, workflow.Options{Strict: tc.strict}), l.state("null"), l)
+				return workflow.Execute(t.Context(), wf, l.state("null"), l)
 			}
 			succeeded(t, execute(tc.before), "true")
 			registered := len(l.ops)
@@ -103,12 +102,12 @@ func doZero[T string | int](ctx context.Context, r *workflow.Run) error {
 	return err
 }
 
-func TestStrictCodeSeesTheSameErrorOnReplay(t *testing.T) {
+func TestCodeSeesTheSameErrorOnReplay(t *testing.T) {
 	t.Parallel()
 	l, unlisted := newLedger(), errors.New("no quote")
 	wf := workflow.Define("test", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (json.RawMessage, error) {
 		_, err := workflow.Do(ctx, r, "quote", func(context.Context) (int, error) { return 0, unlisted })
-		return r.Call(ctx, "report", "pay", fmt.Sprintf("%T: %[1]v", err))
+		return workflow.Tool[any, json.RawMessage]{Name: "pay"}.Call(ctx, r, "report", fmt.Sprintf("%T: %[1]v", err))
 	})
 	for range 2 {
 		if out := workflow.Execute(t.Context(), wf, l.state("null"), l); out.Kind != workflow.Succeeded {

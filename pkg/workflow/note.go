@@ -21,8 +21,7 @@ type note struct {
 	Rejected bool `json:"rejected,omitempty"`
 
 	// Reused says that the step's call was not sent, because the step reused the outcome of an earlier effect version
-	// or a rejection from an earlier run. Writing this note raises the journal format. Workers of format 1, which would
-	// send the call, then skip the run.
+	// or a rejection from an earlier run.
 	Reused bool `json:"reused,omitempty"`
 
 	// Signal is the name of the signal that the step has started to wait for.
@@ -54,7 +53,7 @@ type note struct {
 	Final bool `json:"final,omitempty"`
 	// Overdue says that a deadline caused the error.
 	Overdue bool `json:"overdue,omitempty"`
-	// SameDeadlines keeps the timeouts of the next attempt from starting again. Older releases did not set it.
+	// SameDeadlines keeps the timeouts of the next attempt from starting again. Older notes lack it.
 	SameDeadlines bool `json:"same_deadlines,omitempty"`
 
 	// Allowed is a mismatch that an operator let the run continue past. Excused lists the recorded steps that the code
@@ -75,8 +74,8 @@ type note struct {
 type expiry struct {
 	Step  protocol.StepID `json:"step_id"`
 	Depth int             `json:"depth"`
-	// Renewed marks a call that timed out without strict replay. The run's next attempt waits for that call again, with
-	// new timeouts. Programs written for earlier releases rely on this.
+	// Renewed is set only in older journals. It marks a call that timed out and was not cancelled. The run's next attempt
+	// waits for that call again, with new timeouts.
 	Renewed bool `json:"renewed,omitempty"`
 }
 

@@ -174,7 +174,7 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 		}
 		if done := r.journal.steps[s.attempt]; done.Do != nil {
 			s.value, s.err = asReplayed(done.Do)
-		} else if s.value, s.err = json.RawMessage("null"), r.replayError(s.attempt); s.err == nil && !r.assuming {
+		} else if s.value, s.err = json.RawMessage("null"), r.replayError(s.attempt); s.err == nil {
 			todo = append(todo, s)
 		}
 	}

@@ -18,7 +18,7 @@ const maxPublished = 2 << 20
 //
 // It is a step like [Do]: each call needs its own id, and a replay publishes nothing. The name follows
 // the rules of a signal's name, and the value has at most 2 MiB of JSON, which is enough for any text of 256 KiB.
-// Otherwise the error wraps [protocol.ErrInvalid]. Returning it fails the run. Under edition 2 it blocks the run
+// Otherwise the error wraps [protocol.ErrInvalid]. Returning it fails the run. It blocks the run
 // instead, if a failure could start an undo.
 //
 // If a step fails before this Publish and is later retried, the replay publishes the value again.
@@ -51,8 +51,8 @@ func (r *Run) publishesAgain(id protocol.StepID) bool {
 	if _, failed := j.errors[id]; !done.outdated || r.state.DryRun && !failed {
 		return false
 	}
-	// Do not publish again if that would overwrite a newer value of the same name. Such a value can come from a worker of an
-	// earlier release, which replays this step without publishing and then continues.
+	// Do not publish again if that would overwrite a newer value of the same name. An older journal can have one, because
+	// its writer replayed this step without publishing and then continued.
 	newest := j.published[done.Publish]
 	_, reached := r.used[newest]
 	return reached || j.steps[newest].outdated || j.steps[newest].position <= r.checkpoints.resumedAt

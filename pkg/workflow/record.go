@@ -20,15 +20,14 @@ type record struct {
 	// Early marks a Do that newer code has inserted before recorded calls or waits. The Do is journaled after them,
 	// although it comes before them in the code. Older code, which lacks the Do, may skip it.
 	Early bool `json:"early,omitempty"`
-	// Extends has the database raise the run's journal format to 5 or 6. Older workers, which would misread this step, then
-	// skip the run.
-	Extends bool `json:"extends,omitempty"`
+	// Ordered marks a model's reply that says in which order its calls start. A recovery reads it (recovery/release.sql).
+	Ordered bool `json:"extends,omitempty"`
 	// Publish is the name under which the result of a Do is published.
 	Publish string `json:"publish,omitempty"`
 	// Role says that a Do or a received signal is a user's message, a request to a model, or a model's reply. The
 	// task's stream and other views read it. Replay ignores it.
 	Role stepctx.Role `json:"role,omitempty"`
-	// Model is set if the step holds a model's reply. Earlier releases read this field, because they do not know Role.
+	// Model is set if the step holds a model's reply. Older entries have only this field, and no Role.
 	Model bool         `json:"model,omitempty"`
 	Sleep *sleepRecord `json:"sleep,omitempty"`
 	Calls []callRecord `json:"calls,omitzero"` // non-nil in every RecordPlan, even if no call needs a callRecord
@@ -66,7 +65,7 @@ type childRecord struct {
 	Digest   string          `json:"digest"`
 	// Input is stored with the child, not in the journal.
 	Input json.RawMessage `json:"input,omitempty"`
-	// InputShape is the hash of the input's shape, under edition 2.
+	// InputShape is the hash of the input's shape.
 	InputShape string `json:"input_shape,omitempty"`
 	Adopt      bool   `json:"adopt,omitempty"`
 	// Resume retries an adopted child that failed or was cancelled.

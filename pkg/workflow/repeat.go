@@ -27,7 +27,7 @@ type RepeatError struct {
 	// Earlier is the operation that has the effect, and Result its response.
 	Earlier OperationID
 	Result  json.RawMessage
-	// Purged reports that the response is gone. Result is then {"$purged": true}, or nil under edition 2.
+	// Purged reports that the response is gone. Result is then nil.
 	Purged bool
 	// Request says whether the earlier operation had the same request.
 	Request protocol.Comparison
@@ -42,7 +42,7 @@ func (r *Run) newRepeatError(op operation, response json.RawMessage) *RepeatErro
 		Step: op.Step, Tool: op.Tool, OperationID: op.ID, Earlier: op.Repeats, Result: response, Purged: purgedResult.Match(response),
 		Request: cmp.Or(op.Comparison, protocol.RequestUnknown), ChangedBy: op.ChangedBy,
 	}
-	if e.Purged && r.state.Edition >= 2 {
+	if e.Purged {
 		e.Result = nil
 	}
 	return e

@@ -48,7 +48,7 @@ func TestStepResultRoundTripsExactly(t *testing.T) {
 			l := newLedger()
 			for range 2 {
 				out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
-					raw, err := r.Do(ctx, "read", func(context.Context) (any, error) { return json.RawMessage(value), nil })
+					raw, err := workflow.Do(ctx, r, "read", func(context.Context) (json.RawMessage, error) { return json.RawMessage(value), nil })
 					if err == nil && compact(t, raw) != value {
 						t.Errorf("the workflow sees %s, want %s", raw, value)
 					}
@@ -84,10 +84,10 @@ func TestCallIsRegisteredOnceAndReplaysFromLedger(t *testing.T) {
 	l := newLedger()
 	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
 		var in struct{ Order json.Number }
-		if err := r.Input(&in); err != nil {
+		if err := json.Unmarshal(r.RawInput(), &in); err != nil {
 			return nil, err
 		}
-		return r.Call(ctx, "charge", "payments", map[string]any{"order": in.Order})
+		return workflow.Tool[any, json.RawMessage]{Name: "payments"}.Call(ctx, r, "charge", map[string]any{"order": in.Order})
 	}
 	const want = `{"order":9007199254740993}`
 	succeeded(t, l.execute(t.Context(), wf), want)
@@ -127,7 +127,7 @@ func TestReplayAfterCrashWaitsForSameOperation(t *testing.T) {
 	t.Parallel()
 	l := newLedger()
 	wf := func(ctx context.Context, r *workflow.Run) (any, error) {
-		return r.Call(ctx, "charge", "payments", 1)
+		return workflow.Tool[any, json.RawMessage]{Name: "payments"}.Call(ctx, r, "charge", 1)
 	}
 	stopped := &workflow.Stopped{Cause: protocol.ErrLeaseLost}
 	out := l.executeWith(t.Context(), wf, func(rec workflow.Record) { l.stop = stopped })
@@ -195,12 +195,12 @@ func TestChangedIntentIsMismatch(t *testing.T) {
 	t.Parallel()
 	call := func(tool string, request any) func(context.Context, *workflow.Run) error {
 		return func(ctx context.Context, r *workflow.Run) error {
-			_, err := r.Call(ctx, "step", tool, request)
+			_, err := workflow.Tool[any, json.RawMessage]{Name: tool}.Call(ctx, r, "step", request)
 			return err
 		}
 	}
 	do := func(ctx context.Context, r *workflow.Run) error {
-		_, err := r.Do(ctx, "step", func(context.Context) (any, error) { return 1, nil })
+		_, err := workflow.Do(ctx, r, "step", func(context.Context) (any, error) { return 1, nil })
 		return err
 	}
 	nap := func(ctx context.Context, r *workflow.Run) error { return r.Sleep(ctx, "step", time.Second) }
@@ -250,7 +250,7 @@ func TestEquivalentJSONIsSameIntent(t *testing.T) {
 	l := newLedger()
 	for _, request := range []string{`{"a": 1.0, "b": 2}`, `{"b":2,"a":1}`} {
 		out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
-			_, err := r.Call(ctx, "step", "x", json.RawMessage(request))
+			_, err := workflow.Tool[any, json.RawMessage]{Name: "x"}.Call(ctx, r, "step", json.RawMessage(request))
 			return nil, err
 		})
 		succeeded(t, out, "null")
@@ -262,7 +262,7 @@ func TestRepeatedStepIDIsAnError(t *testing.T) {
 	l := newLedger()
 	out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
 		for range 2 {
-			if _, err := r.Do(ctx, "twice", func(context.Context) (any, error) { return 1, nil }); err != nil {
+			if _, err := workflow.Do(ctx, r, "twice", func(context.Context) (any, error) { return 1, nil }); err != nil {
 				return nil, err
 			}
 		}

@@ -32,11 +32,11 @@ func TestResumedRunRepeatsOnlyUnsuccessfulCalls(t *testing.T) {
 		if err != nil {
 			return nil, err
 		}
-		charged, err := r.Call(ctx, "charge", "payments", 1)
+		charged, err := workflow.Tool[any, json.RawMessage]{Name: "payments"}.Call(ctx, r, "charge", 1)
 		if err != nil {
 			return nil, err
 		}
-		shipped, err := r.Call(ctx, "ship", "shop", 2)
+		shipped, err := workflow.Tool[any, json.RawMessage]{Name: "shop"}.Call(ctx, r, "ship", 2)
 		return []any{token, charged, shipped}, err
 	}
 	if out := old.execute(t.Context(), wf); out.Kind != workflow.Failed {
@@ -60,7 +60,7 @@ func TestResumedRunRejectsChangedIntentOfSucceededStep(t *testing.T) {
 	old := newLedger()
 	call := func(amount int) func(context.Context, *workflow.Run) (any, error) {
 		return func(ctx context.Context, r *workflow.Run) (any, error) {
-			return r.Call(ctx, "charge", "payments", amount)
+			return workflow.Tool[any, json.RawMessage]{Name: "payments"}.Call(ctx, r, "charge", amount)
 		}
 	}
 	succeeded(t, old.execute(t.Context(), call(1)), "1")
@@ -100,7 +100,9 @@ func TestCheckpointIsReplacedAndReadBack(t *testing.T) {
 func TestRetriedCallDoesNotDuplicateLaterRunsEffect(t *testing.T) {
 	t.Parallel()
 	pay := func(step workflow.StepID) func(context.Context, *workflow.Run) (any, error) {
-		return func(ctx context.Context, r *workflow.Run) (any, error) { return r.Call(ctx, step, "payments", 1) }
+		return func(ctx context.Context, r *workflow.Run) (any, error) {
+			return workflow.Tool[any, json.RawMessage]{Name: "payments"}.Call(ctx, r, step, 1)
+		}
 	}
 	// The first run is cancelled with its call unsent. A release with another step id pays in the second.
 	first := newLedger()

@@ -13,7 +13,7 @@ import (
 
 // A retry repeats a failed step without asking an operator if the returned error wraps that step's error, and the workflow did
 // nothing afterwards that may have been a reaction to the failure. Any other failed step that may have ended the run is unclear.
-// Under edition 2, an operator must choose which unclear steps to repeat. Edition 1 guesses instead; see guess.go.
+// An operator must choose which unclear steps to repeat.
 
 // sequels tracks whether the workflow did anything after a step failed, because that may have been a reaction to the
 // failure. count is the number of calls, children, [Run.Discharge] steps, received signals and local results in this
@@ -34,12 +34,12 @@ func (s *sequels) mark(ids ...protocol.StepID) {
 
 func (s *sequels) forget(id protocol.StepID) { delete(s.before, id) }
 
-// countValue records, under edition 2, that a local step has returned a value of type t. The value may depend on an
+// countValue records that a local step has returned a value of type t. The value may depend on an
 // earlier step's failure. A task retry would run the failed step again but reuse the old value, so an operator must
 // choose whether to repeat that step. Run.actions is not increased, because that would make the failure permanent
 // and stop the run's automatic attempts.
 func (r *Run) countValue(ctx context.Context, t reflect.Type) {
-	if r.state.Edition >= 2 && t.Size() > 0 && stepctx.MayReact(ctx) {
+	if t.Size() > 0 && stepctx.MayReact(ctx) {
 		r.sequels.count++
 	}
 }
@@ -51,11 +51,7 @@ func (r *Run) countValue(ctx context.Context, t reflect.Type) {
 // which keptByChoice is true. It is also permanent if the code has started or cancelled a call or child since the
 // failure. That action may have been a refund for the failed step, so the step must not succeed in another attempt.
 func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
-	wrapped, explained := r.wrappedFailures(err)
-	returned := wrapped
-	if r.state.Edition < 2 {
-		returned = r.guessFailures(err)
-	}
+	returned, explained := r.wrappedFailures(err)
 	n, needed := note{SameDeadlines: true}, false
 	for _, i := range returned {
 		f := r.failures[i]
@@ -72,8 +68,8 @@ func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
 		n.step, n.Restart = n.Retry[0], r.cancelledAfter(returned[0])
 	}
 	n.Retry = sortedSet(append(n.Retry, n.Restart...))
-	n.Unclear = r.unclearSteps(wrapped, explained, permanent || final(err))
-	if !needed && n.Restart == nil && (r.state.Edition < 2 || n.Unclear == nil) {
+	n.Unclear = r.unclearSteps(returned, explained, permanent || final(err))
+	if !needed && n.Restart == nil && n.Unclear == nil {
 		return nil, permanent
 	}
 	return &n, permanent
@@ -83,7 +79,7 @@ func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
 // error must then fail the run, or the next automatic attempt would repeat the step after all.
 func (r *Run) keptByChoice(id protocol.StepID) bool {
 	failed, ok := r.journal.errors[id]
-	return ok && r.state.Edition >= 2 && failed.position < r.journal.chosen && r.sequels.before[id] < r.sequels.count
+	return ok && failed.position < r.journal.chosen && r.sequels.before[id] < r.sequels.count
 }
 
 // cancelledAfter lists the futures that the code has cancelled since the failure with this index.
@@ -223,11 +219,11 @@ func (r *Run) unrecordedFailures(retry *note, ends bool) (steps []protocol.StepI
 	return steps[:min(len(steps), 100)]
 }
 
-// keepUnclear drops the pending notes, so that their steps may run again. Under edition 2 it keeps the notes that record the failure
+// keepUnclear drops the pending notes, so that their steps may run again. It keeps the notes that record the failure
 // of an unclear step. Such a step runs again only if an operator chooses it in a task retry.
 func (r *Run) keepUnclear(retry *note) {
 	r.pending = slices.DeleteFunc(r.pending, func(n note) bool {
-		if retry == nil || r.state.Edition < 2 || n.Error == nil && !n.Rejected {
+		if retry == nil || n.Error == nil && !n.Rejected {
 			return true
 		}
 		_, unclear := slices.BinarySearch(retry.Unclear, n.step)

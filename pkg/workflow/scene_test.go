@@ -62,7 +62,6 @@ func newScene(t *testing.T, children ...workflow.Workflow) *scene {
 	t.Helper()
 	s, seen := &scene{TB: t}, map[string]bool{}
 	s.env = workflowtest.New(s, append(children, later, now)...)
-	s.env.Edition = 2
 	s.env.Delay("slow", time.Hour)
 	for _, tool := range []string{"act", "slow"} {
 		workflowtest.Stub(s.env, tool, func(request string) (string, error) {

@@ -63,7 +63,7 @@ func TestRegisteredCallKeepsDigestAfterPolicyOrKeyChange(t *testing.T) {
 		if s != nil {
 			state.Seal = s.seal
 		}
-		return workflow.Execute(t.Context(), workflow.New("test", wf), state, l)
+		return workflow.Execute(t.Context(), untyped(wf), state, l)
 	}
 	for name, c := range map[string]struct {
 		first, later *sealing

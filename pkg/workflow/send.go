@@ -36,7 +36,7 @@ func (s Signal[T]) SendToChild(ctx context.Context, run *Run, id, child StepID, 
 	})
 }
 
-// sendRecord sends the value of its record's Do as a signal. Workers of earlier releases see only that Do.
+// sendRecord sends the value of its record's Do as a signal.
 type sendRecord struct {
 	Name string `json:"name"`
 	// Child is empty for a signal to the parent.
@@ -113,9 +113,6 @@ func (r *Run) sendNew(ctx context.Context, id StepID, to sendRecord, body json.R
 	}
 	if err := r.checkSkipped(r.skippedBefore(span{}), requested, true, func(milestone) string { return reasonSkipped }); err != nil {
 		return err
-	}
-	if r.backend.events == nil {
-		return r.abort(errNoEvents)
 	}
 	err := r.save(ctx, RecordEvent, id, record{Do: body, Send: &to}, nil)
 	if errors.Is(err, protocol.ErrInvalid) {

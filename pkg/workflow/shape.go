@@ -270,7 +270,7 @@ func kindOf(data json.RawMessage) string {
 func decodeResult[T any](r *Run, kind string, id protocol.StepID, raw json.RawMessage) (T, error) {
 	var out, zero T
 	err := decode(raw, &out)
-	if err == nil && r.shapes.steps[id] == "" && (kind != "Child" || r.state.Edition < 2) {
+	if err == nil && r.shapes.steps[id] == "" && kind != "Child" {
 		return out, nil
 	}
 	if err != nil {
@@ -291,7 +291,7 @@ func (r *Run) checkResultType(kind string, id protocol.StepID, raw json.RawMessa
 	call, _ := r.journal.latest(id)
 	v := storedValue{noun: "result", source: fmt.Sprintf("%s %q", kind, id), shape: r.shapes.steps[id], data: raw, tool: call.Tool}
 	err = r.checkFit(v, t, err)
-	if child, ok := r.journal.children[id]; ok && err == nil && r.state.Edition >= 2 {
+	if child, ok := r.journal.children[id]; ok && err == nil {
 		return r.checkWriter(v, child.TaskID, t, keepsAll, nil)
 	}
 	return err

@@ -142,8 +142,7 @@ type signalSource struct {
 }
 
 // noteStart queues a note that this step has begun to wait for a signal, unless the step already has a journal entry.
-// It also queues none during a replay. A replayed wait without an entry was begun by an older release, which did not
-// journal waits.
+// It also queues none during a replay. Only older journals have no entry for a wait that is replayed.
 func (s *signalSource) noteStart() {
 	if s.journal.positions[s.id] == 0 && s.live.Load() {
 		s.pending = append(s.pending, note{step: s.id, Signal: s.name, result: s.data})

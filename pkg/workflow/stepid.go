@@ -23,18 +23,15 @@ func SafeID(text string) StepID {
 	return StepID(hex.EncodeToString(sum[:16]))
 }
 
-// use reserves a step id for this execution. Under edition 2, an id that is used twice or cannot be stored ends the attempt at
+// use reserves a step id for this execution. An id that is used twice or cannot be stored ends the attempt at
 // once. The attempt cannot succeed, and code that ignored the error would cause more effects, only to have them undone.
 func (r *Run) use(id protocol.StepID) error {
 	if _, repeated := r.used[id]; repeated {
 		err := fmt.Errorf("step %q: %w", id, ErrStepRepeated)
-		if r.state.Edition < 2 {
-			return r.recordMisuse(err)
-		}
 		return r.abort(bug("a step id is used twice", err))
 	}
 	// PostgreSQL cannot store such an id, not even with the step's error.
-	if r.state.Edition >= 2 && (!utf8.ValidString(string(id)) || strings.ContainsRune(string(id), 0)) {
+	if !utf8.ValidString(string(id)) || strings.ContainsRune(string(id), 0) {
 		return r.abort(bug(invalidStepID, fmt.Errorf("step %q: %w", id, protocol.ValidateStepID(id))))
 	}
 	r.used[id] = struct{}{}

@@ -2,6 +2,7 @@ package workflow_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"runtime"
 	"strings"
@@ -36,13 +37,13 @@ func TestStoppedExecutionDoesNotEndRun(t *testing.T) {
 				l := newLedger()
 				out := l.execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
 					l.stop = &workflow.Stopped{Cause: stop}
-					_, err := r.Call(ctx, "a", "x", 1)
+					_, err := workflow.Tool[any, json.RawMessage]{Name: "x"}.Call(ctx, r, "a", 1)
 					if !errors.Is(err, stop) {
 						t.Errorf("error is %v, want %v", err, stop)
 					}
 					l.stop = nil
 					// The execution stays stopped, even if the backend would now accept a write.
-					if _, err := r.Do(ctx, "b", func(context.Context) (any, error) { return 1, nil }); !errors.Is(err, stop) {
+					if _, err := workflow.Do(ctx, r, "b", func(context.Context) (any, error) { return 1, nil }); !errors.Is(err, stop) {
 						t.Errorf("a later call answers %v, want %v", err, stop)
 					}
 					if err := r.Sleep(ctx, "c", time.Second); !errors.Is(err, stop) {
@@ -69,7 +70,7 @@ func TestErrorAfterCancellationDoesNotEndRun(t *testing.T) {
 			return nil, workflow.Fail(ctx.Err())
 		},
 		"a step's error that the code swallows": func(ctx context.Context, r *workflow.Run) (any, error) {
-			_, _ = r.Do(ctx, "a", func(ctx context.Context) (any, error) { return nil, ctx.Err() })
+			_, _ = workflow.Do(ctx, r, "a", func(ctx context.Context) (any, error) { return nil, ctx.Err() })
 			return "fine", nil
 		},
 	}
@@ -131,7 +132,7 @@ func TestPanicIsRetriedAndKeepsStack(t *testing.T) {
 	cases := map[string]func(context.Context, *workflow.Run) (any, error){
 		"in the workflow": func(context.Context, *workflow.Run) (any, error) { panic("kaboom") },
 		"in a step": func(ctx context.Context, r *workflow.Run) (any, error) {
-			return r.Do(ctx, "a", func(context.Context) (any, error) { panic("kaboom") })
+			return workflow.Do(ctx, r, "a", func(context.Context) (any, error) { panic("kaboom") })
 		},
 		"in the result's encoding": func(context.Context, *workflow.Run) (any, error) { return explosive{}, nil },
 	}
@@ -171,7 +172,7 @@ func TestConcurrentUseIsRejectedAndPreventsSuccess(t *testing.T) {
 			return <-errs
 		},
 		"from inside a step": func(ctx context.Context, r *workflow.Run) error {
-			_, err := r.Call(ctx, "b", "x", 1)
+			_, err := workflow.Tool[any, json.RawMessage]{Name: "x"}.Call(ctx, r, "b", 1)
 			return err
 		},
 	}
@@ -179,7 +180,7 @@ func TestConcurrentUseIsRejectedAndPreventsSuccess(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			out := newLedger().execute(t.Context(), func(ctx context.Context, r *workflow.Run) (any, error) {
-				return r.Do(ctx, "a", func(ctx context.Context) (any, error) {
+				return workflow.Do(ctx, r, "a", func(ctx context.Context) (any, error) {
 					if err := use(ctx, r); !errors.Is(err, workflow.ErrConcurrentUse) {
 						t.Errorf("error is %v, want ErrConcurrentUse", err)
 					}

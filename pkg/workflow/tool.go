@@ -26,8 +26,7 @@ func (t Tool[In, Out]) call(id protocol.StepID, request In) Call {
 // effect existed already. A response that does not fit Out blocks the run instead of failing it, because the call has taken effect.
 //
 // When ctx ends, Call returns an error that wraps the context's error. If the operation is still unsent, it is cancelled.
-// Otherwise the error also wraps [ErrMayTakeEffect]. Without strict replay the operation is never cancelled, and the error
-// does not tell whether it was sent.
+// Otherwise the error also wraps [ErrMayTakeEffect].
 func (t Tool[In, Out]) Call(ctx context.Context, run *Run, id StepID, request In) (Out, error) {
 	results, err := run.callAll(ctx, callOptions{result: reflect.TypeFor[Out]()}, t.call(id, request))
 	if err == nil {

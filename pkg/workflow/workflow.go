@@ -11,7 +11,8 @@ type TaskID = protocol.TaskID
 
 // Workflow is the code of a run. Different workers may call Run many times for one
 // run, and it must take the same steps given the same results. Put clocks, random
-// numbers and model calls inside steps.
+// numbers and model calls inside steps. The run is blocked if the code skips a recorded
+// operation, and then requests a new one or returns.
 //
 // The result is stored as JSON. An error marked with [Fail] or wrapping a
 // [CallError] fails the run. So does a step's error if its deadline has passed, or if
@@ -20,13 +21,6 @@ type TaskID = protocol.TaskID
 type Workflow interface {
 	Name() string
 	Run(ctx context.Context, run *Run) (any, error)
-}
-
-// New returns a workflow whose steps may replay in any order.
-//
-// Deprecated: Use [Define], whose strict replay notices more changes of the code.
-func New(name string, fn func(ctx context.Context, run *Run) (any, error)) Workflow {
-	return function{name: name, fn: fn}
 }
 
 type function struct {
@@ -39,10 +33,6 @@ func (f function) Run(ctx context.Context, run *Run) (any, error) { return f.fn(
 
 // Options control how a workflow is replayed and retried.
 type Options struct {
-	// Strict blocks the run if the code has skipped a recorded operation and then requests a new one or returns. It
-	// also converts a step's error to the form that a replay would restore, so that the first execution and every
-	// replay see the same error.
-	Strict bool
 	// Errors lists sentinel errors and sample values of error types. A replay restores a listed error with its original identity
 	// or type. That is needed only for ==, type switches, errors.As with an interface, and Is methods that match another type.
 	Errors []error
@@ -79,7 +69,7 @@ type Definition[In, Out any] struct {
 	configured
 }
 
-// Define returns a workflow with strict replay. A task whose input does not fit In fails without a
+// Define returns a typed workflow. A task whose input does not fit In fails without a
 // retry. knownErrors is [Options.Errors].
 func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, input In) (Out, error), knownErrors ...error) Definition[In, Out] {
 	wf := function{name, func(ctx context.Context, run *Run) (any, error) {
@@ -95,7 +85,7 @@ func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, inp
 		}
 		return out, err
 	}}
-	return Definition[In, Out]{Child[In, Out](name), configured{wf, Options{Strict: true, Errors: knownErrors}}}
+	return Definition[In, Out]{Child[In, Out](name), configured{wf, Options{Errors: knownErrors}}}
 }
 
 // RetryInsteadOfUndo returns d with attempts that do not run out while the run's failure could start an undo. After its last

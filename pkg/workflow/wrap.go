@@ -16,7 +16,7 @@ import (
 type Middleware func(ctx context.Context, run *Run, next func(context.Context) error)
 
 // Wrap returns wf with middleware around it, and with the same name and [Options]. Use it instead of a type that embeds a
-// [Workflow], which loses the options and so turns strict replay off.
+// [Workflow], which loses the options.
 func Wrap(wf Workflow, around Middleware) Workflow {
 	switch inner := wf.(type) {
 	case optionsSource:

@@ -26,17 +26,34 @@ func (s *scene) runWrapped(code body, around workflow.Middleware, want, effects 
 
 func passThrough(ctx context.Context, _ *workflow.Run, next next) { _ = next(ctx) }
 
-func TestWrapKeepsStrictReplay(t *testing.T) {
+func TestReplayIsStrictHoweverTheWorkflowIsWrapped(t *testing.T) {
 	t.Parallel()
-	s := newScene(t)
-	s.env.SkipReplay = true
-	s.runWrapped(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
-		deployLater(ctx, r)
-		if _, err := act.Call(ctx, r, workflow.StepID(fmt.Sprint("mail-", s.deployed)), fmt.Sprint("mail-", s.deployed)); err != nil {
-			return "", err
-		}
-		return "", r.Sleep(ctx, "idle", 2*time.Hour)
-	}, passThrough, "a recorded call was skipped", "mail-false deploy")
+	type embedding struct{ workflow.Workflow }
+	for name, wrap := range map[string]func(workflow.Workflow) workflow.Workflow{
+		"middleware": func(wf workflow.Workflow) workflow.Workflow { return workflow.Wrap(wf, passThrough) },
+		"options": func(wf workflow.Workflow) workflow.Workflow {
+			return workflow.WithOptions(wf, workflow.Options{Errors: []error{errBoom}})
+		},
+		"embedding": func(wf workflow.Workflow) workflow.Workflow { return embedding{wf} },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newScene(t)
+			s.env.SkipReplay = true
+			wf := wrap(workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+				deployLater(ctx, r)
+				mail := fmt.Sprint("mail-", s.deployed)
+				if _, err := act.Call(ctx, r, workflow.StepID(mail), mail); err != nil {
+					return "", err
+				}
+				return "", r.Sleep(ctx, "idle", 2*time.Hour)
+			}))
+			s.expect("a recorded call was skipped", "mail-false deploy", func() (string, error) {
+				_, err := s.env.RunJSON(wf, []byte("0"))
+				return "", err
+			})
+		})
+	}
 }
 
 func TestWrapKeepsWhatAWorkerReadsFromAWorkflow(t *testing.T) {

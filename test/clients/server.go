@@ -18,7 +18,7 @@ import (
 // Program is the folder of the server's program. It must be in [lab.Programs.Extra].
 const Program = "./test/clients/internal/refunds"
 
-const settings = `edition: 2
+const settings = `
 http: {listen: "127.0.0.1:0"}
 worker: {poll_interval: 200ms}
 database: {roles: {operator: {dsn: %q}, worker: {dsn: %q}, dispatcher: {dsn: %q}}}

@@ -109,7 +109,7 @@ func (s *site) startAll(workerOptions ...lab.Option) {
 
 func (s *site) cli(args ...string) string {
 	s.t.Helper()
-	environ := append(s.AsOperator(), "LEASEHOLD_EDITION=2")
+	environ := s.AsOperator()
 	return programs.Run(s.t, s.t.TempDir(), environ, s.module, append([]string{"--config", s.config}, args...)...).Must(s.t)
 }
 

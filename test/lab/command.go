@@ -6,7 +6,6 @@ import (
 	"errors"
 	"os"
 	"os/exec"
-	"strconv"
 	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -22,15 +21,7 @@ type CommandResult struct {
 // variables other than LEASEHOLD_*.
 func (w *World) Leasehold(environ []string, args ...string) CommandResult {
 	w.T.Helper()
-	return w.programs.Run(w.T, w.dir, w.withEdition(environ), "leasehold", args...) // w.dir has no leasehold.yaml of a developer
-}
-
-// withEdition adds [World.Edition] to an environment, which may override it.
-func (w *World) withEdition(environ []string) []string {
-	if w.Edition == 0 {
-		return environ
-	}
-	return append([]string{"LEASEHOLD_EDITION=" + strconv.Itoa(w.Edition)}, environ...)
+	return w.programs.Run(w.T, w.dir, environ, "leasehold", args...) // w.dir has no leasehold.yaml of a developer
 }
 
 // Must returns the standard output, or fails the test if the command failed.

@@ -9,8 +9,7 @@
 //   - A [WallClock] sets the time of some processes, and a [ServerClock] that of PostgreSQL.
 //   - A [ManualRun] is a run whose lease the caller holds, to set up short-lived states.
 //
-// Processes run edition 2, unless a test sets World.Edition. Package labtest adds a database for each
-// test, the control of standbys, and a stand-in for a managed server.
+// Package labtest adds a database for each test, the control of standbys, and a stand-in for a managed server.
 //
 // Every wait fails after [Limit]. The caller supplies the [Database], and decides how durable it
 // is. The process must be allowed to send signals to its children.

@@ -148,7 +148,7 @@ func (w *World) launch(name, path string, args, environ []string) *Process {
 	// No context: the process outlives the call, and the test signals it itself.
 	cmd := exec.Command(path, args...) //nolint:noctx // see above
 	cmd.SysProcAttr = childAttributes()
-	cmd.Env = append(cleanEnvironment(), w.withEdition(environ)...)
+	cmd.Env = append(cleanEnvironment(), environ...)
 	out, in, err := os.Pipe()
 	if err != nil {
 		w.T.Fatal(err)

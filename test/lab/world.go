@@ -70,9 +70,6 @@ type World struct {
 	Probe *pgxpool.Pool
 	// Operator is a store with the operator's role.
 	Operator *store.Store
-	// Edition is given to each process and command in its environment, and so overrides their files.
-	// The default is 2. With 0 they get none.
-	Edition int
 
 	programs *Programs
 	tools    []toolEntry
@@ -85,7 +82,7 @@ type World struct {
 // NewWorld connects to db. It starts no processes.
 func NewWorld(t T, db Database, programs *Programs) *World {
 	t.Helper()
-	w := &World{T: t, Ctx: t.Context(), DB: db, Edition: 2, programs: programs, dir: t.TempDir()}
+	w := &World{T: t, Ctx: t.Context(), DB: db, programs: programs, dir: t.TempDir()}
 	w.Probe = w.pool("superuser")
 	w.Operator = w.Open("operator", nil)
 	return w

@@ -28,9 +28,9 @@ type checkReport struct {
 // check runs `run check` with the code of the next stage and a reading login, and judges its report.
 func (tr *deployTrial) check(next stage) {
 	tr.reported = nil
-	environ := slices.Concat(tr.environ, []string{"LEASEHOLD_EDITION=2", "LEASEHOLD_DATABASE_DSN=" + tr.DB.DSN("auditor"), "RELEASE=" + next.entries.file})
+	environ := slices.Concat(tr.environ, []string{"LEASEHOLD_DATABASE_DSN=" + tr.DB.DSN("auditor"), "RELEASE=" + next.entries.file})
 	requests := tr.service.requests()
-	result := tr.programs.Run(tr.t, tr.modules, environ, "goworker",
+	result := programs.Run(tr.t, tr.modules, environ, "goworker",
 		"run", "check", "--app", next.app.app, "--config", tr.configFile(next.entries, tr.workers[0].app), "-o", "json")
 	var report checkReport
 	if json.Unmarshal([]byte(result.Out), &report) != nil {

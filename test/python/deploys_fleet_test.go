@@ -3,14 +3,11 @@
 package python_test
 
 import (
-	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -19,14 +16,6 @@ import (
 	"github.com/leasehold/leasehold/test/lab/labtest"
 	"github.com/leasehold/leasehold/test/python/internal/deploy"
 )
-
-var programsUnderTest = sync.OnceValues(func() (*lab.Programs, error) {
-	source := os.Getenv(lab.SourceVariable)
-	if source == "" {
-		return &programs, nil
-	}
-	return programs.BuildIn(context.Background(), source, "test/python/internal", "./cmd/leasehold", "./test/python/internal/goworker")
-})
 
 // release has one version of each workflow, as a Python module and as a file for goworker.
 type release struct {
@@ -64,7 +53,6 @@ type worker struct {
 type fleet struct {
 	*site
 
-	programs *lab.Programs
 	modules  string
 	releases int
 	models   string
@@ -78,15 +66,8 @@ type fleet struct {
 
 func newFleet(t *testing.T) *fleet {
 	t.Helper()
-	built, err := programsUnderTest()
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := &fleet{programs: built, modules: t.TempDir()}
-	f.site = newEmptySite(t, labtest.New(t, built), venv(t), cmp.Or(os.Getenv(lab.SourceVariable), programs.Root), f.modules)
-	if built.Prebuilt {
-		f.Reinstall("leasehold")
-	}
+	f := &fleet{modules: t.TempDir()}
+	f.site = newEmptySite(t, labtest.New(t, &programs), venv(t), f.modules)
 	model := modeltest.Start(func(modeltest.Request) modeltest.Reply { return modeltest.Reply{Text: "It is."} })
 	t.Cleanup(model.Close)
 	f.models = fmt.Sprintf("models: [{name: main, api: chat, model: scripted, base_url: %q}]\n", model.BaseURL)

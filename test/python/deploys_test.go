@@ -15,7 +15,6 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
-	"github.com/leasehold/leasehold/test/lab"
 	"github.com/leasehold/leasehold/test/python/internal/deploy"
 )
 
@@ -52,9 +51,7 @@ func TestDeploys(t *testing.T) {
 			for seed, ok := next(); ok; seed, ok = next() {
 				counted := figures{"seeds": 1}
 				t.Run(fmt.Sprint("SEED=", seed), func(t *testing.T) { runDeploys(t, seed, counted) })
-				if os.Getenv(lab.SourceVariable) == "" { // the Go tools need this tree's API
-					t.Run(fmt.Sprint("SEED=", seed, ",tools"), func(t *testing.T) { runToolDeploys(t, seed, counted) })
-				}
+				t.Run(fmt.Sprint("SEED=", seed, ",tools"), func(t *testing.T) { runToolDeploys(t, seed, counted) })
 				mu.Lock()
 				for name, n := range counted {
 					total[name] += n

@@ -7,7 +7,6 @@
 //   - `make deploys` (tag deploys) generates a workflow for each edit in internal/deploy/edit.go, and deploys
 //     the edit while tasks wait. An operator then rolls back, deploys a fix, or follows each cause's advice.
 //     Processes have default settings, but each deploy skips the backoffs.
-//     LEASEHOLD_TEST_SOURCE tests the source tree at that absolute path.
 //   - `make test-frameworks` (tag frameworks) runs agents on a scripted model, with the versions in
 //     testdata/frameworks/requirements. The app exits if its Python code contacts any host but loopback.
 //     ONLY is a regular expression for adk, anthropic, langchain, langgraph, openai, pydantic and strands,

@@ -20,7 +20,6 @@ func newReleasesSite(t *testing.T, entries string) *site {
 	t.Helper()
 	s := newSite(t, "releases:"+entries, "[noted, modelled, priced, undone]", "[]")
 	s.app = "releases:new"
-	s.config += "edition: 2\n"
 	s.Override(map[string]string{"reconciler.interval": "100ms", "reconciler.backoff_base": "200ms", "reconciler.backoff_cap": "500ms"})
 	return s
 }

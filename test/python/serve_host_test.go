@@ -21,7 +21,7 @@ func TestOptionalSettingsAreTheSameUnderDevAndServe(t *testing.T) {
 	clients.Installation{Dir: devFolder(t)}.Start(t, devSetup+`
 trap 'echo "last command: $BASH_COMMAND"; cat log; kill $!; wait' EXIT
 export LIMIT=100 LEASEHOLD_CONFIG=$PWD/own.yaml
-echo "{edition: 2, console: {listen: '$CONSOLE'}, worker: {queues: [own]}}" >own.yaml
+echo "{console: {listen: '$CONSOLE'}, worker: {queues: [own]}}" >own.yaml
 check() {
 	: >log
 	env --default-signal=HUP "$GO/goworker" "${@:2}" 2>log &

@@ -44,7 +44,7 @@ func newServed(t *testing.T) *served {
 		t.Fatal(err)
 	}
 	t.Cleanup(probe.Close)
-	s.site = newEmptySite(t, labtest.New(t, &programs), venv(t), programs.Root)
+	s.site = newEmptySite(t, labtest.New(t, &programs), venv(t))
 	s.Probe = probe
 	s.app = "served:app"
 	s.config = servedRules

@@ -38,20 +38,20 @@ func newSite(t *testing.T, app, workflows, rules string) *site {
 // newSiteIn is newSite with another Python environment.
 func newSiteIn(t *testing.T, environment, app, workflows, rules string) *site {
 	t.Helper()
-	s := newEmptySite(t, labtest.New(t, &programs), environment, programs.Root)
+	s := newEmptySite(t, labtest.New(t, &programs), environment)
 	s.app = app
 	s.workflows = s.newServer("workflows")
 	s.config = s.printEntries(app, rules) + s.workflows.settings(workflows)
 	return s
 }
 
-// newEmptySite returns a site without an app. It uses the Python package of the source tree, and also imports from folders.
-func newEmptySite(t *testing.T, world *lab.World, environment, source string, folders ...string) *site {
+// newEmptySite returns a site without an app. It also imports from folders.
+func newEmptySite(t *testing.T, world *lab.World, environment string, folders ...string) *site {
 	t.Helper()
 	bin := filepath.Join(environment, "bin")
 	s := &site{World: world, t: t, service: startService(t), python: filepath.Join(bin, "python3")}
 	folders = append(folders, filepath.Join(programs.Root, "test/python/testdata"))
-	s.environ = append(pythontest.Environ(environment, source, strings.Join(folders, ":")), "SERVICE="+s.service.address)
+	s.environ = append(pythontest.Environ(environment, programs.Root, strings.Join(folders, ":")), "SERVICE="+s.service.address)
 	s.tools = s.newServer("tools")
 	t.Cleanup(s.explainFailure)
 	return s

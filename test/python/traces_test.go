@@ -25,7 +25,7 @@ func TestAppRunsInTheTraceOfItsRun(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newEmptySite(t, labtest.New(t, &programs), venv(t), programs.Root, packages...)
+	s := newEmptySite(t, labtest.New(t, &programs), venv(t), packages...)
 	s.app = "traced:app"
 	s.workflows = s.newServer("workflows")
 	s.config = s.printEntries(s.app, "[{name: send, config: {capabilities: {class: operation_query}}}]") + s.workflows.settings("[traced]")

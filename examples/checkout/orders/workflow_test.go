@@ -43,7 +43,6 @@ func TestCheckout(t *testing.T) {
 			useStripeAt(t, fake.URL)
 
 			env := workflowtest.New(t)
-			env.Edition = 2
 			env.UseTools(Program().Tools...)
 			workflowtest.Stub(env, ship.Name, func(s Shipment) (Parcel, error) { // the real one needs a database
 				if s.Country != "DE" {

@@ -34,7 +34,6 @@ func startCloud(t *testing.T, now time.Time, options fakecloud.Options) *strings
 func newEnv(t *testing.T, log *strings.Builder) *workflowtest.Env {
 	t.Helper()
 	env := workflowtest.New(t, machine, removal)
-	env.Edition = 2
 	env.UseTools(Program().Tools...)
 	for tool, event := range map[string]string{createRecord.Name: "created", deleteRecord.Name: "deleted"} {
 		workflowtest.Stub(env, tool, func(r dns.Record) (dns.Record, error) {

@@ -4,6 +4,7 @@ package prefilter_test
 
 import (
 	"context"
+	"encoding/json"
 	"log/slog"
 	"strings"
 	"sync"
@@ -191,11 +192,10 @@ func newFleet(t *testing.T, n int, url string) *fleet {
 	f.operator = f.open("operator")
 	for range n {
 		cfg := worker.DefaultConfig()
-		cfg.Edition = 2
 		cfg.Slots, cfg.PollInterval = 5, 300*time.Millisecond
 		pre, heard := filter(t, url, func(c *prefilter.Config) { c.Timeout, c.TTL = 100*time.Millisecond, time.Second })
 		cfg.Prefilter, f.heard = pre, append(f.heard, heard)
-		w, err := worker.New(cfg, f.open("worker"), []workflow.Workflow{workflow.New("w", f.run)}, slog.New(slog.DiscardHandler), worker.Metrics{})
+		w, err := worker.New(cfg, f.open("worker"), []workflow.Workflow{workflow.Define("w", f.run)}, slog.New(slog.DiscardHandler), worker.Metrics{})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -217,7 +217,7 @@ func (f *fleet) open(role string) *store.Store {
 	return st
 }
 
-func (f *fleet) run(ctx context.Context, run *workflow.Run) (any, error) {
+func (f *fleet) run(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 	id := run.RunID().String()
 	f.mu.Lock()
 	f.started[id]++

@@ -58,7 +58,6 @@ func runPlans(t *testing.T, plans, request, response int) float64 {
 		must(err)
 	}
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.Tools = map[string]tools.Capabilities{"t": {Class: tools.ClassNone, MaxRequestMS: 1}}
 	w, err := worker.New(cfg, s.Worker, []workflow.Workflow{plan.New()}, slog.New(slog.DiscardHandler), worker.Metrics{})
 	must(err)

@@ -2,6 +2,7 @@ package causes_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -107,13 +108,12 @@ func job(ctx context.Context, run *workflow.Run, does string) (out string, err e
 		policy := workflow.Policy{Attempts: 99, Backoff: 2 * time.Second, MaxBackoff: 2 * time.Second}
 		return workflow.Step(ctx, run, "pack", policy, func(context.Context) (string, error) { return "", errors.New("no box") })
 	}
-	_, err = run.Call(ctx, "call", does, protocol.DescribeRequest{Tool: "b.*"})
+	_, err = workflow.Tool[any, json.RawMessage]{Name: does}.Call(ctx, run, "call", protocol.DescribeRequest{Tool: "b.*"})
 	return "", err
 }
 
 func (s scene) startWorker() {
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.PollInterval, cfg.ParkAfter, cfg.DrainTimeout = 50*time.Millisecond, time.Millisecond, time.Millisecond
 	cfg.Tools = map[string]tools.Capabilities{"vm": tools.DescribeCapabilities(), protocol.DescribeTool: tools.DescribeCapabilities()}
 	flows := []workflow.Workflow{workflow.Define("job", job), agent.New(agent.Config{Models: map[string]agent.Model{"main": downModel{}}})}
@@ -195,10 +195,10 @@ func resumesAfterLongQueue(s scene) {
 	s.Exec(`SELECT leasehold.release_tool('vm', 'ann', 'back')`)
 }
 
-func meetsReleasedWorker(s scene) {
-	s.Exec(`SELECT leasehold.report_worker(gen_random_uuid(), 'old', '{other}', '{default}', NULL, 1, 600000)`)
+func meetsOlderWorker(s scene) {
+	s.Exec(`SELECT leasehold.report_worker(gen_random_uuid(), 'old', '{other}', '{default}', NULL, 1, 600000, 6)`)
 	s.submit("other", `1`)
-	s.Exec(`SET LOCAL session_replication_role = replica; UPDATE leasehold.agent_runs SET journal_format = 4`)
+	s.Exec(`SET LOCAL session_replication_role = replica; UPDATE leasehold.agent_runs SET journal_format = 7`)
 	s.until(`EXISTS (SELECT FROM leasehold.run_queue)`)
 }
 
@@ -219,7 +219,7 @@ func TestStandstillIsNamedAndBecomesOverdue(t *testing.T) {
 		"expired claim":   {calls("vm", ""), "tool_operations", "dispatch_until", store.CauseNoReconciler, "call to vm"},
 		"new pause":       {pausesAfterLongQueue, "tool_state", "down_since", store.CauseToolDown, "503"},
 		"resumed tool":    {resumesAfterLongQueue, "tool_state", "paused_until", store.CauseNoDispatcher, "vm"},
-		"released worker": {meetsReleasedWorker, "run_queue", "available_at", store.CauseNoWorker, "too old"},
+		"released worker": {meetsOlderWorker, "run_queue", "available_at", store.CauseNoWorker, "too old"},
 		"MCP server":      {calls(protocol.DescribeTool, "unknown"), "tool_operations", "unknown_since", store.CauseToolDown, "server of b.*"},
 		"skipped tick":    {skipsTick, "schedules", "overlap_since", store.CauseOverlap, "skips"},
 		"model":           {retries("agent", `{"model":"main","prompt":"Hi"}`), "run_journal", "created_at", store.CauseModelDown, "gateway responded with 502"},
@@ -252,7 +252,7 @@ func TestAdviceForAFailedAttemptSaysWhenTheRunIsBlocked(t *testing.T) {
 	t.Parallel()
 	f := dbquery.RunFacts{Status: protocol.RunRunning, Attempts: 1, MaxAttempts: 3, AttemptError: []byte(`{"error":"no such node"}`)}
 	c := causes.NewDiagnosis([]dbquery.RunFacts{f}, store.LiveWorkers{}, false).CauseOf(f)
-	for _, want := range []string{"last attempt it is blocked", "edition 2", "framework.Run", "RetryInsteadOfUndo", "Otherwise it fails"} {
+	for _, want := range []string{"last attempt it is blocked", "framework.Run", "RetryInsteadOfUndo", "Otherwise it fails"} {
 		if c == nil || !strings.Contains(c.Advice, want) {
 			t.Errorf("want %q in %+v", want, c)
 		}

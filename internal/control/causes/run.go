@@ -131,7 +131,7 @@ func crashCause(f dbquery.RunFacts) *store.Cause {
 	case f.LostLeases > suspectAttempts:
 		return newCause(store.CauseRetrying, f.Since, fmt.Sprintf("may be killing its worker: %d of its %d attempts ended with a lost lease", f.LostLeases, f.MaxAttempts),
 			"Check the exit and memory of the worker, and of its app if it has one"+orCancel(f)+
-				" After its last attempt it fails, or under edition 2 is blocked if failing could start an undo.")
+				" After its last attempt it fails, or is blocked if failing could start an undo.")
 	case f.LostLeases == suspectAttempts && !f.Executing:
 		return newCause(store.CauseLimit, f.Since, "has lost its worker twice, and waits to be tried apart from other such runs", "Wait, or add workers.")
 	}
@@ -217,7 +217,7 @@ func (d Diagnosis) retryCause(f dbquery.RunFacts) *store.Cause {
 		return newCause(store.CauseRetrying, since, attempt+" failed: "+ErrorText(f.AttemptError),
 			"Fix the cause of the error"+orCancel(f)+
 				" After its last attempt it is blocked and retried if failing could start an undo, provided that it has RetryInsteadOfUndo,"+
-				" or that the error comes from framework.Run under edition 2. Otherwise it fails and starts its undos.")
+				" or that the error comes from framework.Run. Otherwise it fails and starts its undos.")
 	case f.ModelError != nil:
 		var reply struct{ Fallback, Brief string }
 		model := "model " + f.Model

@@ -79,7 +79,7 @@ type FoundCall struct {
 }
 
 const findCallSQL = `SELECT existing, coalesce(next_task, ''), coalesce(follows, ''), approval IS TRUE
-  FROM leasehold.find_call_v2($1, $2, $3, $4, $5, $6)`
+  FROM leasehold.find_call($1, $2, $3, $4, $5, $6)`
 
 // FindCall finds the call of a request's intent. It writes nothing.
 func FindCall(ctx context.Context, pool *pgxpool.Pool, q CallQuery) (FoundCall, error) {

@@ -21,14 +21,11 @@ type LiveRun struct {
 	Export  []byte
 	Allowed protocol.Mismatch
 	AgeMS   int64
-	// Unstarted is set if the run will get the edition of its first worker.
-	Unstarted bool
 }
 
 const readLiveRunSQL = `SELECT leasehold.export_run(r.run_id),
     coalesce((SELECT b.allowed FROM leasehold.run_blocks b WHERE b.run_id = r.run_id), '{}'),
-    (extract(epoch FROM clock_timestamp() - r.created_at) * 1000)::bigint,
-    r.revision <= 1 AND r.attempts = 0 AND r.resumed_from IS NULL
+    (extract(epoch FROM clock_timestamp() - r.created_at) * 1000)::bigint
   FROM leasehold.agent_runs r WHERE r.run_id = $1 AND r.finished_at IS NULL`
 
 // ReadLiveRun reads a run in one snapshot. The error wraps ErrNotFound if it has ended.
@@ -49,7 +46,7 @@ func ReadStoredRequest(ctx context.Context, pool *pgxpool.Pool, id protocol.Oper
 }
 
 // readShapeOfWriterSQL does what the SQL function read_writer_shape does, but needs no lease. It finds the
-// fields of the type that wrote the input of run $1, whose edition is $3, or else the result of child task $2.
+// fields of the type that wrote the input of run $1, or else the result of child task $2.
 const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
     SELECT r.task_id FROM leasehold.agent_runs r WHERE r.run_id = $1
   ), candidate(rank, run_id, names) AS (
@@ -64,7 +61,6 @@ const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
     CROSS JOIN LATERAL (
       SELECT e.run_id, e.payload FROM leasehold.all_run_journal e
       WHERE e.run_id = s.parent AND e.kind = 'event' AND e.payload #>> '{child,task_id}' = x.task_id LIMIT 1) j
-    WHERE $3::integer >= 2
   ), writer(depth, run_id, names) AS (
     (SELECT 0, c.run_id, c.names FROM candidate c ORDER BY c.rank LIMIT 1)
     UNION ALL
@@ -79,8 +75,8 @@ const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
 
 // ReadShapeOfWriter returns the fields of the type that wrote the input of run, or the result of child. Either run or
 // child must be zero. It returns nil if the fields are not known.
-func ReadShapeOfWriter(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID, child protocol.TaskID, edition int) ([]string, error) {
-	call := dbcall.Retried("read the writer's shape", readShapeOfWriterSQL, uuid.UUID(run), string(child), edition)
+func ReadShapeOfWriter(ctx context.Context, pool *pgxpool.Pool, run protocol.RunID, child protocol.TaskID) ([]string, error) {
+	call := dbcall.Retried("read the writer's shape", readShapeOfWriterSQL, uuid.UUID(run), string(child))
 	rows, err := dbcall.Query(ctx, pool, byKey(call), pgx.RowTo[[]string])
 	if len(rows) == 0 {
 		return nil, err

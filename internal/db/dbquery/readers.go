@@ -16,7 +16,6 @@ type ResultReader struct {
 	Step string
 	// Own is false if the step is a repeat that waits to reuse the operation's result. Live is set while the step's run has not ended.
 	Own, Live bool
-	Edition   int
 	// Plan is the run's input if it runs the built-in plan workflow. For any other workflow, Undo is the request template of the
 	// step's compensation. Both can refer to fields of the result.
 	Plan, Undo json.RawMessage
@@ -32,7 +31,7 @@ func ResultReaders(ctx context.Context, pool *pgxpool.Pool, id protocol.Operatio
 }
 
 func scanResultReader(row pgx.CollectableRow) (r ResultReader, err error) {
-	err = row.Scan(&r.Step, &r.Own, &r.Live, &r.Edition, (*[]byte)(&r.Plan), (*[]byte)(&r.Undo), &r.Fields)
+	err = row.Scan(&r.Step, &r.Own, &r.Live, (*[]byte)(&r.Plan), (*[]byte)(&r.Undo), &r.Fields)
 	Decode(&r.Plan, &r.Undo)
 	return r, err
 }

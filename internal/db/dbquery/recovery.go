@@ -198,7 +198,7 @@ type Release struct {
 	LeftOut []Lag
 }
 
-const releaseSQL = `SELECT r.* FROM leasehold.release_failover_holds_v3($1, $2, $3, $4) r`
+const releaseSQL = `SELECT r.* FROM leasehold.release_failover_holds($1, $2, $3, $4) r`
 
 // ReleaseCaughtUp lifts the failover holds on the calls of tool, or of all tools if tool is "". It leaves out the
 // families that may still repeat steps of the lost history (see [Lag]).

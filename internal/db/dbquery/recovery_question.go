@@ -57,7 +57,7 @@ func (s Subject) Operation() protocol.OperationID {
 	return protocol.OperationID(s.ID)
 }
 
-const recoverySubjectsSQL = `SELECT * FROM leasehold.recovery_questions_v2(nullif($1::integer, 0))`
+const recoverySubjectsSQL = `SELECT * FROM leasehold.recovery_questions(nullif($1::integer, 0))`
 
 // RecoverySubjects returns up to limit calls, and as many tasks. Zero means all.
 func (d Recovery) RecoverySubjects(ctx context.Context, limit int) ([]Subject, error) {

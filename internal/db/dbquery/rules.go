@@ -87,13 +87,13 @@ func SenderRules[T any](ctx context.Context, pool *pgxpool.Pool) (T, error) {
 	return queryValue[T](ctx, pool, "read the data rules", senderRulesSQL, nil)
 }
 
-const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @edition, @rules::text::jsonb, @ttl)`
+const reportRulesSQL = `SELECT leasehold.report_rules(@id, @name, @role, @rules::text::jsonb, @ttl)`
 
 // ReportRules stores a process's rules, which are a JSON object. Each key is a tool, a pattern or "(retention)".
 // It returns the keys for which the process's rules differ from the fleet's.
-func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, role string, edition int, rules string, ttl time.Duration) ([]string, error) {
+func ReportRules(ctx context.Context, pool *pgxpool.Pool, id uuid.UUID, name, role string, rules string, ttl time.Duration) ([]string, error) {
 	return queryValue[[]string](ctx, pool, "report the rules", reportRulesSQL, pgx.NamedArgs{
-		"id": id.String(), "name": name, "role": role, "edition": edition, "rules": rules, "ttl": ttl.Milliseconds(),
+		"id": id.String(), "name": name, "role": role, "rules": rules, "ttl": ttl.Milliseconds(),
 	})
 }
 
@@ -115,7 +115,7 @@ func DismissReports[T any](ctx context.Context, pool *pgxpool.Pool, process, too
 	})
 }
 
-const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_values(@tool, 'mapping')) OR @own <> '' AND EXISTS (
+const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_mappings(@tool)) OR @own <> '' AND EXISTS (
   SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
     AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
 
@@ -165,22 +165,4 @@ const lacksEncryptionSQL = `SELECT leasehold.unencrypted_field('plan', @input::t
 // LacksEncryption reports whether a plan has a plain value that a rule in force encrypts.
 func LacksEncryption(ctx context.Context, pool *pgxpool.Pool, plan string) (bool, error) {
 	return queryValue[bool](ctx, pool, "find unencrypted fields", lacksEncryptionSQL, pgx.NamedArgs{"input": plan})
-}
-
-const unfinishedRunsSQL = `SELECT count(*) FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id) WHERE r.journal_format IN (4, 6)`
-
-// UnfinishedRunsOfEdition2 counts the runs that workers up to protocol 3 do not take. dsn is the migrator's.
-func UnfinishedRunsOfEdition2(ctx context.Context, dsn string) (n int, err error) {
-	conn, err := dbconn.Connect(ctx, dsn)
-	if err != nil {
-		return 0, err
-	}
-	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
-	err = pgx.BeginFunc(ctx, conn, func(tx pgx.Tx) error {
-		if _, err := tx.Exec(ctx, "SET LOCAL ROLE leasehold_owner"); err != nil {
-			return err
-		}
-		return tx.QueryRow(ctx, unfinishedRunsSQL).Scan(&n)
-	})
-	return n, err
 }

@@ -58,7 +58,7 @@ type Original struct {
 }
 
 const readOriginalSQL = `SELECT run_id, step_id, effect_version, tool_name, request_digest, status, coalesce(remote_id, ''), result,
-  coalesce(amended_version, 0) FROM leasehold.read_compensated_v2($1, $2, $3, $4)`
+  coalesce(amended_version, 0) FROM leasehold.read_compensated($1, $2, $3, $4)`
 
 // ReadOriginal is Store.ReadCompensated for one operation.
 func ReadOriginal(ctx context.Context, db Database, lease protocol.Lease, id protocol.OperationID) ([]Original, error) {

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// TaskState is a row of watch_tasks_v2. See migrations/functions/views/watch.sql.
+// TaskState is a row of watch_tasks. See migrations/functions/views/watch.sql.
 type TaskState struct {
 	Run              protocol.RunID
 	Tenant, Workflow string
@@ -25,7 +25,7 @@ type TaskState struct {
 }
 
 const watchTasksSQL = `SELECT run_id, tenant, workflow, status, version, progress, executing, call, result
-  FROM leasehold.watch_tasks_v2($1, $2, coalesce($3::text[], '{}'))`
+  FROM leasehold.watch_tasks($1, $2, coalesce($3::text[], '{}'))`
 
 // ReadTaskStates returns a state for each id, in order. kinds[i] says what a client waits for on ids[i], such as "result" or
 // "stream". privateTools are the configured tools with hidden fields.

@@ -59,8 +59,8 @@ type Step struct {
 	ByModel bool
 	// DerivedID is set for a call without an id of its own.
 	DerivedID bool
-	// TimedOut is set for a call whose step id was generated. It has the steps that the code has stopped waiting for. Under edition 2,
-	// the run can block if this call has an effect and repeats the request of such a step. Without that check, a loop that retries
+	// TimedOut is set for a call whose step id was generated. It has the steps that the code has stopped waiting for.
+	// The run can block if this call has an effect and repeats the request of such a step. Without that check, a loop that retries
 	// after each timeout would cause the effect once per iteration.
 	TimedOut map[protocol.StepID]struct{}
 	// Example and Validate are set for a signal.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/replay"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
@@ -17,12 +18,7 @@ func TestReleasedRecordOfAnExceptionKeepsItsClass(t *testing.T) {
 		return describe(err).Type, nil
 	})
 	state := workflow.State{Input: raw(`0`), Journal: []workflow.Entry{{Step: "load", Payload: json.RawMessage(released)}}}
-	if out := workflow.Execute(t.Context(), handler, state, noWrites{}); string(out.Result) != `"KeyError"` {
+	if out := workflow.Execute(t.Context(), handler, state, replay.Offline{}); string(out.Result) != `"KeyError"` {
 		t.Errorf("the replay saw the class %s: %v", out.Result, out.Err)
 	}
 }
-
-// noWrites is the backend of a replay that takes no new step.
-type noWrites struct{ workflow.Backend }
-
-func (noWrites) Ready(context.Context) error { return nil }

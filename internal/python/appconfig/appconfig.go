@@ -49,11 +49,6 @@ type Server struct {
 
 const preset = "python"
 
-// DefaultEdition sets edition 2 unless the file names another.
-func DefaultEdition(file *yaml.Node) {
-	ensure(file, "edition", &yaml.Node{Kind: yaml.ScalarNode, Value: "2"})
-}
-
 // FirstPartialEntry returns the name of the first tool entry without a kind, or "".
 func FirstPartialEntry(file *yaml.Node) string {
 	for _, entry := range get(file, "tools").Content {
@@ -80,9 +75,8 @@ func DescribeEntries(file *yaml.Node) (d Description) {
 // CallsApp reports whether an entry with this config section, which may be nil, is for a tool of an app.
 func CallsApp(config *yaml.Node) bool { return config != nil && get(config, "preset").Value == preset }
 
-// AddWorkflows has the worker run the app's workflows, under edition 2 unless the file names another.
+// AddWorkflows has the worker run the app's workflows.
 func (d Description) AddWorkflows(file *yaml.Node, server Server) {
-	DefaultEdition(file)
 	names := &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
 	for _, name := range d.Workflows {
 		names.Content = append(names.Content, text(name))

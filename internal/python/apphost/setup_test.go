@@ -92,7 +92,6 @@ func setup(t *testing.T, changes ...func(*settings)) *scene {
 
 func workerConfig() worker.Config {
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.PollInterval = 50 * time.Millisecond
 	cfg.ParkAfter = time.Hour
 	cfg.RetryBase = time.Millisecond

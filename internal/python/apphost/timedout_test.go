@@ -114,11 +114,6 @@ func TestTimedOutCallMayBeRepeated(t *testing.T) {
 			}).giveUpOnSentCall(getTimesOut)
 			return app
 		},
-		"under edition 1": func(t *testing.T) *peer {
-			t.Helper()
-			app, _ := setup(t, func(s *settings) { s.worker.Edition = 1 }).giveUpOnSentCall(getTimesOut)
-			return app
-		},
 	} {
 		t.Run(name, func(t *testing.T) { prepare(t).play(payAgain).scene.succeed("pay", `{}`) })
 	}

@@ -13,7 +13,6 @@ var ErrWait = errors.New("a replay reached a wait")
 
 // Progress says how far a replay has come.
 type Progress struct {
-	Strict bool
 	// Stop describes the new step or the wait at which the replay stopped. It is empty if the code ended.
 	Stop string
 	// Behind has the recorded steps that the code should have reached by then, oldest first.

@@ -52,7 +52,7 @@ func (b *backend) RecordedRequest(id protocol.OperationID) (json.RawMessage, err
 // WriterShape lets the engine compare the input, or a child's result, with the type that wrote it.
 func (b *backend) WriterShape(child protocol.TaskID) (fields []string, err error) {
 	if child == "" {
-		fields, err = b.source.WriterShape(b.ctx, b.run.RunID, b.run.Edition)
+		fields, err = b.source.WriterShape(b.ctx, b.run.RunID)
 	} else {
 		fields, err = b.source.ResultShape(b.ctx, child)
 	}

@@ -21,8 +21,6 @@ type finding struct {
 	err error
 	// behind has the recorded steps that the code has not reached.
 	behind []dryrun.Step
-	// dependsOnOrder is set if the code may take its steps in another order next time, and then fit.
-	dependsOnOrder bool
 }
 
 func newFinding(verdict Verdict, reason string) finding {
@@ -85,21 +83,16 @@ func judgeBehind(out workflow.Outcome, p dryrun.Progress) finding {
 	if len(p.Behind) == 0 {
 		return finding{}
 	}
-	f := finding{behind: p.Behind, dependsOnOrder: !p.Strict}
+	f := finding{behind: p.Behind}
 	effect := slices.IndexFunc(p.Behind, func(s dryrun.Step) bool { return s.Effect })
 	switch {
-	case out.Kind == workflow.Succeeded && effect < 0:
-		return finding{}
 	case out.Kind == workflow.Succeeded:
-		// The code ends without making a call that the journal records. Strict replay would already have reported a
-		// mismatch, so this run does not use strict replay. It will finish instead of blocking.
-		f.verdict = CannotTell
-		f.Mismatch = protocol.Mismatch{Reason: "the run would end without a recorded call", Requested: endOfWorkflow}
+		return finding{} // the engine would have blocked the run, had it skipped an effect
 	case out.Kind != workflow.Over:
 		f.verdict = Misfit
 		f.Mismatch = protocol.Mismatch{Reason: reasonFails, Requested: endOfWorkflow}
 		f.err = out.Err
-	case p.Strict && effect >= 0 && p.Behind[effect].Passed && errors.Is(out.Err, dryrun.ErrWait):
+	case effect >= 0 && p.Behind[effect].Passed && errors.Is(out.Err, dryrun.ErrWait):
 		// The code has skipped a recorded call, so report a misfit: the run will block at its next call or at its end. The report is
 		// a false alarm if the code has only moved that call to after the wait.
 		f.verdict = Misfit

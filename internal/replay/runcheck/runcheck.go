@@ -53,7 +53,7 @@ type Source interface {
 	// Request returns an operation's request as it is stored.
 	Request(ctx context.Context, id protocol.OperationID) (json.RawMessage, error)
 	// WriterShape returns the fields of the type that wrote a run's input, or nil if they are not known.
-	WriterShape(ctx context.Context, run protocol.RunID, edition int) ([]string, error)
+	WriterShape(ctx context.Context, run protocol.RunID) ([]string, error)
 	// ResultShape is the same for a child's result.
 	ResultShape(ctx context.Context, child protocol.TaskID) ([]string, error)
 	// ProtectedFields returns the JSON Pointers that have a data rule in a tool's requests.
@@ -172,30 +172,7 @@ const (
 	errAppGone breakdownError = "the app ended during the replay"
 )
 
-// reorderings is the most times that a replay is repeated to see whether its steps have a fixed order. It is high
-// because a range over a Go map with two keys starts with the second key only once in eight times.
-const reorderings = 100
-
-func (c *Checker) replay(ctx context.Context, wf workflow.Workflow, run Recorded) (finding, error) {
-	first, err := c.replayOnce(ctx, wf, run)
-	if err != nil || !first.dependsOnOrder {
-		return first, err
-	}
-	// Without strict replay, code may take its steps in a map's random order, and reach a wait before
-	// other recorded steps by chance. Replay again to see whether the finding persists.
-	for range reorderings {
-		next, err := c.replayOnce(ctx, wf, run)
-		if err != nil || !next.dependsOnOrder {
-			return next, err
-		}
-		if !next.hasSameSteps(first) {
-			return finding{}, nil
-		}
-	}
-	return first, nil
-}
-
-func (c *Checker) replayOnce(parent context.Context, wf workflow.Workflow, run Recorded) (finding, error) {
+func (c *Checker) replay(parent context.Context, wf workflow.Workflow, run Recorded) (finding, error) {
 	// Conversations are replayed by the agent's code. It has no model here.
 	ctx, interrupt := context.WithCancelCause(agent.WithConfig(parent, agent.Config{}))
 	defer interrupt(nil)

@@ -23,7 +23,7 @@ func recorded(t *testing.T, steps ...string) (run runcheck.Recorded) {
 	for _, id := range steps {
 		entries += fmt.Sprintf(`{"kind": "step", "step_id": %q, "payload": {"do": 1}},`, id)
 	}
-	text := `{"format": 1, "edition": 2, "task_id": "order", "workflow": "order", "journal": [` + entries +
+	text := `{"format": 1, "task_id": "order", "workflow": "order", "journal": [` + entries +
 		`{"kind": "note", "step_id": "wait", "payload": {"note": {"signal": "go"}}}]}`
 	if err := json.Unmarshal([]byte(text), &run.Export); err != nil {
 		t.Fatal(err)
@@ -31,10 +31,10 @@ func recorded(t *testing.T, steps ...string) (run runcheck.Recorded) {
 	return run
 }
 
-func setup(t *testing.T, strict bool, code func(context.Context, *workflow.Run) error) (c *runcheck.Checker, check func(runcheck.Recorded)) {
+func setup(t *testing.T, code func(context.Context, *workflow.Run) error) (c *runcheck.Checker, check func(runcheck.Recorded)) {
 	t.Helper()
 	wf := workflow.Define("order", func(ctx context.Context, run *workflow.Run, _ int) (int, error) { return 0, code(ctx, run) })
-	c = runcheck.New(runcheck.Code{Workflows: []workflow.Workflow{workflow.WithOptions(wf, workflow.Options{Strict: strict})}}, nil)
+	c = runcheck.New(runcheck.Code{Workflows: []workflow.Workflow{wf}}, nil)
 	t.Cleanup(c.Close)
 	return c, func(run runcheck.Recorded) {
 		t.Helper()
@@ -54,7 +54,7 @@ func TestWorkflowThatHangsIsGivenUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		release := make(chan struct{})
 		defer close(release)
-		c, check := setup(t, true, func(context.Context, *workflow.Run) error {
+		c, check := setup(t, func(context.Context, *workflow.Run) error {
 			<-release
 			return nil
 		})
@@ -69,35 +69,9 @@ func TestWorkflowThatHangsIsGivenUp(t *testing.T) {
 	})
 }
 
-func TestOrderOfAMapIsNoFindingWithoutStrictReplay(t *testing.T) {
-	t.Parallel()
-	for keys, fit := range map[string]int{"wait a b": 50, "wait": 0} {
-		steps := map[workflow.StepID]bool{}
-		for key := range strings.FieldsSeq(keys) {
-			steps[workflow.StepID(key)] = true
-		}
-		c, check := setup(t, false, func(ctx context.Context, run *workflow.Run) (err error) {
-			for id := range steps {
-				if id == "wait" {
-					err = wait(ctx, run)
-				} else {
-					_, _ = workflow.Do(ctx, run, id, func(context.Context) (int, error) { return 1, nil })
-				}
-			}
-			return err
-		})
-		for range 50 {
-			check(recorded(t, "a", "b"))
-		}
-		if report := c.Report(); report.Fit != fit {
-			t.Errorf("%s: %d runs fit, want %d", keys, report.Fit, fit)
-		}
-	}
-}
-
 // It does not run in parallel, because it measures the heap.
 func TestMemoryDoesNotGrowWithTheNumberOfRuns(t *testing.T) { //nolint:paralleltest // see above
-	c, check := setup(t, true, func(context.Context, *workflow.Run) error { return errors.New(strings.Repeat("x", 1000)) })
+	c, check := setup(t, func(context.Context, *workflow.Run) error { return errors.New(strings.Repeat("x", 1000)) })
 	// No two of these step ids look alike.
 	letters := strings.NewReplacer("0", "a", "1", "b", "2", "c", "3", "d", "4", "e", "5", "f", "6", "g", "7", "h", "8", "i", "9", "j")
 	heapAfter := func(from, to int) int64 {

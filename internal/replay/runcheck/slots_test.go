@@ -42,7 +42,7 @@ func TestWaitsForAMissingRequestOverlapAfterTheFirstFinding(t *testing.T) {
 		10 * runcheck.Concurrency: 22 * time.Second,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			c, _ := setup(t, true, func(ctx context.Context, run *workflow.Run) error {
+			c, _ := setup(t, func(ctx context.Context, run *workflow.Run) error {
 				_, err := framework.Run(ctx, run, "bills", func(context.Context) (int, error) { return 0, errors.New("no such node") })
 				return err
 			})

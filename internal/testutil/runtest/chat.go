@@ -63,7 +63,7 @@ func startChat(t testing.TB, s *ledgertest.Scene, pay agent.Tool, input string) 
 func StartCompletion(t testing.TB, s *ledgertest.Scene) *Chat {
 	t.Helper()
 	c := newChat(t, s)
-	c.RunID = Start(t, s, workflow.New("summary", func(ctx context.Context, run *workflow.Run) (any, error) {
+	c.RunID = Start(t, s, workflow.Define("summary", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		if _, err := workflow.Do(ctx, run, "own", func(context.Context) (agent.Reply, error) { return agent.Reply{}, nil }); err != nil {
 			return nil, err
 		}

@@ -38,7 +38,7 @@ func StartCloud(t testing.TB, s *ledgertest.Scene, hidden *tools.Hidden) Cloud {
 		tools.Tool{Name: "remove", Kind: "cloud", Adapter: cloudAdapter{}, Capabilities: remove, Slots: 8})
 	log := slog.New(slog.DiscardHandler)
 	cfg := worker.DefaultConfig()
-	cfg.Edition, cfg.PollInterval, cfg.ParkAfter = 2, 50*time.Millisecond, time.Millisecond
+	cfg.PollInterval, cfg.ParkAfter = 50*time.Millisecond, time.Millisecond
 	cfg.Tools = map[string]tools.Capabilities{"create": create, "remove": remove}
 	workflows := []workflow.Workflow{workflow.Define("cluster", runCluster), workflow.Define("machine", runMachine), compensation.New()}
 	w, err := worker.New(cfg, s.Worker, workflows, log, worker.Metrics{})

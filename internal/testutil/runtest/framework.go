@@ -34,14 +34,14 @@ func Framework(t testing.TB, s *ledgertest.Scene, pay agent.Tool, pause <-chan s
 		API: "chat", Stream: true, Functions: map[string]string{"clock": "", "pay": "pay", "orders": "orders"},
 		Body: json.RawMessage(`{"stream":true,"stream_options":{"include_usage":true},"messages":[{"role":"user","content":"Go"}]}`),
 	}
-	return Start(t, s, workflow.New("framework", func(ctx context.Context, run *workflow.Run) (any, error) {
+	return Start(t, s, workflow.Define("framework", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		lent, _ := agent.WithConfig(ctx, cfg).Value(relay.AgentKey{}).(relay.Agent)
 		ask := lent.Open(run, relay.Options{Name: "bill", Model: "main", MaxTurns: 1}, func(reason string) { t.Error(reason) }).Send
 		// An error that stops the execution is returned again by the last step.
 		_, _ = ask(ctx, "bill.1", request)
 		_, _ = workflow.Signal[bool]("go").Receive(ctx, run, "go")
-		_, _ = run.Call(ctx, "first", "pay", json.RawMessage(`{"account":"DE-4711","currency":"EUR"}`))
-		_, _ = run.Call(ctx, "second", "orders", json.RawMessage(`{"page":1}`))
+		_, _ = workflow.Tool[any, json.RawMessage]{Name: "pay"}.Call(ctx, run, "first", json.RawMessage(`{"account":"DE-4711","currency":"EUR"}`))
+		_, _ = workflow.Tool[any, json.RawMessage]{Name: "orders"}.Call(ctx, run, "second", json.RawMessage(`{"page":1}`))
 		return ask(ctx, "bill.2", request)
 	}))
 }

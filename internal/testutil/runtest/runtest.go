@@ -4,6 +4,7 @@ package runtest
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"log/slog"
 	"strings"
@@ -58,7 +59,6 @@ func Finish(t testing.TB, s *ledgertest.Scene, workflows ...workflow.Workflow) p
 func prepare(t testing.TB, s *ledgertest.Scene, input []byte, parkAfter time.Duration, workflows []workflow.Workflow) (protocol.RunID, *worker.Worker) {
 	t.Helper()
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.PollInterval, cfg.ParkAfter, cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, parkAfter, time.Hour, time.Hour
 	cfg.CacheBytes = 0 // tests rewrite journals, which a cached execution would not read
 	cfg.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}, "orders": {Class: tools.ClassNone, MaxRequestMS: 1}}
@@ -89,7 +89,7 @@ func Await(t testing.TB, s *ledgertest.Scene, id protocol.RunID, text string) {
 // sleep and a large result, and waits for a retry.
 func Checkout(t testing.TB, s *ledgertest.Scene) protocol.RunID {
 	t.Helper()
-	id := Start(t, s, workflow.New("checkout", func(ctx context.Context, run *workflow.Run) (any, error) {
+	id := Start(t, s, workflow.Define("checkout", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (any, error) {
 		do := func(id protocol.StepID, result string, failure error) error {
 			_, err := workflow.Do(ctx, run, id, func(context.Context) (string, error) { return result, failure })
 			return err
@@ -97,7 +97,7 @@ func Checkout(t testing.TB, s *ledgertest.Scene) protocol.RunID {
 		// An error that stops the execution is returned again by the last step.
 		_ = do("quote", "49 EUR", nil)
 		_ = do("coupon", "", errors.New("coupon expired"))
-		_, _ = run.Call(ctx, "charge", "pay", map[string]int{"amount": 49})
+		_, _ = workflow.Tool[any, json.RawMessage]{Name: "pay"}.Call(ctx, run, "charge", map[string]int{"amount": 49})
 		_ = run.Sleep(ctx, "settle", 30*time.Millisecond)
 		_ = do("invoice", strings.Repeat("line item ", 2000)+"grand total", nil)
 		return nil, do("ship", "", errors.New("warehouse is closed"))
@@ -115,7 +115,7 @@ func Review(t testing.TB, s *ledgertest.Scene) protocol.RunID {
 		Approved bool `json:"approved"`
 	}
 	deposit := workflow.Define("deposit", func(ctx context.Context, run *workflow.Run, account string) (string, error) {
-		_, err := run.Call(ctx, "charge", "pay", map[string]int{"amount": 5})
+		_, err := workflow.Tool[any, json.RawMessage]{Name: "pay"}.Call(ctx, run, "charge", map[string]int{"amount": 5})
 		return "paid from " + account, err
 	})
 	review := workflow.Define("review", func(ctx context.Context, run *workflow.Run, approved bool) (string, error) {

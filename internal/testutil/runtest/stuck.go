@@ -126,7 +126,6 @@ func Stuck(t testing.TB, s *ledgertest.Scene) []Planted {
 func startStuckWorker(t testing.TB, s *ledgertest.Scene) {
 	t.Helper()
 	cfg := worker.DefaultConfig()
-	cfg.Edition = 2
 	cfg.PollInterval, cfg.ParkAfter, cfg.RetryBase, cfg.RetryCap = 50*time.Millisecond, time.Millisecond, time.Hour, time.Hour
 	cfg.Name, cfg.Queues, cfg.Models = "test", []string{"default", "bulk"}, []string{"main"}
 	plain := tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}
@@ -165,13 +164,13 @@ func runJob(ctx context.Context, run *workflow.Run, does string) (out string, er
 		policy := workflow.Policy{Attempts: 3, Backoff: time.Hour, MaxBackoff: time.Hour}
 		return workflow.Step(ctx, run, "pack", policy, func(context.Context) (string, error) { return "", errors.New("out of boxes") })
 	case "leak":
-		if _, err = run.Call(ctx, "call", "cards", map[string]string{"card": Secret}); err == nil {
+		if _, err = (workflow.Tool[any, json.RawMessage]{Name: "cards"}).Call(ctx, run, "call", map[string]string{"card": Secret}); err == nil {
 			err = errors.New("declined: " + Secret)
 		}
 	case "vault":
-		_, err = run.Call(ctx, "call", does, map[string]string{"card": Secret})
+		_, err = workflow.Tool[any, json.RawMessage]{Name: does}.Call(ctx, run, "call", map[string]string{"card": Secret})
 	default:
-		_, err = run.Call(ctx, "call", does, map[string]int{"amount": 49})
+		_, err = workflow.Tool[any, json.RawMessage]{Name: does}.Call(ctx, run, "call", map[string]int{"amount": 49})
 	}
 	return "", err
 }

@@ -71,13 +71,12 @@ func Of(readers []dbquery.ResultReader) Uses {
 	var uses Uses
 	for _, r := range readers {
 		found := planUses(r)
-		// Under edition 1, the fields that an undo reads are not required while the run is live.
-		found = append(found, references(r.Undo, "result", "its undo", r.Edition >= 2 || !r.Live)...)
+		found = append(found, references(r.Undo, "result", "its undo", true)...)
 		for _, field := range r.Fields {
 			if field == "" {
 				found = append(found, use{reader: workflowReader, required: true})
 			} else if name, _, _ := strings.Cut(field, "."); !slices.Contains(r.Fields, name) || name == field {
-				found = append(found, use{"/" + strings.ReplaceAll(field, ".", "/"), workflowReader, r.Edition >= 2, true})
+				found = append(found, use{"/" + strings.ReplaceAll(field, ".", "/"), workflowReader, true, true})
 			}
 		}
 		for _, u := range found {

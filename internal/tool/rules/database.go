@@ -33,9 +33,6 @@ func On(pool *pgxpool.Pool) *Database {
 // Recent returns the rules that were in force at most a second ago. If they cannot be read, it returns the error and
 // the last known rules.
 func (d *Database) Recent(ctx context.Context) (InForce, error) {
-	if d.pool == nil {
-		return InForce{Edition: 1}, nil
-	}
 	return d.inForce.get(func() (InForce, error) {
 		return dbquery.RulesInForce[InForce](ctx, d.pool)
 	})

@@ -27,7 +27,6 @@ type Dismissed struct {
 		Tool     string
 		From, To Tool
 	} `json:"changes"`
-	EditionEnds   bool `json:"edition_ends"`
 	RetentionEnds bool `json:"retention_ends"`
 	// SchemaEnds has the tools that lose one of several input schemas.
 	SchemaEnds []string `json:"schema_ends"`
@@ -51,9 +50,6 @@ func (d Dismissed) Ends() (list []string) {
 	}
 	for _, tool := range d.SchemaEnds {
 		list = append(list, tool+": an input_schema, so that calls which fit no other wait for an amendment")
-	}
-	if d.EditionEnds {
-		list = append(list, "edition 2 of the fleet")
 	}
 	if d.RetentionEnds {
 		list = append(list, "the retention rules that only these reports have, so that more may be purged")

@@ -46,9 +46,6 @@ func (d *Database) NewProcess(name string, r Report) *Process {
 	return &Process{db: d, id: uuid.New(), name: name, report: r}
 }
 
-// Detached returns a process without a database, for which no rule is in force.
-func Detached() *Process { return On(nil).NewProcess("", Report{}) }
-
 func encode[T Tool | Sender | Retention | map[string]json.RawMessage](v T) json.RawMessage {
 	text, _ := json.Marshal(v) // these types always encode
 	return text
@@ -69,7 +66,7 @@ func (p *Process) Report(ctx context.Context, ttl time.Duration) ([]string, erro
 	if p.report.Retention != nil {
 		subjects["(retention)"] = encode(*p.report.Retention)
 	}
-	return dbquery.ReportRules(ctx, p.db.pool, p.id, p.name, p.report.Role, p.report.Edition, string(encode(subjects)), ttl)
+	return dbquery.ReportRules(ctx, p.db.pool, p.id, p.name, p.report.Role, string(encode(subjects)), ttl)
 }
 
 // Run stores the process's report, calls work, and renews the report until work returns. If ctx ends before a report is stored,

@@ -67,7 +67,7 @@ func (d *Database) findFit(ctx context.Context, tool, own string, request json.R
 		if d.checkAgainst(own, request, draft) == nil {
 			return own, nil
 		}
-	} else if inForce, err := d.Recent(ctx); inForce.Edition == 0 {
+	} else if inForce, err := d.Recent(ctx); !inForce.wasRead() {
 		return "", err
 	} else if !inForce.For(tool).ChecksInput {
 		return "", nil

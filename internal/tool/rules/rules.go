@@ -38,11 +38,11 @@ type Tool struct {
 	Sender string `json:"sender,omitempty"`
 	// Paths is [Sender.Paths]. It is not combined into the rules in force either.
 	Paths Paths `json:"paths,omitzero"`
-	// InputSchema is reported under edition 2. It is too large for the rules in force, which have only ChecksInput.
+	// InputSchema is too large for the rules in force, which have only ChecksInput.
 	InputSchema string `json:"input_schema,omitempty"`
 	ChecksInput bool   `json:"checks_input,omitempty"`
-	// Signature is the digest of the Python function signature from which input_schema was generated, if any. It is set
-	// under any edition, and is not reported to the database.
+	// Signature is the digest of the Python function signature from which input_schema was generated, if any. It is not
+	// reported to the database.
 	Signature string `json:"-"`
 	// Mapping is a digest of the settings with which a dispatcher builds a request. It is not combined into the rules in
 	// force.
@@ -100,7 +100,7 @@ type Sender struct {
 }
 
 // Paths has digests of a sender's settings for calls and for queries. Unlike [Sender.Contract], these digests include
-// the paths of URLs. The database uses them to compare two senders, unless one is of an older release that reports none.
+// the paths of URLs. The database uses them to compare two senders.
 type Paths struct {
 	// Call must match that of the operation's original sender, or a reconciler may not resend. Query must match too
 	// before the reconciler may treat "not found" as proof that the call had no effect.
@@ -121,9 +121,8 @@ type Retention struct {
 
 // Report is what a process has configured.
 type Report struct {
-	Role    string
-	Edition int
-	Tools   map[string]Tool
+	Role  string
+	Tools map[string]Tool
 	// Senders is nil unless the process calls tools, and Retention unless it is a reconciler.
 	Senders   map[string]Sender
 	Retention *Retention
@@ -133,13 +132,14 @@ type Report struct {
 
 // InForce is the combination of all reports.
 type InForce struct {
-	// Edition is the fleet's edition. It applies where there is no run, because each run has its own.
-	Edition int             `json:"edition"`
-	Tools   map[string]Tool `json:"tools"`
+	// Tools is nil until the rules have been read.
+	Tools map[string]Tool `json:"tools"`
 	// LiveTools and LiveModels are what the running processes have.
 	LiveTools  []string `json:"live_tools"`
 	LiveModels []string `json:"live_models"`
 }
+
+func (f InForce) wasRead() bool { return f.Tools != nil }
 
 // For returns the rules of a tool, or else of its pattern.
 func (f InForce) For(tool string) Tool {
@@ -149,7 +149,7 @@ func (f InForce) For(tool string) Tool {
 
 // Missing describes a data rule that is in force for one part of a call, but absent from own, the process's rules. part
 // is as in [Field]. Only mask and encrypt rules count. The process must apply them before it stores that part, because
-// the database cannot do so on its behalf. In edition 2, a difference in how intents are encrypted also counts. Missing
+// the database cannot do so on its behalf. A difference in how intents are encrypted also counts. Missing
 // returns "" if nothing is missing.
 func (f InForce) Missing(tool, part string, own Tool) string {
 	inForce := f.For(tool)
@@ -158,7 +158,7 @@ func (f InForce) Missing(tool, part string, own Tool) string {
 			return fmt.Sprintf("data.%s.%s: %s", part, field.Field, field.Action)
 		}
 	}
-	if f.Edition >= 2 && own.IntentSealing != "" && inForce.IntentSealing != "" && own.IntentSealing != inForce.IntentSealing {
+	if own.IntentSealing != "" && inForce.IntentSealing != "" && own.IntentSealing != inForce.IntentSealing {
 		return "the encryption of its intents"
 	}
 	return ""

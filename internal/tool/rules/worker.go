@@ -16,7 +16,7 @@ func (p *Process) Own(tool string) Tool {
 
 // Load reads the rules in force, unless an earlier read has succeeded.
 func (p *Process) Load(ctx context.Context) error {
-	if p.db.inForce.last().Edition != 0 {
+	if p.db.inForce.last().wasRead() {
 		return nil
 	}
 	_, err := p.db.Recent(ctx)

@@ -144,7 +144,7 @@ func (s *service) load(t *testing.T, section []byte) (tools.Tool, *jsonschema.Sc
 		}
 		return httptool.Factory().New(name, c, deps)
 	}
-	cfg := must(config.Load(config.Options{File: write(t, "edition: 2\n"+string(section))}))
+	cfg := must(config.Load(config.Options{File: write(t, string(section))}))
 	registry := must(config.BuildRegistry(cfg, []tools.Factory{factory}, tools.Deps{}))
 	t.Cleanup(func() { registry.Close() })
 	tool, _ := registry.Get(cfg.Tools[0].Name)

@@ -46,7 +46,7 @@ BEGIN
     WHEN p_kind NOT IN ('step','event') THEN ''
     WHEN p_payload ? 'role' THEN p_payload ->> 'role'
     WHEN p_payload -> 'sleep' ? 'backoff' THEN CASE WHEN p_payload #> '{sleep,backoff}' = 'true' THEN 'backoff' END
-    -- Workers of earlier releases write no 'role', so infer it from the payload and the step id.
+    -- Older entries have no 'role', so infer it from the payload and the step id.
     WHEN p_payload ? 'model' THEN 'reply'
     WHEN p_payload ? 'sleep' AND p_step ~ '/[0-9]+/backoff$' THEN 'backoff'
     WHEN p_workflow = 'agent' THEN substring(p_step FROM '^turn-[0-9.]+[.](message|request|reply|backoff)$') END, '');
@@ -79,3 +79,8 @@ BEGIN
     RETURN NEXT v_choice;
   END IF;
 END $$;
+
+-- base_journal_format is the journal format that a run has once it is acquired. Every worker can replay it. Only the write of a new
+-- kind of entry may raise a run's format further, because a rollback cannot lower it. The function is inlined.
+CREATE OR REPLACE FUNCTION leasehold.base_journal_format() RETURNS integer
+LANGUAGE sql IMMUTABLE AS $$ SELECT 6 $$;

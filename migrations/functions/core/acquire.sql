@@ -1,6 +1,6 @@
 -- Acquiring leases. Each acquisition has a new owner and raises the run's epoch by one.
 
--- acquire_runs_v4 takes at most one run from the queue for each owner, and waits for no lock. It skips paused queues,
+-- acquire_runs takes at most one run from the queue for each owner, and waits for no lock. It skips paused queues,
 -- and runs whose journal format is newer than p_format. The caller sets p_repeat after a lost response. If these owners
 -- then already hold leases, the function returns those and takes no others.
 --
@@ -8,22 +8,22 @@
 -- 'admitted' says that this call has queued runs that waited for a concurrency slot, or delivered a signal to the row's run.
 -- The caller then notifies workers.
 --
--- keyed says that the run has a concurrency slot. A run gets p_edition at its first acquisition, unless it resumes
--- a run that was executed. p_turns has the tenant that the worker served last at each priority (order/run_fairness.sql).
+-- keyed says that the run has a concurrency slot. p_turns has the tenant that the worker served last at each priority
+-- (order/run_fairness.sql).
 -- p_skip_large leaves out the runs that a worker has returned for lack of memory (release_large_run).
 --
 -- A mark is a cursor that lets the next poll read only the queue rows that have changed, and so skip dead index entries
 -- (order/queue_mark.sql). It is returned in a row with the outcome 'mark'. The caller passes it as p_mark in its next call with
 -- these workflows, or '{}' if it got none. A caller that passes null never gets a mark.
-CREATE OR REPLACE FUNCTION leasehold.acquire_runs_v4(
+CREATE OR REPLACE FUNCTION leasehold.acquire_runs(
   p_owner text[], p_workflows text[], p_queues text[], p_ttl_ms bigint, p_worker text, p_repeat boolean, p_format integer,
-  p_edition integer, p_turns jsonb, p_mark jsonb, p_skip_large boolean DEFAULT false
+  p_turns jsonb, p_mark jsonb, p_skip_large boolean DEFAULT false
 ) RETURNS TABLE (
   outcome text,
   run_id uuid, owner text, epoch bigint, task_id text, tenant_id text, workflow text, queue text,
   status text, revision bigint, attempts integer, deadline timestamptz,
   takeover boolean, since_expiry_ms bigint, exhausted text, fresh boolean,
-  input jsonb, created_at timestamptz, read_at timestamptz, keyed boolean, edition integer, priority integer, mark jsonb
+  input jsonb, created_at timestamptz, read_at timestamptz, keyed boolean, priority integer, mark jsonb
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -45,7 +45,7 @@ BEGIN
   IF p_repeat THEN
     RETURN QUERY SELECT 'ok', a.*, t.*, NULL::jsonb
     FROM describe_leases(ARRAY(SELECT l.run_id FROM worker_leases l WHERE l.owner = ANY (p_owner) AND l.owner IS NOT NULL)) a,
-         run_terms(a.run_id, 1) t;
+         run_terms(a.run_id) t;
     IF FOUND THEN
       RETURN;
     END IF;
@@ -61,7 +61,7 @@ BEGIN
   IF v_due IS NOT FALSE THEN
     v_runs := refresh_queue();
     IF cardinality(v_runs) > 0 THEN
-      RETURN QUERY SELECT 'admitted', a.*, false, 1, 0, NULL::jsonb FROM unnest(v_runs) AS n(id), not_acquired(n.id, NULL, NULL) a;
+      RETURN QUERY SELECT 'admitted', a.*, false, 0, NULL::jsonb FROM unnest(v_runs) AS n(id), not_acquired(n.id, NULL, NULL) a;
     END IF;
     IF v_due THEN
       SELECT * INTO mark, v_ready, v_due FROM read_queue_since(mark, p_workflows, p_queues);
@@ -90,8 +90,8 @@ BEGIN
   IF cardinality(v_runs) = 0 THEN
     RETURN;
   ELSIF cardinality(v_runs) = 1 THEN
-    RETURN QUERY SELECT 'ok', a.*, false, t.edition, t.priority, NULL::jsonb
-    FROM start_new_run(v_runs[1], p_owner[1], v_ttl, p_worker, p_format, p_edition) a, run_terms(a.run_id, p_edition) t;
+    RETURN QUERY SELECT 'ok', a.*, false, t.priority, NULL::jsonb
+    FROM start_new_run(v_runs[1], p_owner[1], v_ttl, p_worker, p_format) a, run_terms(a.run_id) t;
     IF FOUND THEN
       RETURN;
     END IF;
@@ -109,22 +109,20 @@ BEGIN
   v_free := ARRAY(SELECT l FROM unnest(v_locked) AS l WHERE lease_is_free(l, v_at) AND (l.owner = ANY (p_owner)) IS NOT TRUE);
 
   IF cardinality(v_free) < cardinality(v_runs) THEN
-    RETURN QUERY SELECT s.outcome, a.*, false, 1, 0, NULL::jsonb
+    RETURN QUERY SELECT s.outcome, a.*, false, 0, NULL::jsonb
     FROM skip_queued_runs(v_runs, v_locked, v_free) s, not_acquired(s.run_id, NULL, NULL) a;
   END IF;
   RETURN QUERY
     SELECT 'ok', a.*, t.*, NULL::jsonb
-    FROM start_leases(v_free, p_owner[1:cardinality(v_free)], v_pending, v_limited, v_ttl, p_worker, p_edition, v_at) a,
-         run_terms(a.run_id, p_edition) t;
+    FROM start_leases(v_free, p_owner[1:cardinality(v_free)], v_pending, v_limited, v_ttl, p_worker, v_at) a,
+         run_terms(a.run_id) t;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_runs_v4 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_runs TO leasehold_worker;
 
--- run_terms returns the columns keyed, edition and priority of acquire_runs_v4. It does not see the calling statement's update of
--- the run, so it computes the edition with acquired_format. PostgreSQL inlines it.
-CREATE OR REPLACE FUNCTION leasehold.run_terms(p_run uuid, p_edition integer) RETURNS TABLE (keyed boolean, edition integer, priority integer)
+-- run_terms returns the columns keyed and priority of acquire_runs. PostgreSQL inlines it.
+CREATE OR REPLACE FUNCTION leasehold.run_terms(p_run uuid) RETURNS TABLE (keyed boolean, priority integer)
 LANGUAGE sql STABLE ROWS 1 AS $$
-  SELECT EXISTS (SELECT FROM leasehold.run_slots s WHERE s.run_id = p_run OFFSET 0),
-         leasehold.edition_of(leasehold.acquired_format(r, p_edition)), r.priority
+  SELECT EXISTS (SELECT FROM leasehold.run_slots s WHERE s.run_id = p_run OFFSET 0), r.priority
   FROM leasehold.agent_runs r WHERE r.run_id = p_run OFFSET 0
 $$;
 
@@ -175,10 +173,10 @@ BEGIN
   END LOOP;
 END $$;
 
--- acquire_lease_v2 takes the lease of one run, queued or not. It waits up to p_lock_timeout_ms for the row locks, but
+-- acquire_lease takes the lease of one run, queued or not. It waits up to p_lock_timeout_ms for the row locks, but
 -- does not wait for another owner's lease to end.
 -- outcome: ok | held | lease_lost | missing | terminal | paused | exhausted.
-CREATE OR REPLACE FUNCTION leasehold.acquire_lease_v2(
+CREATE OR REPLACE FUNCTION leasehold.acquire_lease(
   p_run uuid, p_owner text, p_ttl_ms bigint, p_worker text, p_lock_timeout_ms integer, p_format integer
 ) RETURNS TABLE (
   outcome text, lock_wait_us bigint,
@@ -228,12 +226,12 @@ BEGIN
   PERFORM FROM run_queue q WHERE q.run_id = p_run FOR UPDATE;  -- lock before run_waits, as wake_runs does
   RETURN QUERY
     SELECT CASE WHEN a.exhausted IS NULL THEN 'ok' ELSE 'exhausted' END, v_wait, a.*
-    FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, 1, v_at) a;
+    FROM start_leases(ARRAY[v_lease], ARRAY[p_owner], true, true, v_ttl, p_worker, v_at) a;
   IF NOT FOUND THEN  -- start_leases has blocked the run
     RETURN QUERY SELECT 'held', v_wait, a.* FROM not_acquired(p_run, v_lease.epoch + 1, NULL) a;
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.acquire_lease TO leasehold_worker;
 
 -- start_leases gives each free lease its new owner and the next epoch, and fails the runs that have
 -- no attempts or time left. A run that block_crashed blocks instead gets no row, so no worker executes it.
@@ -244,7 +242,7 @@ GRANT EXECUTE ON FUNCTION leasehold.acquire_lease_v2 TO leasehold_worker;
 -- it is small, which saves the worker a read.
 CREATE OR REPLACE FUNCTION leasehold.start_leases(
   p_lease leasehold.worker_leases[], p_owner text[], p_pending boolean, p_limited boolean,
-  p_ttl interval, p_worker text, p_edition integer, p_at timestamptz
+  p_ttl interval, p_worker text, p_at timestamptz
 ) RETURNS SETOF leasehold.acquired_run
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -289,7 +287,7 @@ BEGIN
     UPDATE agent_runs r
     SET attempts = CASE WHEN r.run_id = ANY (v_exhausted) THEN r.attempts ELSE r.attempts + 1 END,
         revision = CASE WHEN r.status = 'pending' THEN r.revision + 1 ELSE r.revision END,
-        journal_format = CASE WHEN r.run_id = ANY (v_exhausted) THEN r.journal_format ELSE acquired_format(r, p_edition) END,
+        journal_format = greatest(r.journal_format, base_journal_format()),
         status = 'running',
         updated_at = p_at
     FROM taken t WHERE r.run_id = ANY (ARRAY[t.run_id])
@@ -314,7 +312,7 @@ END $$;
 
 -- start_new_run is the fast path of start_leases for one pending run that has no deadline or concurrency key, and resumes no
 -- other run. It returns no row for any other run. The caller has locked the run's queue row.
-CREATE OR REPLACE FUNCTION leasehold.start_new_run(p_run uuid, p_owner text, p_ttl interval, p_worker text, p_format integer, p_edition integer)
+CREATE OR REPLACE FUNCTION leasehold.start_new_run(p_run uuid, p_owner text, p_ttl interval, p_worker text, p_format integer)
 RETURNS SETOF leasehold.acquired_run
 LANGUAGE plpgsql VOLATILE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -332,7 +330,8 @@ BEGIN
   PERFORM enter_gate(false);
   v.read_at := clock_timestamp();
   UPDATE worker_leases l SET owner = p_owner, epoch = v.epoch, expires_at = v.read_at + p_ttl, updated_at = v.read_at WHERE l.run_id = p_run;
-  UPDATE agent_runs r SET attempts = 1, revision = 1, status = 'running', journal_format = acquired_format(r, p_edition), updated_at = v.read_at
+  UPDATE agent_runs r SET attempts = 1, revision = 1, status = 'running', updated_at = v.read_at,
+                          journal_format = greatest(r.journal_format, base_journal_format())
   WHERE r.run_id = p_run;
   INSERT INTO lease_journal (run_id, epoch, owner, worker, created_at) VALUES (p_run, v.epoch, p_owner, p_worker, v.read_at);
   INSERT INTO run_journal (run_id, revision, kind, owner, epoch, call_id, created_at)

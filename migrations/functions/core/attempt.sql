@@ -49,7 +49,7 @@ END $$;
 -- with its result how long the attempt can still act (evidence.window.left_ms). That time cannot be computed here: the
 -- operation's max_request comes from the worker's configuration, which may not have the sender's long timeout yet.
 --
--- Senders of protocol 6 record too short a time when a function tool returns an error. So for an attempt that may
+-- Older rows have too short a time if a function tool returned an error. So for an attempt that may
 -- have been executed, the wait is at least the sender's max_request (evidence.window.max_request_ms).
 --
 -- If the clock was set back during the call, the result is dated before its claim. The time then counts from the claim.

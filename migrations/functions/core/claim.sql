@@ -3,7 +3,7 @@
 -- lock_next_calls (order/next_calls.sql) chooses operations and locks them with SKIP LOCKED. It decides only order and
 -- pace. start_claims then passes each through the send fence.
 
--- claim_operations_v5 claims at most p_slots[i] operations of each tool, and 100 in all. It never waits. The caller
+-- claim_operations claims at most p_slots[i] operations of each tool, and 100 in all. It never waits. The caller
 -- sets p_repeat after a lost response. If p_owner then already holds claims, the function returns those and makes no
 -- others. The lanes of tool i end at index p_lanes_end[i] of p_lanes. p_senders describes the caller's tools
 -- (rules/sender.sql).
@@ -14,7 +14,7 @@
 --
 -- p_floor[i] lets the search skip dead rows (order/floor.sql), and may be null. If p_wants_floor[i] is set and the search has read
 -- many buffers, a row without operation_id and retry_ms gives the tool's next floor in lane_head.
-CREATE OR REPLACE FUNCTION leasehold.claim_operations_v5(
+CREATE OR REPLACE FUNCTION leasehold.claim_operations(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_repeat boolean,
   p_lanes_end integer[], p_lanes text[], p_since timestamptz[], p_last boolean[],
   p_fleet_slots integer[], p_fleet_rate double precision[], p_fleet_burst integer[], p_senders jsonb,
@@ -81,7 +81,7 @@ BEGIN
     RETURN QUERY SELECT c.*, NULL::text, NULL::bigint FROM start_claims(p_owner, v_all, v_required, p_senders, v_ttl, clock_timestamp()) c;
   END IF;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.claim_operations_v5 TO leasehold_dispatcher;
+GRANT EXECUTE ON FUNCTION leasehold.claim_operations TO leasehold_dispatcher;
 
 -- start_claims claims the locked operations that send_fence lets through, and journals each claim as an attempt.
 --

@@ -213,9 +213,6 @@ BEGIN
         -- failure.
         attempts    = CASE WHEN is_progress(w.action, p_payloads[w.item]) THEN 0
                            WHEN w.kind = 'park' THEN greatest(r.attempts - 1, 0) ELSE r.attempts END,
-        journal_format = CASE WHEN w.kind IN ('note','event') OR (w.kind = 'park' AND p_payloads[w.item] ? 'events')
-                              THEN greatest(r.journal_format, 2)
-                              WHEN w.kind = 'step' AND p_payloads[w.item] ? 'extends' THEN extended_format(r.journal_format) ELSE r.journal_format END,
         updated_at  = p_at
     FROM unnest(p_writes) w WHERE r.run_id = ANY (ARRAY[w.run_id])
     RETURNING w.ttl_ms

@@ -83,7 +83,6 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_spacing CONSTANT interval := '1 microsecond';
   v_run     uuid := p_write.run_id;
-  v_format  integer := CASE WHEN 'event' = ANY (p_kinds) THEN 2 ELSE 1 END;
 BEGIN
   INSERT INTO run_journal (run_id, revision, kind, step_id, payload, owner, epoch, call_id, created_at)
   SELECT v_run, p_write.expected + e.i, e.kind, e.step_id, journaled_payload(e.kind, e.payload),
@@ -91,8 +90,7 @@ BEGIN
   FROM unnest(p_kinds, p_steps, p_payloads) WITH ORDINALITY AS e(kind, step_id, payload, i);
   -- The trigger agent_runs_transition allows one revision for each update.
   FOR i IN 1 .. cardinality(p_kinds) LOOP
-    UPDATE agent_runs r SET revision = r.revision + 1, attempts = 0, journal_format = greatest(r.journal_format, v_format), updated_at = p_at
-    WHERE r.run_id = v_run;
+    UPDATE agent_runs r SET revision = r.revision + 1, attempts = 0, updated_at = p_at WHERE r.run_id = v_run;
   END LOOP;
   IF p_write.ttl_ms IS NOT NULL THEN
     UPDATE worker_leases l SET expires_at = p_at + p_write.ttl_ms * interval '1 millisecond', updated_at = p_at WHERE l.run_id = v_run;

@@ -13,7 +13,7 @@ DECLARE
   v_run locked_run;
   v_at  timestamptz;
 BEGIN
-  IF (p_kind IN ('step','checkpoint') AND coalesce(p_ttl_ms, 1) BETWEEN 1 AND 3600000) IS NOT TRUE OR p_payload ? 'extends' THEN
+  IF (p_kind IN ('step','checkpoint') AND coalesce(p_ttl_ms, 1) BETWEEN 1 AND 3600000) IS NOT TRUE THEN
     RETURN false;
   END IF;
   SELECT l, r.status, r.revision INTO v_run
@@ -60,7 +60,7 @@ DECLARE
   v_at     timestamptz;
   v_ending uuid[];
   v_slow   boolean;
-  v_once   integer[];  -- the items that call a tool with once_within
+  v_once   boolean;  -- whether any item calls a tool with once_within
   -- The capabilities that each tool's rules require.
   v_required jsonb;
 BEGIN
@@ -73,7 +73,7 @@ BEGIN
   v_at := clock_timestamp();
   FOR i IN 1 .. cardinality(p_run) LOOP
     IF fence(v_runs[i], p_owner[i], p_epoch[i], p_expected[i], p_kind[i], v_at) <> 'ok'
-       OR v_runs[i].deadline <= v_at OR v_runs[i].resumed_from IS NOT NULL OR p_payload[i] ? 'extends' THEN
+       OR v_runs[i].deadline <= v_at OR v_runs[i].resumed_from IS NOT NULL THEN
       RETURN false;
     END IF;
   END LOOP;
@@ -86,7 +86,7 @@ BEGIN
              OR CASE WHEN o.capabilities ? 'once_within_ms' THEN lacks_intent(o.capabilities, p_op_body[o.i]) ELSE o.capabilities ? 'intent_key' END
              OR lacks_rules(o.capabilities, v_required -> o.tool, true)
              OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = p_run[o.item] AND x.step_id = o.step_id OFFSET 0)),
-           array_agg(o.item) FILTER (WHERE o.capabilities ? 'once_within_ms')
+           bool_or(o.capabilities ? 'once_within_ms')
     INTO v_slow, v_once
     FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_capabilities) WITH ORDINALITY AS o(item, id, step_id, tool, capabilities, i);
   END IF;
@@ -110,10 +110,9 @@ BEGIN
       checkpoint  = CASE q.kind WHEN 'checkpoint' THEN coalesce(q.payload, 'null') ELSE r.checkpoint END,
       result      = CASE q.kind WHEN 'complete' THEN coalesce(q.payload, 'null') END,
       attempts    = CASE WHEN is_progress(q.kind, q.payload) THEN 0 ELSE r.attempts END,
-      journal_format = CASE WHEN q.i = ANY (v_once) THEN greatest(r.journal_format, 3) ELSE r.journal_format END,
       updated_at  = v_at,
       finished_at = CASE q.kind WHEN 'complete' THEN v_at END
-  FROM unnest(p_run, p_kind, p_payload) WITH ORDINALITY AS q(run_id, kind, payload, i) WHERE r.run_id = ANY (ARRAY[q.run_id]);
+  FROM unnest(p_run, p_kind, p_payload) AS q(run_id, kind, payload) WHERE r.run_id = ANY (ARRAY[q.run_id]);
   IF array_remove(p_ttl_ms, NULL) <> '{}' THEN
     UPDATE worker_leases l
     SET expires_at = v_at + q.ttl_ms * interval '1 millisecond', updated_at = v_at
@@ -128,7 +127,7 @@ BEGIN
            lane_of(v_runs[o.item].priority, v_runs[o.item].tenant_id), value_at_pointer(o.capabilities ->> 'intent_key', o.body)
     FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_digest, p_op_body, p_op_capabilities, p_op_hold)
            AS o(item, id, step_id, tool, digest, body, capabilities, hold), database_gate g;
-    IF v_once IS NOT NULL THEN
+    IF v_once THEN
       PERFORM register_intents(p_op_id, p_op_item, p_payload, v_at);
     END IF;
   END IF;

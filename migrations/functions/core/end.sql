@@ -77,7 +77,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
 $$;
 
 -- fail_overdue fails runs past their deadline that no worker holds, each under a new lease. Such a run waits for its
--- concurrency key or is in run_queue. If it is in run_queue, that row is locked too, as in acquire_runs_v4.
+-- concurrency key or is in run_queue. If it is in run_queue, that row is locked too, as in acquire_runs.
 CREATE OR REPLACE FUNCTION leasehold.fail_overdue() RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off

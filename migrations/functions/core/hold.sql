@@ -1,6 +1,6 @@
 -- Adding, lifting and reading the holds of an operation. hold_reason.sql lists the reasons. Each hold is added and lifted on its own.
 --
--- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes and released programs
+-- tool_operations.hold shows one hold of a prepared operation for as long as any remains. Indexes and views
 -- read that column. A hold that is set at registration is stored only in that column, until add_hold or lift_holds
 -- copies it to operation_holds. A caller that changes an operation's holds must have locked the operation.
 
@@ -15,8 +15,8 @@ BEGIN
   IF v_shown IS NULL OR v_shown = ANY (v_holds) THEN
     RETURN v_holds;
   END IF;
-  -- Programs of protocol 3 or older overwrote an earlier hold when they set 'failover' or 'repeat'. For 'repeat', they
-  -- saved the earlier hold in operation_intents. For 'failover' they did not, so assume that it was 'approval'.
+  -- In older rows, 'failover' or 'repeat' has overwritten an earlier hold. For 'repeat', operation_intents has the earlier
+  -- hold. For 'failover' it is lost, so assume that it was 'approval'.
   RETURN array_remove(v_holds || v_shown || CASE v_shown
     WHEN 'failover' THEN 'approval'
     WHEN 'repeat' THEN (SELECT replace(known_hold(i.hold), 'failover', 'approval') FROM operation_intents i WHERE i.operation_id = p_id) END, NULL);

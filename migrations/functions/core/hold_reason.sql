@@ -29,7 +29,7 @@ LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold,
 $$ SELECT array_agg(r.reason) FROM hold_reasons() r WHERE NOT r.needs_approval $$;
 GRANT EXECUTE ON FUNCTION leasehold.holds_without_approval TO leasehold_operator, leasehold_auditor;
 
--- known_hold returns the reason that a stored hold stands for. Workers of protocol 8 or older store any name that a workflow
+-- known_hold returns the reason that a stored hold stands for. Older rows have any name that a workflow
 -- has given, and each such name means 'approval'.
 CREATE OR REPLACE FUNCTION leasehold.known_hold(p_hold text) RETURNS text
 LANGUAGE plpgsql IMMUTABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$

@@ -1,7 +1,7 @@
 -- A worker's reads of runs and journals. Each returns rows only for runs whose lease the caller holds. They take no
 -- locks, so they are exempt from the size limit on the responses of functions that hold locks.
 
-CREATE OR REPLACE FUNCTION leasehold.read_runs_v2(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION leasehold.read_runs(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   run_id uuid, task_id text, tenant_id text, workflow text, status text, revision bigint, attempts integer,
   input jsonb, checkpoint jsonb, read_at timestamptz, created_at timestamptz,
   allowed jsonb
@@ -18,7 +18,7 @@ BEGIN
            clock_timestamp(), r.created_at, (SELECT b.allowed FROM run_blocks b WHERE b.run_id = r.run_id)
     FROM agent_runs r WHERE r.run_id = ANY (v_held);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_runs_v2 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.read_runs TO leasehold_worker;
 
 -- read_traceparent returns the trace context in which a run's task was created, if there was one.
 CREATE OR REPLACE FUNCTION leasehold.read_traceparent(p_run uuid, p_owner text, p_epoch bigint) RETURNS SETOF text

@@ -1,8 +1,8 @@
 -- What a worker reads about its runs' operations. As in read.sql, it must hold their leases.
 
--- read_runs_operations_v3 returns the operations of each run (for_run) and of the runs that it
+-- read_runs_operations returns the operations of each run (for_run) and of the runs that it
 -- resumes.
-CREATE OR REPLACE FUNCTION leasehold.read_runs_operations_v3(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION leasehold.read_runs_operations(p_run uuid[], p_owner text[], p_epoch bigint[]) RETURNS TABLE (
   for_run uuid,
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer,
@@ -32,11 +32,11 @@ BEGIN
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = a.run_id OFFSET 0) o
     CROSS JOIN LATERAL (SELECT CASE WHEN o.resolved_by = 'operator' THEN replayed_status(o.operation_id) ELSE o.status END AS status) s;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations_v3 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.read_runs_operations TO leasehold_worker;
 
--- finished_operations_v3 returns those of the given operations that are final. Workers poll it for
+-- finished_operations returns those of the given operations that are final. Workers poll it for
 -- runs that wait without parking.
-CREATE OR REPLACE FUNCTION leasehold.finished_operations_v3(
+CREATE OR REPLACE FUNCTION leasehold.finished_operations(
   p_run uuid[], p_owner text[], p_epoch bigint[], p_ids text[]
 ) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
@@ -61,7 +61,7 @@ BEGIN
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
     WHERE o.status IN ('succeeded','failed_final','cancelled') AND o.run_id = ANY (v_held);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.finished_operations_v3 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.finished_operations TO leasehold_worker;
 
 -- rejection_reason says why an operation ended without effect. The text goes into errors and logs, so it leaves out what a data
 -- policy protects. Do not change the wording: workflow code can read it, and a replay must get the same text.

@@ -1,9 +1,9 @@
 -- Reconciliation. An unknown operation is resolved by a query, late evidence, a resend under the
 -- same id (resend.sql) or an operator (operator/review.sql).
 
--- take_doubts_v2 reserves due unknown operations for a reconciler, for p_ttl_ms. A reservation adds no evidence, so it does not
+-- take_doubts reserves due unknown operations for a reconciler, for p_ttl_ms. A reservation adds no evidence, so it does not
 -- change the operation's revision. p_senders describes the caller's tools (rules/sender.sql).
-CREATE OR REPLACE FUNCTION leasehold.take_doubts_v2(
+CREATE OR REPLACE FUNCTION leasehold.take_doubts(
   p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb
 ) RETURNS TABLE (
   operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
@@ -64,7 +64,7 @@ BEGIN
            o.registered_incarnation, o.registered_epoch
     FROM taken o JOIN agent_runs r ON r.run_id = o.run_id;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.take_doubts_v2 TO leasehold_reconciler;
+GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;
 
 -- due_tools returns the tools that have an unknown operation due, with one index probe for each
 -- tool that has any scheduled.
@@ -223,7 +223,7 @@ BEGIN
       result = CASE r.status WHEN 'unknown' THEN NULL ELSE coalesce(r.result, 'null') END,
       resolved_by = CASE r.status WHEN 'unknown' THEN NULL ELSE r.resolved_by END,
       reconcile_owner = NULL, reconcile_until = NULL,
-      -- An operation goes to the inbox after tools.RoundsBeforePerson rounds. take_doubts_v2 has counted this round already.
+      -- An operation goes to the inbox after tools.RoundsBeforePerson rounds. take_doubts has counted this round already.
       --   answered_poll  The job is still in progress. Restart the count, or a long job's occasional failed polls would add up.
       --   busy           The resource is locked at the service. Restart the count during the first 20 minutes. The rounds that
       --                  follow take about 40 more, so only a lock of about an hour reaches the inbox.

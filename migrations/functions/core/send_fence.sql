@@ -95,13 +95,13 @@ $$ SELECT p_run.status IN ('pending','running') AND CASE p_run.workflow WHEN 'ag
 -- operator accepted a duplicate effect. Three things end an authorisation:
 --   - a grant, which increments the revision;
 --   - a hold that is journaled later, because the lost history may already have made that resend;
---   - under edition 2, a later cancellation of the run.
+--   - a later cancellation of the run.
 CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT (a.evidence ->> 'accept_duplicate')::boolean FROM (
     SELECT j.evidence, j.created_at FROM operation_journal j
     WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry > 0 AND j.kind IN ('authorize','hold')
     ORDER BY j.entry DESC LIMIT 1) a
-  WHERE (SELECT r.status = 'cancelled' AND r.finished_at > a.created_at AND edition_of(r.journal_format) >= 2
+  WHERE (SELECT r.status = 'cancelled' AND r.finished_at > a.created_at
          FROM agent_runs r WHERE r.run_id = (SELECT o.run_id FROM tool_operations o WHERE o.operation_id = p_id)) IS NOT TRUE
 $$;

@@ -70,11 +70,6 @@ BEGIN
   IF v_capabilities @> '{"read_only":true}' THEN
     RETURN true;
   END IF;
-  -- If a resend was rejected and a query then found nothing, older reconcilers report 'rejected' and not 'absent'. Accept that if
-  -- the query proves that there is no effect.
-  IF v_queried = 'absent' AND v_capabilities @> '{"absence_is_proof":true}' AND absence_proven_at(p) <= p_at THEN
-    RETURN true;
-  END IF;
   RETURN (
     WITH journal AS MATERIALIZED (
       -- The trusted evidence, and the response that is about to be recorded.

@@ -1,5 +1,5 @@
 -- Child workflows. A run that ends holds its own locks, so it must not wait for those of its parent
--- or its children. It adds rows to child_updates instead, which relay_child_updates_v3 applies later.
+-- or its children. It adds rows to child_updates instead, which relay_child_updates applies later.
 
 -- start_children creates the child p_children[i] of the run p_parents[i], at p_times[i].
 CREATE OR REPLACE FUNCTION leasehold.start_children(p_parents uuid[], p_children jsonb[], p_times timestamptz[]) RETURNS void
@@ -74,10 +74,10 @@ BEGIN
   RETURN cancel_pending(p_task);
 END $$;
 
--- relay_child_updates_v3 applies up to 100 updates after p_after. It skips an update whose target is locked, or for
+-- relay_child_updates applies up to 100 updates after p_after. It skips an update whose target is locked, or for
 -- which holds_back is true. last is the id of the last update that it read, or null if there were none. parents are the
 -- runs that have a new event to read. queued says that a run may have become ready, and more that updates follow last.
-CREATE OR REPLACE FUNCTION leasehold.relay_child_updates_v3(p_after bigint)
+CREATE OR REPLACE FUNCTION leasehold.relay_child_updates(p_after bigint)
 RETURNS TABLE (last bigint, skipped integer, parents uuid[], queued boolean, more boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '1s' AS $$
@@ -142,4 +142,4 @@ BEGIN
   more := EXISTS (SELECT FROM child_updates u WHERE u.update_id > last);
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates_v3 TO leasehold_worker, leasehold_reconciler, leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.relay_child_updates TO leasehold_worker, leasehold_reconciler, leasehold_operator;

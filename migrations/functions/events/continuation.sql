@@ -13,9 +13,7 @@ DECLARE
 BEGIN
   WITH derived AS (
     SELECT n.run_id, n.task_id, n.input, n.resumes, n.at, coalesce(n.queue, r.queue) AS queue,
-           r.priority, r.max_attempts, r.deadline, r.journal_format, t.tenant_id, t.workflow, t.concurrency_key,
-           n.resumes IS NULL AND ((n.task_id = r.task_id AND is_extended(r.journal_format))
-                                  OR is_extended(first_journal_format(t.workflow, n.input))) AS extended
+           r.priority, r.max_attempts, r.deadline, t.tenant_id, t.workflow, t.concurrency_key
     FROM unnest(p_new, p_from, p_tasks, p_inputs, p_resumes, p_queues, p_times) AS n(run_id, source, task_id, input, resumes, queue, at)
     CROSS JOIN LATERAL (SELECT * FROM agent_runs x WHERE x.run_id = n.source OFFSET 0) r
     CROSS JOIN LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = n.task_id OFFSET 0) t
@@ -23,12 +21,8 @@ BEGIN
     INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts, deadline,
                             resumed_from, journal_format, created_at, updated_at)
     SELECT d.run_id, d.task_id, 'pending', d.tenant_id, d.workflow, d.queue, d.priority, d.input, d.max_attempts, d.deadline,
-           -- Choose the journal format. The new run inherits format 3 at most, because higher formats also encode the
-           -- edition. The first worker that takes the run chooses its edition. There are two exceptions. A run that
-           -- resumes another keeps that run's format. An agent gets format 5 if it uses features that older workers
-           -- would misread (d.extended), so that those workers skip it.
-           d.resumes, greatest(least(d.journal_format, 3), (SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes),
-                               CASE WHEN d.extended THEN 5 ELSE 2 END), d.at, d.at
+           -- A run that resumes another replays that run's journal, and so needs its format.
+           d.resumes, coalesce((SELECT x.journal_format FROM agent_runs x WHERE x.run_id = d.resumes), 1), d.at, d.at
     FROM derived d
   ), queued AS (
     INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)

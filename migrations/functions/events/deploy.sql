@@ -68,7 +68,7 @@ DECLARE
   v_run      record;
   v_previous uuid;
 BEGIN
-  SELECT r.task_id, r.journal_format INTO v_run FROM agent_runs r WHERE r.run_id = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
+  SELECT r.task_id INTO v_run FROM agent_runs r WHERE r.run_id = ANY (held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch]));
   IF NOT FOUND THEN
     RETURN;
   ELSIF p_child <> '' THEN
@@ -78,7 +78,7 @@ BEGIN
   v_previous := continuing_run(v_run.task_id);
   RETURN NEXT CASE
     WHEN v_previous IS NOT NULL THEN journaled_shape(v_previous, '{next,input}')
-    WHEN edition_of(v_run.journal_format) >= 2 THEN (
+    ELSE (
       SELECT journaled_shape(s.parent, ARRAY[j.payload #>> '{child,input_shape}'])
       FROM (SELECT split_part(c.task_id, '/', 2)::uuid FROM child_tasks c WHERE c.task_id = v_run.task_id OFFSET 0) s(parent), LATERAL (
         SELECT x.kind, x.payload FROM all_run_journal x WHERE x.run_id = s.parent OFFSET 0) j

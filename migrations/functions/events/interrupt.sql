@@ -69,26 +69,11 @@ BEGIN
     FOR NO KEY UPDATE SKIP LOCKED));
 END $$;
 
--- holder_would_drop reports whether a signal is an interrupt that the worker which holds p_run may not understand.
-CREATE OR REPLACE FUNCTION leasehold.holder_would_drop(p_run uuid, p_name text, p_data jsonb) RETURNS boolean
-LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-BEGIN
-  IF NOT is_interrupt(p_run, p_name, p_data) THEN
-    RETURN false;
-  END IF;
-  RETURN EXISTS (
-    SELECT FROM worker_leases l JOIN agent_runs r USING (run_id) JOIN lease_journal j USING (run_id, epoch)
-    WHERE l.run_id = p_run AND NOT lease_is_free(l, clock_timestamp()) AND NOT is_extended(r.journal_format)
-      AND (SELECT bool_and(is_extended(w.journal_format)) FROM worker_reports w WHERE w.name = j.worker AND w.expires_at > now()) IS NOT TRUE);
-END $$;
-
--- raise_interrupt is called when an interrupt arrives. It raises the run's journal format, so that older workers, which do not
--- support interrupts, do not take the run. It also wakes the run: if an older worker has parked it, its wait does not include
--- interrupts. The caller has locked the run.
+-- raise_interrupt is called when an interrupt arrives. It wakes the run whatever the run waits for, because older rows of
+-- run_waits do not list interrupts. The caller has locked the run.
 CREATE OR REPLACE FUNCTION leasehold.raise_interrupt(p_run uuid) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  UPDATE agent_runs r SET journal_format = extended_format(r.journal_format) WHERE r.run_id = p_run AND (r.finished_at IS NULL) IS TRUE;
   PERFORM hasten_interrupted(p_run, clock_timestamp());
   PERFORM wake_runs(ARRAY[p_run], w.operations) FROM run_waits w WHERE w.run_id = p_run;
 END $$;

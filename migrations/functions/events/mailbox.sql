@@ -36,12 +36,12 @@ BEGIN
   END IF;
 END $$;
 
--- read_events_v3 returns the oldest unreceived event of each name, if the caller holds the run's lease. For the end of a child,
+-- read_events returns the oldest unreceived event of each name, if the caller holds the run's lease. For the end of a child,
 -- data is the child's result or failure. If the child did not succeed, effects lists the effects of its family.
 --
 -- Two events are computed instead of stored. 'compensated/<child>' exists while child_compensated is true, and has the
 -- child's status and effects_left. 'interrupt/' exists while has_interrupt is true.
-CREATE OR REPLACE FUNCTION leasehold.read_events_v3(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
+CREATE OR REPLACE FUNCTION leasehold.read_events(p_run uuid, p_owner text, p_epoch bigint, p_names text[])
 RETURNS TABLE (event_id bigint, name text, data jsonb, sender text, status text, created_at timestamptz, effects jsonb, from_submitter boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -54,7 +54,7 @@ BEGIN
     SELECT e.event_id, e.name,
            coalesce(e.data, c.result, CASE WHEN c.status <> 'succeeded' THEN with_agent_report(p_run, e.name, c.failure, c.effects) END, 'null'),
            coalesce(e.sender, ''), coalesce(c.status, ''), e.created_at, c.effects,
-           coalesce(e.from_submitter, (released_sender(e.sender)).from_submitter)
+           coalesce(e.from_submitter, labels_a_submitter(e.sender))
     FROM unnest(p_names) AS n(name)
     CROSS JOIN LATERAL (SELECT * FROM run_events x WHERE x.run_id = v_held[1] AND x.name = n.name AND NOT x.received
                         ORDER BY x.event_id LIMIT 1) e
@@ -68,7 +68,7 @@ BEGIN
     CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.task_id = substr(n.name, length('compensated/') + 1) OFFSET 0) t
     CROSS JOIN LATERAL (SELECT * FROM stored_runs(ARRAY[t.active_run_id]) OFFSET 0) r;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_events_v3 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.read_events TO leasehold_worker;
 CREATE OR REPLACE TRIGGER run_events_identity
   BEFORE UPDATE OF event_id, task_id, name, data, sender, from_submitter, sender_run, to_task, child_run_id, created_at ON leasehold.run_events
   FOR EACH ROW EXECUTE FUNCTION leasehold.refuse_illegal('an event''s content never changes');

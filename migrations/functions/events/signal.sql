@@ -7,17 +7,15 @@ LANGUAGE sql IMMUTABLE AS $$ SELECT pg_catalog.sha256(pg_catalog.convert_to(p_da
 -- A submitter may not answer a question that a workflow asks an operator. Only the workflow's code knows which signal names are
 -- answers, so the database cannot refuse one. It stores from_submitter with the signal, and the worker refuses the answer.
 --
--- sender_label returns the name that is displayed as a signal's sender. Workers of earlier releases do not read
--- from_submitter, and recognize a submitter by the suffix ' (submitter)'.
+-- sender_label returns the name that is displayed as a signal's sender.
 CREATE OR REPLACE FUNCTION leasehold.sender_label(p_actor text, p_submitter boolean) RETURNS text
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p_actor || CASE WHEN p_submitter THEN ' (submitter)' ELSE '' END $$;
 
--- released_sender splits a sender_label into the actor and from_submitter. Programs of earlier releases pass only the label,
--- and their stored signals have no from_submitter.
-CREATE OR REPLACE FUNCTION leasehold.released_sender(p_label text, OUT actor text, OUT from_submitter boolean)
+-- labels_a_submitter reports whether a sender_label is that of a submitter. Older signals have only this label, and no from_submitter.
+CREATE OR REPLACE FUNCTION leasehold.labels_a_submitter(p_label text) RETURNS boolean
 LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS
-$$ SELECT n.actor, (n.actor <> p_label) IS TRUE FROM regexp_replace(p_label, ' [(]submitter[)]$', '') AS n(actor) $$;
+$$ SELECT (p_label LIKE '% (submitter)') IS TRUE $$;
 
 -- keys_are_freed reports whether the signal deduplication keys of the archived run p_run may be used again, because its task
 -- has since had a fresh retry. That retry clears the keys in run_events, but cannot change the archive.
@@ -57,7 +55,7 @@ BEGIN
           WHERE s.task_id = p_task AND s.name = p_name AND (s.key = p_key OR s.created_at = p_at));
 END $$;
 
--- send_signal_v4 adds a signal to the mailbox of run p_run, or of the active run of task p_task. If p_question is not
+-- send_signal adds a signal to the mailbox of run p_run, or of the active run of task p_task. If p_question is not
 -- null, it is the id of a step that asks a question, and the run must be waiting for this signal as the answer.
 --
 -- During a recovery (recovery/inputs.sql), a submitter's signal waits in pending_signals. An operator's signal repeats a lost one,
@@ -65,8 +63,8 @@ END $$;
 -- with this name and time, that one has survived or has already been repeated, so this one is a duplicate.
 --
 -- accepted_at is the stored time of the signal, or of the one that it duplicates. It is null if that one has been purged.
--- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | older_worker | full | needs_time | bad_time.
-CREATE OR REPLACE FUNCTION leasehold.send_signal_v4(
+-- outcome: ok | duplicate | key_conflict | missing | terminal | not_asked | full | needs_time | bad_time.
+CREATE OR REPLACE FUNCTION leasehold.send_signal(
   p_run uuid, p_task text, p_name text, p_data jsonb, p_key text, p_question text, p_actor text, p_reason text, p_submitter boolean,
   p_accepted_at timestamptz
 ) RETURNS TABLE (outcome text, run_id uuid, task_id text, accepted_at timestamptz)
@@ -100,7 +98,7 @@ BEGIN
   run_id := v_id;
   task_id := CASE WHEN p_run IS NULL THEN p_task ELSE coalesce(v_run.task_id, run_task(v_id)) END;
   IF p_accepted_at IS NOT NULL AND NOT p_submitter AND signal_time(task_id, p_name, NULL, p_accepted_at) IS NOT NULL THEN
-    RETURN QUERY SELECT 'duplicate', v_id, send_signal_v4.task_id, p_accepted_at;
+    RETURN QUERY SELECT 'duplicate', v_id, send_signal.task_id, p_accepted_at;
     RETURN;
   END IF;
   v_same := repeats_signal(CASE WHEN p_run IS NULL THEN p_task ELSE v_run.task_id END, v_id, p_name, p_key, p_data);
@@ -121,7 +119,6 @@ BEGIN
       SELECT FROM run_waits w
       WHERE w.run_id = v_id AND w.questions @> jsonb_build_array(jsonb_build_object('step_id', p_question, 'signal', p_name)))
       THEN 'not_asked'
-    WHEN holder_would_drop(v_id, p_name, p_data) THEN 'older_worker'
     WHEN v_ahead + (SELECT count(*) FROM run_events e WHERE e.run_id = v_id AND e.name = p_name AND NOT e.received) >= 10000 THEN 'full'
     WHEN p_accepted_at IS NOT NULL THEN CASE WHEN v_run.in_recovery AND NOT p_submitter AND p_accepted_at <@ lost_period() THEN 'ok' ELSE 'bad_time' END
     WHEN v_at IS NOT NULL AND NOT v_waits AND needs_signal_time(v_id, p_name, v_at) THEN 'needs_time'
@@ -148,4 +145,4 @@ BEGIN
   PERFORM write_audit(p_actor, 'signal', v_run.task_id, v_id, NULL, p_reason, jsonb_build_object('name', p_name)) WHERE outcome = 'ok';
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.send_signal_v4 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.send_signal TO leasehold_operator;

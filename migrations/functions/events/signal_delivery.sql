@@ -2,7 +2,7 @@
 --
 -- The sender's transaction must not lock the receiving run, so it only adds a row to pending_signals. A
 -- later transaction locks the run, moves the row to run_events and ends the run's wait, as
--- send_signal_v4 does. Every poll of the queue and every sweep delivers what has been committed.
+-- send_signal does. Every poll of the queue and every sweep delivers what has been committed.
 -- A function that depends on the order or the time of a run's signals first delivers that run's pending signals.
 --
 -- During a recovery, a submitter's signals stay here until the lost ones are repeated (recovery/inputs.sql).
@@ -85,10 +85,6 @@ BEGIN
     WHERE p.task_id = p_task AND p.signal_id <= p_through AND signal_target(p_task, p.run_id, p.sender_run) = p_run
       AND NOT (EXISTS (SELECT FROM failover_tasks) AND signal_must_wait(p_task, p.from_submitter, p.created_at)) ORDER BY p.signal_id
   LOOP
-    -- Stop if the signal is an interrupt, and the worker that holds the run may be too old to understand it. The sender
-    -- has committed, so the signal cannot be refused. Leave it and later signals pending until that worker has parked
-    -- the run.
-    EXIT WHEN (SELECT holder_would_drop(p_run, p.name, p.data) FROM pending_signals p WHERE p.signal_id = v_id);
     DELETE FROM pending_signals p WHERE p.signal_id = v_id RETURNING p.* INTO STRICT v_signal;
     v_same := repeats_signal(p_task, p_run, v_signal.name, v_signal.key, v_signal.data);
     CONTINUE WHEN v_same;
@@ -181,7 +177,7 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.deliver_signals TO leasehold_worker, leasehold_reconciler;
 
 -- deliver_signals_to delivers all pending signals of a run, and waits for the run's lock if its task has any. A worker
--- calls it before read_events_v3. The two are separate so that no lock is held while a large result is sent to the
+-- calls it before read_events. The two are separate so that no lock is held while a large result is sent to the
 -- worker.
 CREATE OR REPLACE FUNCTION leasehold.deliver_signals_to(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off

@@ -161,7 +161,7 @@ BEGIN
       WHEN v_run.run_id IS NOT NULL AND v_status IN ('failed','denied')
         THEN nullif(coalesce(operator_reason(v_id), rejection_reason(v_id)), '') END,
     'digests', array_remove(ARRAY[v_run.digest, v_op.request_digest], NULL),
-    -- Only find_call_v2 reads the remaining keys.
+    -- Only find_call reads the remaining keys.
     'intent', v_turn.intent, 'is_repeat', v_run.follows IS NOT NULL, 'updated_at', v_op.updated_at,
     'refused_at', CASE WHEN v_status = 'denied' THEN v_op.updated_at ELSE v_op.settled_at END));
 END $$;
@@ -231,11 +231,11 @@ BEGIN
         AND i.operation_id < p_key.tenant_id || '/' || t.active_run_id || '0'));
 END $$;
 
--- find_call_v2 decides how to handle a request for a tool with once_within. If an earlier call answers the request, it sets
+-- find_call decides how to handle a request for a tool with once_within. If an earlier call answers the request, it sets
 -- existing. Otherwise it describes a new call: next_task is the task to create, follows is the operation that the call
 -- deliberately repeats, and approval says whether the call needs an approval. All four are null if the receipt p_receipt is
 -- refused. That happens if it names no operation with this intent, or if the tool has repeat: never.
-CREATE OR REPLACE FUNCTION leasehold.find_call_v2(
+CREATE OR REPLACE FUNCTION leasehold.find_call(
   p_tenant text, p_tool text, p_capabilities jsonb, p_body jsonb, p_digest text, p_receipt text,
   OUT existing jsonb, OUT next_task text, OUT follows text, OUT approval boolean
 )
@@ -325,7 +325,7 @@ BEGIN
   follows := v_followed.operation_id;
   approval := v_follows_refusal OR (v_repeat = 'approve') IS TRUE OR purged_call_was_amended(v_key, v_prefix || '000000001', v_task);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.find_call_v2 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.find_call TO leasehold_operator;
 
 -- operator_reason returns the reason of the operator who has denied or decided an operation, or null.
 CREATE OR REPLACE FUNCTION leasehold.operator_reason(p_id text) RETURNS text

@@ -9,11 +9,11 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.blocked_runs TO leasehold_reconciler, leasehold_operator, leasehold_auditor;
 
--- continue_run_v2 lets a blocked run continue past the mismatch that the operator saw. It writes no
+-- continue_run lets a blocked run continue past the mismatch that the operator saw. It writes no
 -- workflow state: the next worker journals the decision under its lease.
 -- If the worker has found that the run would repeat an effect, the operator must allow that with p_repeat.
 -- outcome: ok | missing | not_blocked | conflict | repeats.
-CREATE OR REPLACE FUNCTION leasehold.continue_run_v2(p_run uuid, p_seen jsonb, p_repeat boolean, p_actor text, p_reason text) RETURNS text
+CREATE OR REPLACE FUNCTION leasehold.continue_run(p_run uuid, p_seen jsonb, p_repeat boolean, p_actor text, p_reason text) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 DECLARE
@@ -36,7 +36,7 @@ BEGIN
                       v_mismatch || CASE WHEN v_repeats THEN '{"repeat_effects":true}' ELSE '{}' END::jsonb);
   RETURN 'ok';
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.continue_run_v2 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.continue_run TO leasehold_operator;
 
 -- hasten_runs requeues the runs that new code may unblock: blocked runs, runs whose worker lacked an app, tool, model
 -- or field, and runs that wait after a failed attempt. A run that still does not fit its journal blocks again. A run

@@ -22,11 +22,11 @@ BEGIN
   is_live := is_live OR taken_by IS DISTINCT FROM v_taken;
 END $$;
 
--- settle_operation_v2 settles an unknown operation, or a succeeded one. A succeeded operation can be settled only if it
+-- settle_operation settles an unknown operation, or a succeeded one. A succeeded operation can be settled only if it
 -- declares an undo, or if its task or an ancestor has failed or been cancelled. A settled unknown operation needs no
 -- decision, raises no alert, and can be archived and purged. Evidence can still resolve it.
 -- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
-CREATE OR REPLACE FUNCTION leasehold.settle_operation_v2(
+CREATE OR REPLACE FUNCTION leasehold.settle_operation(
   p_id text, p_revision bigint, p_by text, p_external text, p_give_up boolean, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, status text, revision bigint, why text)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -86,9 +86,9 @@ BEGIN
     -- If this effect's undo has failed, the compensation task has stopped there. Retry the task to send the remaining
     -- undos. If an operator has cancelled the task, retry it only if no undo is left to send.
     IF v_state = 'undo_failed' AND (SELECT c.status = 'failed' OR NOT undo_is_unfinished(v_run) FROM compensation_of(v_run) c) THEN
-      PERFORM FROM retry_task_v3('compensate/' || v_run::text, false, false, false, NULL, 'run ' || v_run, 'its failed undo was settled');
+      PERFORM FROM retry_task('compensate/' || v_run::text, false, false, false, NULL, 'run ' || v_run, 'its failed undo was settled');
     END IF;
   END IF;
   RETURN QUERY SELECT outcome, v_op.status, v_op.revision, why;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.settle_operation_v2 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.settle_operation TO leasehold_operator;

@@ -1,5 +1,5 @@
 -- A crash must not start an undo. A run that has used up its attempts is blocked instead of failed if one of them lost its
--- lease, and if its failure could start an undo. That holds under edition 2, and for workflows with RetryInsteadOfUndo.
+-- lease, and if its failure could start an undo.
 
 -- last_attempt_end returns the newest journal entry of a run that shows how an attempt went: progress, an error or a block.
 -- crashed is true if block_crashed wrote that entry, and needs_operator if nothing retries the run by itself.
@@ -38,7 +38,7 @@ BEGIN
     WITH family AS MATERIALIZED (
       SELECT array_agg(r.run_id) AS runs FROM agent_runs r
       WHERE r.run_id = ANY (p_runs) AND (r.deadline <= p_at) IS NOT TRUE AND r.workflow <> 'compensation'
-        AND CASE WHEN has_lost_an_attempt(r.run_id) THEN edition_of(r.journal_format) >= 2 OR has_retry_option(r.task_id) END
+        AND has_lost_an_attempt(r.run_id)
       GROUP BY root_task(r.run_id)
     ), at_stake AS MATERIALIZED (
       SELECT unnest(f.runs) AS id FROM family f WHERE has_undos_at_stake(f.runs[1], '')
@@ -50,7 +50,7 @@ END $$;
 
 -- block_crashed blocks the crashed_runs among p_runs, under the leases that the caller has just taken, and returns the others.
 -- Each blocked run keeps one attempt. A retrying run uses it after p_pause. Any other run could kill the next worker too, so it
--- waits for continue_run_v2. That function only advances a queue row, so the run is queued for a time that never comes.
+-- waits for continue_run. That function only advances a queue row, so the run is queued for a time that never comes.
 CREATE OR REPLACE FUNCTION leasehold.block_crashed(p_runs uuid[], p_pause interval, p_at timestamptz) RETURNS uuid[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE

@@ -15,7 +15,7 @@
 -- expires ten seconds after "swept", because a failover can reuse transaction ids.
 --
 -- Without dead entries, reading the queue from its head is cheaper than using a mark. So a worker gets a mark only after a poll
--- has read far more buffers than its runs needed (acquire_runs_v4). The worker loses the mark when 100 rows are waiting,
+-- has read far more buffers than its runs needed (acquire_runs). The worker loses the mark when 100 rows are waiting,
 -- and then gets one with a floor instead (floor.sql).
 
 -- queue_buffers counts this session's recent reads of the tables that a poll searches. It is inlined.

@@ -1,4 +1,4 @@
--- Under edition 2, the tenants that have ready runs of one priority are served round robin, in the order of their names.
+-- The tenants that have ready runs of one priority are served round robin, in the order of their names.
 -- A worker passes the tenant that it served last at each priority. This affects order, never safety.
 --
 -- Queries order by tenant_id even when they select one tenant. That keeps the planner from choosing run_queue_order_idx.
@@ -25,7 +25,7 @@ BEGIN
          AND q.tenant_id < l.tenant_id AND q.available_at >= p_floor ORDER BY q.tenant_id LIMIT 1),
       (SELECT true FROM run_queue q WHERE q.ready AND q.workflow = w.name AND q.queue = u.name AND q.priority = l.priority
          AND q.tenant_id > l.tenant_id AND q.available_at >= p_floor ORDER BY q.tenant_id LIMIT 1)) OFFSET 0);
-  IF NOT FOUND OR fleet_edition() < 2 THEN
+  IF NOT FOUND THEN
     RETURN p_runs;
   END IF;
   v_urgent := ARRAY(SELECT c.id FROM unnest(p_runs) AS c(id) WHERE (SELECT q.priority FROM run_queue q WHERE q.run_id = c.id) < v_priority);

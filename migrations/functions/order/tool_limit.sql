@@ -94,10 +94,10 @@ BEGIN
   ON CONFLICT (tool_name) DO UPDATE SET tokens = refilled_tokens(u.tokens, v_at - u.counted_at, p_rate, p_burst) - p_calls, counted_at = v_at;
 END $$;
 
--- grant_limited_resend_v2 is grant_resend within the tool's fleet-wide limits. If a limit is reached, it returns the outcome
+-- grant_limited_resend is grant_resend within the tool's fleet-wide limits. If a limit is reached, it returns the outcome
 -- 'limited' and reserves the next slot or token for the resend. Without that reservation, dispatchers with a backlog could delay
 -- the resend until the service has forgotten the idempotency key.
-CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend_v2(
+CREATE OR REPLACE FUNCTION leasehold.grant_limited_resend(
   p_id text, p_owner text, p_revision bigint, p_call uuid, p_ttl_ms bigint,
   p_slots integer, p_rate double precision, p_burst integer, p_tenant_rate double precision, p_tenant_burst integer
 ) RETURNS TABLE (outcome text, revision bigint, why text)
@@ -154,7 +154,7 @@ BEGIN
   END IF;
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend_v2 TO leasehold_reconciler;
+GRANT EXECUTE ON FUNCTION leasehold.grant_limited_resend TO leasehold_reconciler;
 
 -- report_bottlenecks records which limit holds each tool back. No claim reads it, but waiting_calls does.
 CREATE OR REPLACE FUNCTION leasehold.report_bottlenecks(p_tools text[], p_limits text[], p_ttl_ms bigint) RETURNS void

@@ -113,7 +113,7 @@ BEGIN
   UPDATE lost_history SET audited_at = clock_timestamp();
   PERFORM FROM tool_operations o WHERE o.operation_id = ANY (p_ids) ORDER BY o.operation_id FOR NO KEY UPDATE;
   PERFORM enter_gate(false);
-  -- Before protocol 4, this hold was stored only in tool_operations.hold. Add its row to operation_holds.
+  -- Older rows have this hold only in tool_operations.hold. Add its row to operation_holds.
   PERFORM add_hold(h.operation_id, 'failover') FROM held_by_lost_history() h WHERE h.operation_id IN (SELECT unnest(p_ids));
   UPDATE operation_holds h SET shown = true WHERE h.operation_id = ANY (p_ids) AND h.reason = 'failover';
   GET DIAGNOSTICS v_count = ROW_COUNT;

@@ -9,8 +9,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN EXISTS (SELECT FROM lost_history l WHERE l.confirmed_at IS NOT NULL OR l.released); END $$;
 
 -- start_recovery makes reconcilers look up the calls that may have been sent in an acknowledged loss. It can be
--- repeated, and does nothing once the lost inputs are confirmed. Programs of earlier releases do not call it, because
--- their reconcilers do not make these lookups.
+-- repeated, and does nothing once the lost inputs are confirmed.
 CREATE OR REPLACE FUNCTION leasehold.start_recovery(p_defer_success boolean) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '10s' AS $$
@@ -41,7 +40,7 @@ BEGIN
   PERFORM enter_gate(false);
   UPDATE lost_history l SET listed_tools = ARRAY(SELECT DISTINCT unnest(l.listed_tools || p_listed)),
                             cleared_tools = ARRAY(SELECT DISTINCT unnest(l.cleared_tools || p_cleared));
-  -- Put every root task with an unrecorded lost effect under recovery, so that recovery_questions_v2 asks the operator
+  -- Put every root task with an unrecorded lost effect under recovery, so that recovery_questions asks the operator
   -- about it. Even a finished task can have such an effect, if it was retried in the lost history.
   INSERT INTO failover_tasks (task_id, incarnation)
   SELECT t.task_id, e.incarnation FROM lost_effects e JOIN lost_history l USING (incarnation) JOIN agent_tasks t ON t.task_id = e.root_task

@@ -98,7 +98,7 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.mark_witnessed TO leasehold_reconciler;
 
--- is_witnessed reads that mark. It is not a column of contract_state, whose result released programs depend on.
+-- is_witnessed reads that mark.
 CREATE OR REPLACE FUNCTION leasehold.is_witnessed() RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN

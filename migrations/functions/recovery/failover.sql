@@ -60,14 +60,14 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_durability TO leasehold_operator;
 
--- acknowledge_failover_v2 starts incarnation p_next on this server. The caller has fenced the old primary and written
+-- start_incarnation starts incarnation p_next on this server. The caller has fenced the old primary and written
 -- p_next to the witness. The gate stays closed until this transaction commits. The gate is then open, or with
 -- p_no_dispatch allows everything but sends.
 -- outcome: ok | conflict (the incarnation is not p_seen, or p_next is not above it) | not_needed | standby.
-CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover_v2(
+CREATE OR REPLACE FUNCTION leasehold.start_incarnation(
   p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_no_dispatch boolean, p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '10s' AS $$
 #variable_conflict use_column
 DECLARE
@@ -119,23 +119,22 @@ BEGIN
     'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_unknown, 'raised', v_raised, 'held', v_held));
   RETURN QUERY SELECT 'ok', p_next, v_unknown, v_raised, v_held;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover_v2 TO leasehold_operator, leasehold_reconciler;
 
--- acknowledge_failover_v4 also calls start_recovery, before any process sees the open gate. p_heartbeat_at is the time of the
--- witness's last heartbeat, or null if the witness may lack later ones.
-CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover_v4(
+-- acknowledge_failover calls start_incarnation and then start_recovery, before any process sees the open gate. p_heartbeat_at
+-- is the time of the witness's last heartbeat, or null if the witness may lack later ones.
+CREATE OR REPLACE FUNCTION leasehold.acknowledge_failover(
   p_seen bigint, p_next bigint, p_lost boolean, p_beat bigint, p_top_epoch bigint, p_no_dispatch boolean, p_actor text, p_reason text,
   p_look_up boolean, p_defer_success boolean, p_heartbeat_at timestamptz
 ) RETURNS TABLE (outcome text, incarnation bigint, doubts bigint, raised bigint, held bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
   SELECT * INTO outcome, incarnation, doubts, raised, held
-  FROM acknowledge_failover_v2(p_seen, p_next, p_lost, p_beat, p_top_epoch, p_no_dispatch, p_actor, p_reason);
+  FROM start_incarnation(p_seen, p_next, p_lost, p_beat, p_top_epoch, p_no_dispatch, p_actor, p_reason);
   UPDATE lost_history l SET last_heartbeat_at = p_heartbeat_at WHERE outcome = 'ok' AND p_lost AND p_heartbeat_at <@ lost_period();
   PERFORM start_recovery(p_defer_success) WHERE outcome = 'ok' AND p_lost AND p_look_up;
   RETURN NEXT;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover_v4 TO leasehold_operator, leasehold_reconciler;
+GRANT EXECUTE ON FUNCTION leasehold.acknowledge_failover TO leasehold_operator, leasehold_reconciler;
 
 -- raise_epochs revokes every lease and raises its epoch above p_top_epoch. The database then also refuses the writes of a
 -- worker that took a lease in the lost commits. It returns the number of leases.

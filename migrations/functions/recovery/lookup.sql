@@ -89,7 +89,7 @@ $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_lookup TO leasehold_reconciler;
 
 CREATE OR REPLACE FUNCTION leasehold.lookup_readers(p_id text)
-RETURNS TABLE (step_id text, own boolean, live boolean, edition integer, plan jsonb, undo jsonb, fields jsonb)
+RETURNS TABLE (step_id text, own boolean, live boolean, plan jsonb, undo jsonb, fields jsonb)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
 $$ SELECT * FROM result_readers(p_id) WHERE has_hold(p_id, 'lookup') $$;
 GRANT EXECUTE ON FUNCTION leasehold.lookup_readers TO leasehold_reconciler;

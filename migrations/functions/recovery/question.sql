@@ -139,10 +139,10 @@ BEGIN
     (SELECT extract(epoch FROM l.last_acknowledged_at) FROM lost_history l)), 'UTF8')), 'hex'), 16);
 END $$;
 
--- recovery_questions_v2 lists the open questions for an operator. It returns at most p_limit questions about calls, oldest
+-- recovery_questions lists the open questions for an operator. It returns at most p_limit questions about calls, oldest
 -- call first, and at most p_limit about tasks. timing_uncertain is true if the subject's family may have taken another path in the
 -- lost history (inputs.sql), and the operator has a choice that this bears on.
-CREATE OR REPLACE FUNCTION leasehold.recovery_questions_v2(p_limit integer) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION leasehold.recovery_questions(p_limit integer) RETURNS TABLE (
   kind text, subject text, version text, task_id text, workflow text, tool_name text, finding text, answers text[], remote_id text, has_result boolean,
   timing_uncertain boolean
 )
@@ -177,7 +177,7 @@ BEGIN
   RETURN QUERY SELECT 'inputs', '', question_version(''), '', '', '', 'lost inputs', '{repeated}'::text[], '', false, false
     WHERE NOT inputs_are_confirmed();
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.recovery_questions_v2 TO leasehold_operator, leasehold_auditor;
+GRANT EXECUTE ON FUNCTION leasehold.recovery_questions TO leasehold_operator, leasehold_auditor;
 
 -- found_results returns the results that lists and lookups have stored under the ids of held calls, except those over 32 kB.
 CREATE OR REPLACE FUNCTION leasehold.found_results(p_ids text[]) RETURNS TABLE (operation_id text, result jsonb)

@@ -100,7 +100,7 @@ BEGIN
   keeps_holds := 'failover' <> ALL (holds_of(p.operation_id));
   IF NOT keeps_holds AND may_have_succeeded(v_task.compensates)
      AND NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p.run_id AND o.attempts > 0) THEN
-    reason := 'timed_out';  -- covers any cause; older programs know only this name
+    reason := 'timed_out';  -- stands for any cause that may_have_succeeded finds
     keeps_holds := true;
     RETURN;
   END IF;
@@ -205,14 +205,14 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.lagging_families TO leasehold_operator, leasehold_auditor;
 
--- release_failover_holds_v3 lifts the hold 'failover' from the calls of p_tool, or of all tools if that is empty. It
+-- release_failover_holds lifts the hold 'failover' from the calls of p_tool, or of all tools if that is empty. It
 -- leaves out the families that lagging_families lists. By a release, the operator states that the lost history has sent
 -- only calls that are recorded or that an audit has found. p_despite_audit also discards the found effects that are not
 -- recorded, and the pending lookups.
 --   released  the number of operations that lost the hold
 --   lagging   the number of lagging families
 --   left_out  the first 50 rows of lagging_families
-CREATE OR REPLACE FUNCTION leasehold.release_failover_holds_v3(
+CREATE OR REPLACE FUNCTION leasehold.release_failover_holds(
   p_tool text, p_despite_audit boolean, p_actor text, p_reason text, OUT released bigint, OUT lagging bigint, OUT left_out jsonb
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -226,7 +226,7 @@ BEGIN
   INTO lagging, v_lagging, v_held, left_out FROM lagging_families(p_tool, p_despite_audit) WITH ORDINALITY l;
   released := release_except(p_tool, p_despite_audit, v_lagging, v_held, p_actor, p_reason);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds_v3 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.release_failover_holds TO leasehold_operator;
 
 -- release_except lifts the hold 'failover' for p_tool, and returns the number of calls released. p_lagging and p_held
 -- name families by their root tasks. New calls of the families in p_lagging still get the hold. Held calls of the

@@ -8,7 +8,7 @@
 --   undo    the request template of a compensation that may still run
 --   fields  the field paths of the type that a Go workflow decodes the result into (pkg/workflow/shape.go)
 CREATE OR REPLACE FUNCTION leasehold.result_readers(p_id text)
-RETURNS TABLE (step_id text, own boolean, live boolean, edition integer, plan jsonb, undo jsonb, fields jsonb)
+RETURNS TABLE (step_id text, own boolean, live boolean, plan jsonb, undo jsonb, fields jsonb)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_id    text;
@@ -27,7 +27,6 @@ BEGIN
     step_id := split_part(v_id, '/', 3);
     own := v_id = p_id;
     live := v_run.status IN ('pending','running');
-    edition := edition_of(v_run.journal_format);
     plan := CASE WHEN v_run.workflow = 'plan' THEN v_run.input END;
     undo := (SELECT c.call -> 'request' FROM declared_undos(v_run.task_id, ARRAY[line_of(v_run.run_id)], 'none', step_id) c
              WHERE own AND plan IS NULL AND c.operation_id = v_id LIMIT 1);

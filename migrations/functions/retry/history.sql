@@ -152,8 +152,7 @@ BEGIN
             AND replayed_status(c.operation_id) = c.status
             AND (c.status = 'failed_final' OR rejection_reason(c.operation_id) <> '') AS keeps_rejection,
           -- The code returned the failure, but first made a call, started a child or sent a signal, which may have been its way of
-          -- handling the failure. Treat the step as unclear here, because workers of earlier releases do not mark it
-          -- so.
+          -- handling the failure. Treat the step as unclear here, because older journals do not mark it so.
           s.returned AND greatest(s.failed, s.rejected) BETWEEN s.retried
             AND (SELECT max(e.place) FROM line_entries(p_run) e
                  WHERE e.kind = 'plan' OR e.payload ? 'send' OR NOT e.payload -> 'child' ? 'adopt') AS acted_on

@@ -137,7 +137,7 @@ BEGIN
     FROM step s LEFT JOIN sequel q USING (run_id, step_id));
 END $$;
 
--- plan_retry returns what retry_task_v3 would return and do, and changes nothing.
+-- plan_retry returns what retry_task would return and do, and changes nothing.
 CREATE OR REPLACE FUNCTION leasehold.plan_retry(p_task text, p_fresh boolean, p_repeat_effects boolean, p_steps text[])
 RETURNS TABLE (outcome text, run_id uuid, effects text[], plan jsonb)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

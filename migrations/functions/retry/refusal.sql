@@ -134,8 +134,7 @@ BEGIN
                         SELECT FROM parent_edges(f.task_id) e, task_runs(e.parent) a WHERE a.task_status = 'succeeded')) THEN 'child_live' END, s.child
       FROM step s WHERE s.child IS NOT NULL
       UNION ALL SELECT 2, 'unknown_step', n.path FROM unnest(p_steps) AS n(path) WHERE n.path NOT IN (SELECT s.path FROM step s WHERE s.repeated)
-      UNION ALL SELECT 3, 'unclear', s.path FROM step s
-      WHERE p_steps IS NULL AND s.unclear AND (SELECT edition_of(r.journal_format) >= 2 FROM agent_runs r WHERE r.run_id = s.run_id)
+      UNION ALL SELECT 3, 'unclear', s.path FROM step s WHERE p_steps IS NULL AND s.unclear
     ) c(rank, outcome, subject)
     WHERE c.outcome IS NOT NULL GROUP BY c.rank, c.outcome ORDER BY c.rank, c.outcome LIMIT 1;
 END $$;

@@ -38,13 +38,13 @@ BEGIN
   PERFORM raise_interrupt(p_new) WHERE has_interrupt(p_new);
 END $$;
 
--- retry_task_v3 gives a task a new run, once its active run has ended and none of its operations is open. By default
+-- retry_task gives a task a new run, once its active run has ended and none of its operations is open. By default
 -- the run resumes: finished steps return their stored results under their old operation ids. A fresh run starts with an
 -- empty journal, so it would repeat the standing effects. p_steps are the paths of the failed steps that an operator
 -- has chosen to repeat (plan.sql), or null.
 -- outcome: ok | missing | run_live | open_operations | effects_exist | undo_followed | archived | caller_acted | signalled,
 -- or an outcome of undo_refusal, steps_refusal or parent_refusal. For the last, effects has the id of the ancestor concerned.
-CREATE OR REPLACE FUNCTION leasehold.retry_task_v3(
+CREATE OR REPLACE FUNCTION leasehold.retry_task(
   p_task text, p_fresh boolean, p_repeat_effects boolean, p_keep_signals boolean, p_steps text[], p_actor text, p_reason text
 ) RETURNS TABLE (outcome text, run_id uuid, effects text[])
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -86,7 +86,7 @@ BEGIN
                           resumed_from, created_at, updated_at, journal_format)
   VALUES (v_new, p_task, 'pending', v_old.tenant_id, v_old.workflow, v_old.queue, v_old.priority, v_old.input,
           v_old.max_attempts, CASE WHEN p_fresh THEN NULL ELSE v_old.run_id END, v_at, v_at,
-          CASE WHEN p_fresh THEN first_journal_format(v_old.workflow, v_old.input) ELSE v_old.journal_format END);
+          CASE WHEN p_fresh THEN 1 ELSE v_old.journal_format END);
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_new, v_at);
   UPDATE agent_tasks t SET active_run_id = v_new, updated_at = v_at, keys_freed_at = CASE WHEN p_fresh THEN v_at ELSE t.keys_freed_at END,
                            creators = CASE WHEN p_fresh THEN with_actor(t.creators, p_actor) ELSE t.creators END
@@ -108,4 +108,4 @@ BEGIN
     || jsonb_strip_nulls(jsonb_build_object('steps', array_to_string(p_steps, ' '))));
   RETURN QUERY SELECT 'ok', v_new, NULL::text[];
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.retry_task_v3 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.retry_task TO leasehold_operator;

@@ -119,7 +119,7 @@ BEGIN
   END LOOP;
 END $$;
 
--- is_sealed_otherwise reports, under edition 2, whether a value in a request's intent was encrypted with another rule or digest
+-- is_sealed_otherwise reports whether a value in a request's intent was encrypted with another rule or digest
 -- key than those in force, for example by a submitter with other settings. The intent would then not match the stored intents,
 -- and once_within would let a repeat through.
 CREATE OR REPLACE FUNCTION leasehold.is_sealed_otherwise(p_tool text, p_body jsonb) RETURNS boolean
@@ -131,17 +131,16 @@ BEGIN
       jsonb_path_query(p_body #> pointer_path(k.pointer), 'strict $.** ? (@."$sealed"."for" == "once#")') AS v(value)
     WHERE t.rules ? 'intent_sealing' AND NOT EXISTS (
       SELECT FROM jsonb_to_record((t.rules ->> 'intent_sealing')::jsonb) AS s(fields text[], key text), unnest(s.fields) AS f(field)
-      WHERE p_body #> pointer_path(f.field) = v.value AND starts_with(v.value #>> '{$sealed,mac}', s.key || '.')))
-    AND fleet_edition() >= 2;
+      WHERE p_body #> pointer_path(f.field) = v.value AND starts_with(v.value #>> '{$sealed,mac}', s.key || '.')));
 END $$;
 
--- sealing_is_changing reports, under edition 2, whether a request's intent may be encrypted differently from the stored
+-- sealing_is_changing reports whether a request's intent may be encrypted differently from the stored
 -- intents, so that once_within would miss a repeat. That is so if is_sealed_otherwise is true, or if some process reports other
 -- encryption settings than those in force. Workers make this check in Go for their own requests.
 CREATE OR REPLACE FUNCTION leasehold.sealing_is_changing(p_tool text, p_body jsonb) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT is_sealed_otherwise(p_tool, p_body) OR (fleet_edition() >= 2 AND EXISTS (
-    SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing'))
+  SELECT is_sealed_otherwise(p_tool, p_body) OR EXISTS (
+    SELECT FROM rules_of(p_tool) t JOIN rule_reports r ON r.subject = t.tool_name WHERE r.rules -> 'intent_sealing' <> t.rules -> 'intent_sealing')
 $$;
 
 -- begin_relaxation returns the new tool_rules.relaxed_at for a transaction that shortens or removes a once_within

@@ -61,7 +61,7 @@ DECLARE
   v_live uuid[] := ARRAY(SELECT p.process_id FROM process_reports p WHERE p.expires_at > now());
   v      record;
 BEGIN
-  -- Reports that were stored under protocol 4 contain their whole input schema. Replace it with its digest.
+  -- Older rows of rule_reports contain their whole input schema. Replace it with its digest.
   UPDATE rule_reports r SET rules = store_schema(r.rules) WHERE NOT starts_with(r.rules ->> 'input_schema', 'sha256:');
   FOR v IN
     WITH subject AS (
@@ -128,7 +128,7 @@ END $$;
 -- rules_in_force returns the members of rules.InForce.
 CREATE OR REPLACE FUNCTION leasehold.rules_in_force() RETURNS jsonb
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT jsonb_build_object('edition', fleet_edition(), 'tools',
+  SELECT jsonb_build_object('tools',
     coalesce(jsonb_object_agg(t.tool_name, t.rules || jsonb_build_object('keys_changed_at',
       -- While processes disagree on intent_key or resource_key, report a time in the future. Workers then treat every task as
       -- created before the change.

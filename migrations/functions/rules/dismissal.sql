@@ -63,7 +63,6 @@ DECLARE
 BEGIN
   PERFORM require_reason(p_reason);
   PERFORM lock_reports(NULL);
-  PERFORM keep_fleet_edition();
   v_before := rules_in_force();
   v_schemas := (SELECT jsonb_object_agg(t.tool_name, cardinality(t.schemas)) FROM tool_rules t);
   v_retentions := (SELECT count(DISTINCT r.rules) FROM rule_reports r WHERE r.subject = '(retention)');
@@ -74,7 +73,7 @@ BEGIN
     v_kept := CASE WHEN v_found THEN dismiss_stale_reports(p_tool, p_change_intents, p_actor, p_reason) END;
   END IF;
   SELECT jsonb_build_object(
-    'found', v_found, 'kept', v_kept, 'edition_ends', fleet_edition() < (v_before -> 'edition')::integer,
+    'found', v_found, 'kept', v_kept,
     'retention_ends', (SELECT count(DISTINCT r.rules) FROM rule_reports r WHERE r.subject = '(retention)') < v_retentions,
     'schema_ends', ARRAY(SELECT x.tool_name FROM tool_rules x WHERE cardinality(x.schemas) BETWEEN 1 AND (v_schemas ->> x.tool_name)::integer - 1 ORDER BY 1),
     'changes', jsonb_agg(jsonb_build_object('tool', b.key, 'from', b.value - 'keys_changed_at', 'to', t.rules) ORDER BY b.key))

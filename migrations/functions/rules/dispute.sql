@@ -96,7 +96,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold
 #variable_conflict use_column
 BEGIN
   RETURN QUERY
-    SELECT r.subject, p.name, p.role, p.expires_at <= now(), p.expires_at <= now() AND awaits_dismissal(r), d.settings
+    SELECT r.subject, p.name, p.role, p.expires_at <= now(), p.expires_at <= now() AND keeps_intents(r), d.settings
     FROM report_differences() d JOIN rule_reports r USING (subject, process_id) JOIN process_reports p USING (process_id)
     WHERE p_process IS NULL OR p.process_id = p_process ORDER BY 1, 2, 3 LIMIT 500;
 END $$;

@@ -33,7 +33,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ BEGIN RETURN entry_runs(p_tenant, p_run, 1) = '{}'; END $$;
 
 -- has_one_lineage reports whether all stored runs of a task are in the lineage of its active run. A new run is always in the lineage of
--- the run before it, except for a retry by a release up to 0.3, which has a random id. So it is enough to check the oldest run. If that
+-- the run before it, except for older retries, which have random ids. So it is enough to check the oldest run. If that
 -- run seems older than its task, the clock was set back. The order of the runs is then unknown, and the result is false.
 CREATE OR REPLACE FUNCTION leasehold.has_one_lineage(p_task leasehold.agent_tasks) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$

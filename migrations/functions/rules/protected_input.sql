@@ -54,13 +54,13 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.input_is_hidden TO leasehold_operator, leasehold_auditor;
 
--- require_encrypted_v2 refuses, under edition 2, a new task of the workflow 'plan' whose input has plain text in a
+-- require_encrypted refuses a new task of the workflow 'plan' whose input has plain text in a
 -- field that the rules in force encrypt. It skips a task that already exists, because submitting that again stores
 -- nothing.
-CREATE OR REPLACE FUNCTION leasehold.require_encrypted_v2(p_tasks text[], p_workflows text[], p_inputs jsonb[]) RETURNS void
+CREATE OR REPLACE FUNCTION leasehold.require_encrypted(p_tasks text[], p_workflows text[], p_inputs jsonb[]) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  IF EXISTS (SELECT FROM tool_rules t WHERE t.rules ? 'protected') AND fleet_edition() >= 2 THEN
+  IF EXISTS (SELECT FROM tool_rules t WHERE t.rules ? 'protected') THEN
     PERFORM require_field('input', false, u.field || ' must be encrypted: submit the task with the fleet''s data policy and keys, or through the API of a console that has them')
     FROM unnest(p_tasks, p_workflows, p_inputs) AS q(task_id, workflow, input), unencrypted_field(q.workflow, q.input) AS u(field)
     WHERE u.field IS NOT NULL AND NOT EXISTS (SELECT FROM agent_tasks t WHERE t.task_id = q.task_id OFFSET 0);

@@ -18,7 +18,7 @@ END $$;
 -- report_rules creates or extends a process's report. p_rules maps each subject (a tool, a pattern or '(retention)') to its
 -- rules. It returns the subjects in which the process differs from the fleet. A p_ttl_ms of 0 says that the process has
 -- stopped.
-CREATE OR REPLACE FUNCTION leasehold.report_rules(p_id uuid, p_name text, p_role text, p_edition integer, p_rules jsonb, p_ttl_ms bigint)
+CREATE OR REPLACE FUNCTION leasehold.report_rules(p_id uuid, p_name text, p_role text, p_rules jsonb, p_ttl_ms bigint)
 RETURNS text[]
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '20s' AS $$
@@ -31,10 +31,9 @@ BEGIN
     RETURN v_differing;
   END IF;
   PERFORM lock_reports(p_id);
-  PERFORM keep_fleet_edition();
-  INSERT INTO process_reports (process_id, name, role, program, edition, started_at, expires_at, has_tools)
-  VALUES (p_id, p_name, p_role, current_setting('application_name'), p_edition, clock_timestamp(),
-          clock_timestamp() + checked_ttl(p_ttl_ms, 'report ttl'), p_rules - '(retention)' <> '{}')
+  INSERT INTO process_reports (process_id, name, role, program, started_at, expires_at)
+  VALUES (p_id, p_name, p_role, current_setting('application_name'), clock_timestamp(),
+          clock_timestamp() + checked_ttl(p_ttl_ms, 'report ttl'))
   ON CONFLICT (process_id) DO UPDATE SET expires_at = excluded.expires_at, differing = NULL RETURNING * INTO v_own;
   IF v_own.dismissed THEN
     RETURN '{}';
@@ -83,7 +82,6 @@ DECLARE
   v_changed boolean := EXISTS (SELECT FROM process_reports x WHERE NOT x.dismissed AND (x.expires_at > now()) <> (x.differing IS NOT NULL));
 BEGIN
   IF v_changed THEN
-    PERFORM keep_fleet_edition();
     PERFORM drop_superseded_reports();
   END IF;
   IF lapse_reports(p.process_id, v_at) OR v_changed THEN
@@ -106,7 +104,7 @@ END $$;
 
 -- lapse_reports expires the reports of stopped processes, for the tools that the live process p_process also reports
 -- on. It adds the elapsed time to each report's column outlived. It deletes a report once outlived reaches one minute,
--- unless awaits_dismissal is true. It returns whether it has deleted any.
+-- unless keeps_intents is true. It returns whether it has deleted any.
 CREATE OR REPLACE FUNCTION leasehold.lapse_reports(p_process uuid, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -123,7 +121,7 @@ BEGIN
   UPDATE rule_reports r SET outlived = r.outlived + least(greatest(p_at - r.counted_at, '0'), '15 seconds'), counted_at = p_at
   WHERE r.process_id = ANY (v_stopped) AND (p_at - r.counted_at BETWEEN '0' AND '3 seconds') IS NOT TRUE AND r.outlived < '1 minute'
     AND v_subjects && ARRAY[r.subject, tool_pattern(r.subject)];
-  DELETE FROM rule_reports r WHERE r.process_id = ANY (v_stopped) AND r.outlived >= '1 minute' AND NOT awaits_dismissal(r);
+  DELETE FROM rule_reports r WHERE r.process_id = ANY (v_stopped) AND r.outlived >= '1 minute' AND NOT keeps_intents(r);
   v_lapsed := FOUND;
   -- Keep the row of a dismissed process for a day: the process may only have lost its connection, and report again.
   DELETE FROM process_reports p
@@ -141,22 +139,10 @@ LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 $$;
 
 -- keeps_intents reports whether report p computes intents as the rules in force do, while another report does not. Without
--- p, new calls might not match the stored intents.
+-- p, new calls might not match the stored intents. So p stays until an operator dismisses it.
 CREATE OR REPLACE FUNCTION leasehold.keeps_intents(p leasehold.rule_reports) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT p.rules ? 'once_within_ms'
      AND EXISTS (SELECT FROM tool_rules t WHERE t.tool_name = p.subject AND same_intents(t.rules, p.rules))
      AND EXISTS (SELECT FROM rule_reports o WHERE o.subject = p.subject AND o.rules ? 'once_within_ms' AND NOT same_intents(o.rules, p.rules))
-$$;
-
--- awaits_dismissal reports whether report p stays until an operator dismisses it. That is so under edition 2 if
--- keeps_intents is true: without p, new calls might not match the stored intents.
-CREATE OR REPLACE FUNCTION leasehold.awaits_dismissal(p leasehold.rule_reports) RETURNS boolean
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT keeps_intents(p) AND fleet_edition() >= 2 $$;
-
--- keep_fleet_edition copies the fleet's edition to every process's row, so that the edition stays after the processes that
--- raised it have stopped.
-CREATE OR REPLACE FUNCTION leasehold.keep_fleet_edition() RETURNS void
-LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  UPDATE process_reports p SET fleet_edition = (SELECT fleet_edition()) WHERE p.fleet_edition IS DISTINCT FROM (SELECT fleet_edition())
 $$;

@@ -29,24 +29,11 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.schemas_in_force TO leasehold_worker, leasehold_reconciler, leasehold_operator;
 
--- reported_values returns the distinct values of the JSON key p_member in a tool's reports. For 'input_schema', it raises an
--- error if only some processes have a schema. The error makes a worker of protocol 4 park the run. If that worker got the schema,
--- it would fail any run whose request does not fit.
-CREATE OR REPLACE FUNCTION leasehold.reported_values(p_tool text, p_member text) RETURNS text[]
-LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-DECLARE
-  v_schemas jsonb;
-BEGIN
-  IF p_member <> 'input_schema' THEN
-    RETURN ARRAY(SELECT DISTINCT r.rules ->> p_member FROM rule_reports r WHERE r.subject = p_tool AND r.rules ? p_member ORDER BY 1);
-  END IF;
-  v_schemas := schemas_in_force(p_tool);
-  IF v_schemas @> '{"disputed":true}' THEN
-    RAISE object_in_use USING MESSAGE = 'only some processes have an input_schema for this tool: see leasehold tool list';
-  END IF;
-  RETURN ARRAY(SELECT jsonb_array_elements_text(v_schemas -> 'bodies'));
-END $$;
-GRANT EXECUTE ON FUNCTION leasehold.reported_values TO leasehold_worker, leasehold_operator, leasehold_auditor;
+-- reported_mappings returns the distinct digests of the settings with which processes build a tool's requests.
+CREATE OR REPLACE FUNCTION leasehold.reported_mappings(p_tool text) RETURNS text[]
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT ARRAY(SELECT DISTINCT r.rules ->> 'mapping' FROM rule_reports r WHERE r.subject = p_tool AND r.rules ? 'mapping') $$;
+GRANT EXECUTE ON FUNCTION leasehold.reported_mappings TO leasehold_worker, leasehold_operator, leasehold_auditor;
 
 -- hold_misfit holds a new operation whose request fits no schema. The schemas may have changed since the worker read
 -- them, so a reconciler checks the request again (unchecked_misfits). A request with encrypted values is instead marked

@@ -28,7 +28,7 @@ BEGIN
       UPDATE tool_operations o SET next_attempt_at = clock_timestamp() + (0.1 + random()) * interval '1 second' WHERE o.operation_id = v_op.operation_id;
       CONTINUE;
     END IF;
-    -- Senders up to protocol 4 report no URL paths. For them, compare the contract digest, which covers the other settings.
+    -- Older claims have no URL paths. For them, compare the contract digest, which covers the other settings.
     v.differs := v.contract IS NOT NULL
       AND (coalesce(v.paths -> 'call' <> v_sender #> '{paths,call}', v.contract <> v_sender ->> 'contract')
            OR has_other_class(v_sender, v_op.capabilities) OR lost_sender_differs(v_op, v_sender)) IS TRUE

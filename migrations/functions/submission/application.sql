@@ -104,7 +104,7 @@ BEGIN
 
   PERFORM enter_gate_as_application();
 
-  PERFORM require_encrypted_v2(ARRAY[task_id], ARRAY[workflow], ARRAY[v_input::jsonb]);
+  PERFORM require_encrypted(ARRAY[task_id], ARRAY[workflow], ARRAY[v_input::jsonb]);
   SELECT c.outcome, c.run_id INTO v_outcome, run_id
   FROM insert_tasks(ARRAY[task_id], ARRAY[tenant_id], ARRAY[workflow], ARRAY[queue], ARRAY[v_input::jsonb],
     ARRAY[definition_digest(tenant_id, workflow, queue, priority, max_attempts, deadline, v_input, concurrency_key, concurrency_limit)],
@@ -158,9 +158,6 @@ BEGIN
     RAISE unique_violation USING MESSAGE = format('key: "%s" was used with other data', key), COLUMN = 'key';
   ELSIF NOT v_live THEN
     RAISE object_not_in_prerequisite_state USING MESSAGE = format('task_id: task "%s" has ended', task_id), COLUMN = 'task_id';
-  ELSIF holder_would_drop(run_id, name, data) THEN
-    RAISE object_in_use USING COLUMN = 'data',
-      MESSAGE = 'data: the worker that holds the run is of an older release or is stopping, and cannot be interrupted; try again, or cancel the run, which starts its undos';
   ELSIF v_pending + (SELECT count(*) FROM run_events e WHERE e.run_id = run_id AND e.name = name AND NOT e.received) >= 10000 THEN
     RAISE program_limit_exceeded USING MESSAGE = format('name: the run has 10,000 unreceived signals named "%s"', name), COLUMN = 'name';
   END IF;

@@ -50,9 +50,9 @@ BEGIN
   -- Use unnest and not subscripts such as p_task[i]. Each subscript would scan its array of variable-length values from the
   -- start.
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
-                          deadline, created_at, updated_at, journal_format)
+                          deadline, created_at, updated_at)
   SELECT q.run_id, q.task_id, 'pending', q.tenant, q.workflow, q.queue, q.priority,
-         coalesce(q.input, 'null'), q.max_attempts, q.deadline, v_at, v_at, first_journal_format(q.workflow, q.input)
+         coalesce(q.input, 'null'), q.max_attempts, q.deadline, v_at, v_at
   FROM unnest(v_new, v_run, p_task, p_tenant, p_workflow, p_queue, p_priority, p_input, p_max_attempts, p_deadline)
          AS q(created, run_id, task_id, tenant, workflow, queue, priority, input, max_attempts, deadline)
   WHERE q.created;
@@ -110,9 +110,9 @@ BEGIN
     RETURN NULL;
   END IF;
   INSERT INTO agent_runs (run_id, task_id, status, tenant_id, workflow, queue, priority, input, max_attempts,
-                          deadline, created_at, updated_at, journal_format)
+                          deadline, created_at, updated_at)
   VALUES (v_run, p_task, 'pending', p_tenant, p_workflow, p_queue, p_priority, coalesce(p_input, 'null'), p_max_attempts,
-          p_deadline, v_at, v_at, first_journal_format(p_workflow, p_input));
+          p_deadline, v_at, v_at);
   INSERT INTO worker_leases (run_id, updated_at) VALUES (v_run, v_at);
   INSERT INTO run_queue (run_id, tenant_id, workflow, queue, priority, available_at, ready)
   VALUES (v_run, p_tenant, p_workflow, p_queue, p_priority, coalesce(p_available_at, v_at), coalesce(p_available_at, v_at) <= v_at);
@@ -120,9 +120,9 @@ BEGIN
   RETURN v_run;
 END $$;
 
--- create_tasks_v2 checks that the gate allows writes, and creates tasks as insert_tasks does. p_labels, or any of its
+-- create_tasks checks that the gate allows writes, and creates tasks as insert_tasks does. p_labels, or any of its
 -- elements, may be NULL. p_lock_timeout_ms limits the wait for a task id that an open transaction has inserted.
-CREATE OR REPLACE FUNCTION leasehold.create_tasks_v2(
+CREATE OR REPLACE FUNCTION leasehold.create_tasks(
   p_task text[], p_tenant text[], p_workflow text[], p_queue text[], p_input jsonb[], p_digest text[],
   p_priority integer[], p_max_attempts integer[], p_deadline timestamptz[], p_available_at timestamptz[],
   p_traceparent text[], p_actor text, p_labels jsonb[], p_lock_timeout_ms integer DEFAULT 0,
@@ -132,7 +132,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leaseho
 SET plan_cache_mode = force_generic_plan AS $$
 BEGIN
   IF 'plan' = ANY (p_workflow) THEN
-    PERFORM require_encrypted_v2(p_task, p_workflow, p_input);
+    PERFORM require_encrypted(p_task, p_workflow, p_input);
   END IF;
   IF p_lock_timeout_ms > 0 THEN
     PERFORM set_config('lock_timeout', p_lock_timeout_ms::text, true);
@@ -152,4 +152,4 @@ BEGIN
   RETURN QUERY SELECT * FROM insert_tasks(p_task, p_tenant, p_workflow, p_queue, p_input, p_digest, p_priority,
     p_max_attempts, p_deadline, p_available_at, p_traceparent, p_actor, p_labels, p_key, p_limit);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.create_tasks_v2 TO leasehold_operator;
+GRANT EXECUTE ON FUNCTION leasehold.create_tasks TO leasehold_operator;

@@ -134,13 +134,13 @@ BEGIN
   ON CONFLICT DO NOTHING;
 END $$;
 
--- undoes_in_order reports whether p_run has failed or was cancelled under edition 2. Such a run's children are undone before its
+-- undoes_in_order reports whether p_run has failed or was cancelled. Such a run's children are undone before its
 -- own effects are. Its concurrency key stays taken until the undos are done.
 CREATE OR REPLACE FUNCTION leasehold.undoes_in_order(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
-  RETURN (SELECT r.status IN ('failed','cancelled') AND edition_of(r.journal_format) >= 2 FROM agent_runs r WHERE r.run_id = p_run) IS TRUE;
+  RETURN (SELECT r.status IN ('failed','cancelled') FROM agent_runs r WHERE r.run_id = p_run) IS TRUE;
 END $$;
 
 -- undo_waits_for_children reports whether the compensation of p_run starts only once its descendants are undone. That is so if
@@ -234,9 +234,9 @@ BEGIN
   END LOOP;
 END $$;
 
--- read_compensated_v2 returns an operation that a compensation run undoes, or all of them if p_operation is null.
+-- read_compensated returns an operation that a compensation run undoes, or all of them if p_operation is null.
 -- It returns no rows unless the caller holds that run's lease.
-CREATE OR REPLACE FUNCTION leasehold.read_compensated_v2(p_run uuid, p_owner text, p_epoch bigint, p_operation text) RETURNS TABLE (
+CREATE OR REPLACE FUNCTION leasehold.read_compensated(p_run uuid, p_owner text, p_epoch bigint, p_operation text) RETURNS TABLE (
   operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
   status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
 )
@@ -264,12 +264,4 @@ BEGIN
     CROSS JOIN LATERAL state_after_undos(o.operation_id, o.status, ARRAY(SELECT jsonb_array_elements_text(s.body -> 'undone_by'))) AS u(state)
     WHERE r.run_id = p_run;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.read_compensated_v2 TO leasehold_worker;
-
-CREATE OR REPLACE FUNCTION leasehold.read_compensated(p_run uuid, p_owner text, p_epoch bigint) RETURNS TABLE (
-  operation_id text, run_id uuid, step_id text, effect_version integer, tool_name text, request_digest text,
-  status text, remote_id text, result jsonb, revision bigint, resolved_by text, amended_version integer
-)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
-$$ BEGIN RETURN QUERY SELECT * FROM read_compensated_v2(p_run, p_owner, p_epoch, NULL); END $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_compensated TO leasehold_worker;

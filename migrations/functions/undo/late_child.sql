@@ -2,7 +2,7 @@
 --
 -- When a parent fails or is cancelled, its compensation includes the undos that its succeeded children have marked inherited. A
 -- child that is still live gets a cancellation in child_updates instead. If the child succeeds before that arrives,
--- relay_child_updates_v3 starts those undos. Until then the cancellation is pending, so the parent's undos wait, and the parent
+-- relay_child_updates starts those undos. Until then the cancellation is pending, so the parent's undos wait, and the parent
 -- cannot be retried.
 --
 -- A child that was started with IndependentUndo takes the same path, even if it succeeded long before. It so gets a compensation
@@ -10,7 +10,7 @@
 
 -- request_independent_undos queues a cancellation for each succeeded child of p_run that has IndependentUndo and inherited undos.
 -- It returns the tasks of those children's families, which the compensation of p_run must leave out. p_ended is p_run or an
--- ancestor, and has failed or was cancelled. Only under edition 2 do its own undos wait for those of its children.
+-- ancestor, and has failed or was cancelled. Its own undos wait for those of its children.
 CREATE OR REPLACE FUNCTION leasehold.request_independent_undos(p_run uuid, p_ended uuid) RETURNS text[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -78,7 +78,7 @@ END $$;
 -- deletes those cancellations from among the rows p_ids of child_updates, and returns how many it has deleted.
 --
 -- It locks the parent's task, so that the grandparent's retry cannot resume the parent meanwhile. It must not wait for
--- that lock: its caller, relay_child_updates_v3, already holds leases, and other calls lock tasks before leases.
+-- that lock: its caller, relay_child_updates, already holds leases, and other calls lock tasks before leases.
 CREATE OR REPLACE FUNCTION leasehold.undo_late_children(p_ids bigint[]) RETURNS integer
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE

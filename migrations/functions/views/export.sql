@@ -5,7 +5,6 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold
 BEGIN
   RETURN (SELECT row_to_json(x)::text FROM (
     SELECT 1 AS format, r.run_id, r.task_id, r.tenant_id, r.workflow, r.input, r.checkpoint, clock_timestamp() AS exported_at,
-      edition_of(r.journal_format) AS edition,
       ARRAY(SELECT row_to_json(j) FROM run_ancestry(p_run) a CROSS JOIN LATERAL (
               SELECT e.run_id, e.revision, e.kind, e.step_id, e.payload, e.created_at FROM (
                 SELECT * FROM run_journal x WHERE a.depth = 0 AND x.run_id = a.run_id

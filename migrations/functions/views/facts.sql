@@ -78,7 +78,7 @@ BEGIN
     'running_step', (SELECT jsonb_build_object('step_id', x.step_id, 'since', x.started_at) FROM running_steps x
                      WHERE l.executing AND (x.run_id, x.owner, x.revision) = (f.run_id, l.owner, r.revision) AND (x.expires_at > now()) IS TRUE),
     'due_at', CASE WHEN l.executing THEN NULL WHEN l.expires_at IS NOT NULL THEN l.expires_at ELSE q.available_at END,
-    'needs_newer_worker', CASE WHEN r.journal_format > 3 AND l.executing IS NOT TRUE THEN (
+    'needs_newer_worker', CASE WHEN r.journal_format > base_journal_format() AND l.executing IS NOT TRUE THEN (
       SELECT max(x.journal_format) < r.journal_format FROM worker_reports x
       WHERE x.expires_at > now() AND r.workflow = ANY (x.workflows) AND r.queue = ANY (x.queues)) END,
     'queue_pause', (SELECT jsonb_build_object('since', p.paused_at, 'actor', p.actor, 'reason', p.reason) FROM queue_pauses p WHERE p.queue = r.queue),
@@ -130,14 +130,12 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.run_facts TO leasehold_operator, leasehold_auditor;
 
 -- survey_runs returns run_facts for a sample of all live runs. It is for reconcilers, which may not read a run's data. So each
--- member that can hold such data is replaced by {}, and evidence is left out.
+-- member that can hold such data is replaced by {}.
 CREATE OR REPLACE FUNCTION leasehold.survey_runs(OUT facts jsonb, OUT workers jsonb, OUT refused bigint)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT jsonb_agg(jsonb_strip_nulls(f.body || (
            SELECT jsonb_object_agg(d.name, CASE WHEN f.body -> d.name <> 'null' THEN '{}'::jsonb END)
-           FROM unnest('{question,blocked,blocked_detail,failure,attempt_error,step_error,model_error}'::text[]) AS d(name))
-           || jsonb_build_object('operations', (
-             SELECT jsonb_agg(o.body - 'evidence') FROM jsonb_array_elements(nullif(f.body -> 'operations', 'null')) AS o(body))))),
+           FROM unnest('{question,blocked,blocked_detail,failure,attempt_error,step_error,model_error}'::text[]) AS d(name)))),
          to_jsonb(live_workers()),
          (SELECT count(*) FROM notified_events n WHERE n.refusals > 0 AND coalesce(n.retry_at, n.created_at) > now() - interval '2 minutes')
   FROM sample_live_runs(NULL, '', '') s, run_facts(s.runs, s.partial, NULL) AS f(body)

@@ -103,11 +103,11 @@ BEGIN
 END $$;
 
 -- calls_before_undo returns the ids of the calls in other runs that the compensation task p_task waits for. run_waits does not
--- list these calls, because the compensation polls them through read_compensated_v2.
+-- list these calls, because the compensation polls them through read_compensated.
 --
 -- A compensation cannot undo an effect while the call that causes it is still open. The compensation also waits for an
 -- open call with which the workflow's own code undoes that effect. Only the first such open call is returned for each
--- compensation. Under edition 2, a compensation also waits for the compensations of descendant tasks, so the result
+-- compensation. A compensation also waits for the compensations of descendant tasks, so the result
 -- includes the calls that those compensations wait for.
 CREATE OR REPLACE FUNCTION leasehold.calls_before_undo(p_task text) RETURNS text[]
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -164,10 +164,6 @@ BEGIN
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
       'response_denied', r.answer @> '{"denied":true}',
-      -- Only programs of earlier releases read the key 'evidence'. The operation's newest journal entry may come from a
-      -- reconciler and lack the tool's error text. That text is added here if the operation needs an operator.
-      'evidence', (v.evidence - 'answer') || jsonb_strip_nulls(jsonb_build_object('error_text',
-        CASE WHEN o.attention IS NOT NULL THEN decision_detail(o.operation_id, o.revision + 1) -> 'tool_error' END)),
       'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (
         SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')),
       'limited_by', CASE WHEN o.status = 'prepared' AND (is_throttled(o.lane) OR (next_on_resource(o.tool_name, o.resource_key)).throttled)

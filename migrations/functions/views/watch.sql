@@ -14,7 +14,7 @@ BEGIN
 END $$;
 
 -- plain_result returns the result of a task's run if nothing in it must be masked, and otherwise null. One poll of
--- watch_tasks_v2 serves all clients and must be fast. So this also returns null for a large result, and if checking for
+-- watch_tasks serves all clients and must be fast. So this also returns null for a large result, and if checking for
 -- hidden values would have to read other runs of the task's family.
 CREATE OR REPLACE FUNCTION leasehold.plain_result(p_task text, p_run uuid, p_result jsonb, p_tools text[]) RETURNS text
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp AS $$
@@ -29,7 +29,7 @@ BEGIN
   RETURN CASE WHEN NOT EXISTS (SELECT FROM hidden_tasks(ARRAY[p_task], p_tools)) THEN v_text END;
 END $$;
 
--- watch_tasks_v2 tells a console which of its waiting clients have something to read. It returns one row for each task id in
+-- watch_tasks tells a console which of its waiting clients have something to read. It returns one row for each task id in
 -- p_ids, in order, and nothing that must be masked. p_kinds says what the client of each id waits for:
 --
 --   result    the end of the task
@@ -44,7 +44,7 @@ END $$;
 -- read_call. result is the plain_result of a succeeded task, or of a succeeded MCP call's operation. That operation must belong to
 -- the task's active run and must not have been amended. result is filled only for the first 100 ids, and never if p_tools is
 -- null. p_tools is passed to hidden_tasks.
-CREATE OR REPLACE FUNCTION leasehold.watch_tasks_v2(p_ids text[], p_kinds text[], p_tools text[])
+CREATE OR REPLACE FUNCTION leasehold.watch_tasks(p_ids text[], p_kinds text[], p_tools text[])
 RETURNS TABLE (run_id uuid, tenant text, workflow text, status text, version text, progress text, executing boolean, call text, result text)
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
@@ -80,4 +80,4 @@ BEGIN
     LEFT JOIN LATERAL (SELECT read_call(q.id) AS call WHERE q.kind = 'call' AND k.waits IS NOT TRUE OFFSET 0) v ON true
     ORDER BY q.item;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.watch_tasks_v2 TO leasehold_operator, leasehold_auditor;
+GRANT EXECUTE ON FUNCTION leasehold.watch_tasks TO leasehold_operator, leasehold_auditor;

@@ -1,8 +1,8 @@
 -- Workers report what they serve, so that an operator learns when no worker can take a run.
 -- Reports do not decide which worker may acquire a run.
 
--- report_worker_v2 creates or extends a worker's report, and deletes some expired ones.
-CREATE OR REPLACE FUNCTION leasehold.report_worker_v2(
+-- report_worker creates or extends a worker's report, and deletes some expired ones.
+CREATE OR REPLACE FUNCTION leasehold.report_worker(
   p_id uuid, p_name text, p_workflows text[], p_queues text[], p_models text[], p_slots integer, p_ttl_ms bigint, p_format integer
 ) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
@@ -17,7 +17,7 @@ BEGIN
   DELETE FROM worker_reports r WHERE r.worker_id = ANY (ARRAY(
     SELECT x.worker_id FROM worker_reports x WHERE x.expires_at < now() LIMIT 100 FOR UPDATE SKIP LOCKED));
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.report_worker_v2 TO leasehold_worker;
+GRANT EXECUTE ON FUNCTION leasehold.report_worker TO leasehold_worker;
 
 -- withdraw_worker deletes the report of a worker that takes no more runs.
 CREATE OR REPLACE FUNCTION leasehold.withdraw_worker(p_id uuid) RETURNS void

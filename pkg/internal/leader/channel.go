@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// channel carries the announcements. Older releases do not listen to it.
+// channel carries the announcements.
 const channel = "leasehold_leaders"
 
 // sendTimeout also bounds how long an unreachable database delays a shutdown.
@@ -20,11 +20,8 @@ const sendTimeout = 500 * time.Millisecond
 func nameOf(text string) string { return store.ToolHintName(text) }
 
 // Run takes part in the election until ctx ends. listen must call its callback for each notification on the named
-// channel, until its context ends. If db is nil, Run returns at once, and the replica polls after each notification.
+// channel, until its context ends.
 func (e *Election) Run(ctx context.Context, db dbquery.Database, listen func(context.Context, string, func(store.Hint))) {
-	if db == nil {
-		return
-	}
 	var listener sync.WaitGroup
 	defer listener.Wait()
 	listener.Go(func() { listen(ctx, channel, func(h store.Hint) { e.receive(slices.Collect(h.Names())) }) })

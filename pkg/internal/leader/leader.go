@@ -9,7 +9,7 @@
 //   - A leader that has taken its share of work appoints the replica that has waited longest. If it knows no other
 //     replica, it resigns instead.
 //   - A leader also resigns when it can take no more work. A replica that has ever announced resigns at shutdown.
-//   - A replica that knows of no leader polls after each notification, as those of older releases do.
+//   - A replica that knows of no leader polls after each notification.
 //
 // The lead affects only load and latency. It grants no right: two leaders cost some empty polls, and all replicas keep
 // their periodic polls.

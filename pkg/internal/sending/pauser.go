@@ -25,7 +25,7 @@ type Pauser struct {
 // scope is what a pause applies to: one tenant's calls of a tool, or all of them if tenant is "".
 type scope struct{ tool, tenant string }
 
-// TenantPauser is the optional part of a store that pauses a tool for one tenant.
+// TenantPauser is the part of a store that pauses a tool for one tenant.
 type TenantPauser interface {
 	PauseTenant(ctx context.Context, tool, tenant string, d time.Duration, reason string) error
 }
@@ -34,7 +34,7 @@ type TenantPauser interface {
 type PauserConfig struct {
 	// Share stops all processes from claiming the tool for d.
 	Share func(ctx context.Context, tool string, d time.Duration, reason string) error
-	// Tenants does that for one tenant. If it is nil, only whole tools are paused.
+	// Tenants does that for one tenant.
 	Tenants TenantPauser
 	// Suspects, if not nil, is the database in which to record that unknown outcomes caused a pause. The fault may then
 	// lie in the oldest queued requests and not in the tool. For a pause so recorded, the database also tries the
@@ -132,9 +132,6 @@ func (p *Pauser) probed() map[string]time.Time {
 // the delay before the operation's next attempt.
 func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
 	whole, own := scope{tool: tool}, scope{tool, v.Tenant}
-	if p.cfg.Tenants == nil {
-		own = whole
-	}
 	switch {
 	case v.Stranded && !v.Local:
 		p.observeStranded(ctx, whole, own, v, began)

@@ -14,11 +14,11 @@ import (
 
 // RejectExhaustedRead turns v into a final rejection if the tool has answered all allowed attempts of a read-only call
 // with an error. The last error becomes the result. The outcome stays unknown if attempts remain, the tool has an
-// outage, the adapter panicked, the read waits for a bug fix ([Verdict.AwaitsFix]), or db is nil or cannot be read.
+// outage, the adapter panicked, the read waits for a bug fix ([Verdict.AwaitsFix]), or db cannot be read.
 //
 // Call it after [Pauser.Observe], which may take the error in v as the start of an outage.
 func RejectExhaustedRead(ctx context.Context, db dbquery.Database, timeout time.Duration, tool tools.Tool, id protocol.OperationID, v Verdict) Verdict {
-	if v.lastError == nil || db == nil {
+	if v.lastError == nil {
 		return v
 	}
 	ctx, stop := context.WithTimeout(ctx, timeout)

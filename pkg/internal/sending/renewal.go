@@ -24,16 +24,6 @@ import (
 // cancellation's notice, and the progress that a crash loses.
 func RenewalGap(c tools.Capabilities) time.Duration { return min(c.Heartbeat()/6, 8*time.Second) }
 
-// Resumable returns the name of a resumable tool of reg, or "".
-func Resumable(reg *tools.Registry) string {
-	for _, name := range reg.Names() {
-		if tool, _ := reg.Get(name); toolcall.IsResumable(tool) {
-			return name
-		}
-	}
-	return ""
-}
-
 // RenewFunc is [dbquery.RenewClaim] for one claim or grant.
 type RenewFunc = func(ctx context.Context, ttl time.Duration, progress json.RawMessage) (dbquery.Renewal, error)
 

@@ -18,10 +18,10 @@ func IsReadOnly(ctx context.Context, tool string) bool {
 	return ok && check(tool)
 }
 
-// Extender is implemented by a local step's result that an older worker, which knows only journal format 4, may misread.
-type Extender interface {
-	// ExtendsFormat reports whether this result needs a journal format above 4. Older workers then skip the run.
-	ExtendsFormat() bool
+// OrderedReply is implemented by a model's reply that can say in which order its calls start.
+type OrderedReply interface {
+	// HasOrder reports whether the reply has such an order.
+	HasOrder() bool
 }
 
 // NamedIntent is a tool and the value at its intent_key.

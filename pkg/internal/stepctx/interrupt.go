@@ -11,8 +11,7 @@ import (
 const InterruptEvent = "interrupt/"
 
 // InterruptPoint is a place where an agent checks whether its user has sent an interrupt. The check is journaled only if it
-// finds one. So a conversation without interrupts has the same journal as under older releases, whose workers can still replay
-// it.
+// finds one. So a conversation without interrupts has no entries for them.
 type InterruptPoint struct {
 	// Step is the id under which an interrupt is journaled.
 	Step protocol.StepID

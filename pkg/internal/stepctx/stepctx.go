@@ -8,26 +8,11 @@ import (
 )
 
 type (
-	editionKey    struct{}
 	noProgressKey struct{}
 	noReactionKey struct{}
 	roleKey       struct{}
 	backoffKey    struct{}
 )
-
-// WithEdition returns the context for a step of a run of edition n.
-func WithEdition(ctx context.Context, n int) context.Context {
-	if n < 2 {
-		return ctx
-	}
-	return context.WithValue(ctx, editionKey{}, n)
-}
-
-// Edition returns the edition of a step's run.
-func Edition(ctx context.Context) int {
-	n, _ := ctx.Value(editionKey{}).(int)
-	return max(n, 1)
-}
 
 // WithProgress returns the context for a step. Journaling a step normally counts as progress, which resets the run's count of
 // attempts. If progress is false, this step does not reset it.

@@ -98,7 +98,7 @@ func (s Server) check(refuse func(string, ...any)) {
 			refuse("server: args, env and dir belong to command")
 		}
 		if s.ProcessPerTenant != nil {
-			refuse("server.process_per_tenant: belongs to command; with url, edition 2 gives each tenant a session")
+			refuse("server.process_per_tenant: belongs to command; with url, each tenant has its own session")
 		}
 		for _, err := range s.clientSettings().Check() {
 			refuse("server.%w", err)

@@ -6,7 +6,7 @@
 // the transport, because SDK errors do not tell. A server's readOnlyHint lowers a
 // tool's risk only with [Config.TrustAnnotations]. No other annotation ever does.
 //
-// Each tenant has its own HTTP session under edition 2, and its own process with
+// Each tenant has its own HTTP session, and its own process with
 // [Server.ProcessPerTenant]. A run cannot rely on a session's state: its next call
 // may use another session.
 //

@@ -27,7 +27,7 @@ type pool struct {
 
 // take returns the server for the settings s. The caller must release it.
 func (p *pool) take(s Server, deps tools.Deps) (*shared, error) {
-	perTenant := s.separatesTenants(deps.Edition)
+	perTenant := s.separatesTenants()
 	key := fmt.Sprint(s.key(), perTenant)
 	p.mu.Lock()
 	defer p.mu.Unlock()

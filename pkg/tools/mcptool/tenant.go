@@ -38,11 +38,8 @@ type slot struct {
 }
 
 // separatesTenants reports whether each tenant gets its own session.
-func (s Server) separatesTenants(edition int) bool {
-	if s.URL != "" {
-		return edition >= 2
-	}
-	return s.ProcessPerTenant != nil && *s.ProcessPerTenant
+func (s Server) separatesTenants() bool {
+	return s.URL != "" || s.ProcessPerTenant != nil && *s.ProcessPerTenant
 }
 
 func (s Server) maxSessions() int {

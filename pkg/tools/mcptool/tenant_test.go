@@ -24,10 +24,10 @@ func answerWithSession(_ int, m message, w http.ResponseWriter, r *http.Request)
 	answerJSON(w, result(m.ID, `{"id":"`+r.Header.Get("Mcp-Session-Id")+`"}`))
 }
 
-func sessionTool(t *testing.T, edition int, s *server, more string) tools.Adapter {
+func sessionTool(t *testing.T, s *server, more string) tools.Adapter {
 	t.Helper()
 	cfg := decode(t, "server: {url: '"+s.URL+"'"+more+"}\nremote_id: /id\ncapabilities: {class: operation_query}\nquery: {tool: find}")
-	a, _, err := mcptool.Factory().New("effect", cfg, tools.Deps{Edition: edition})
+	a, _, err := mcptool.Factory().New("effect", cfg, tools.Deps{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,22 +50,20 @@ func markedShared(o tools.Outcome) bool {
 	return strings.Contains(string(o.Answer), `"shared_session":true`)
 }
 
-func TestOnlyEdition2HasAnHTTPSessionForEachTenant(t *testing.T) {
+func TestEachTenantHasItsOwnHTTPSession(t *testing.T) {
 	t.Parallel()
-	for edition, want := range map[int]string{1: "s1 s1 s1", 2: "s1 s2 s1"} {
-		a := sessionTool(t, edition, serve(t, answerWithSession), "")
-		expectSessions(t, a.Call, "a b a", want)
-		expectSessions(t, a.(tools.Querier).Query, "a b a", want)
-		if o := a.Call(within(t), requestOf("b")); markedShared(o) != (edition == 1) {
-			t.Errorf("edition %d: the evidence is %s", edition, o.Answer)
-		}
+	a := sessionTool(t, serve(t, answerWithSession), "")
+	expectSessions(t, a.Call, "a b a", "s1 s2 s1")
+	expectSessions(t, a.(tools.Querier).Query, "a b a", "s1 s2 s1")
+	if o := a.Call(within(t), requestOf("b")); markedShared(o) {
+		t.Errorf("the evidence is %s", o.Answer)
 	}
 }
 
 func TestLeastRecentlyUsedSessionIsEvicted(t *testing.T) {
 	t.Parallel()
 	s := serve(t, answerWithSession)
-	a := sessionTool(t, 2, s, ", max_sessions: 2")
+	a := sessionTool(t, s, ", max_sessions: 2")
 	expectSessions(t, a.Call, "default a b a c a b default", "s1 s2 s3 s2 s4 s2 s5 s1")
 	a.(io.Closer).Close()
 	expect(t, a.Call(within(t), requestOf("d")), tools.NotSent)
@@ -82,7 +80,7 @@ func TestSessionIsNotEvictedWhileItsCallMayRun(t *testing.T) {
 	ctx, abandon := context.WithCancel(within(t))
 	defer abandon()
 	arrived := make(chan struct{})
-	a := sessionTool(t, 2, serve(t, func(n int, m message, w http.ResponseWriter, r *http.Request) {
+	a := sessionTool(t, serve(t, func(n int, m message, w http.ResponseWriter, r *http.Request) {
 		if n == 1 {
 			close(arrived)
 			<-r.Context().Done()
@@ -107,7 +105,7 @@ func TestProcessForEachTenantIsOptIn(t *testing.T) {
 	t.Parallel()
 	for setting, want := range map[string]int{"": 1, "process_per_tenant: false, ": 1, "process_per_tenant: true, ": 2} {
 		section, calls := stdio(t, "good", "")
-		a, _, err := mcptool.Factory().New("effect", decode(t, strings.Replace(section, "{", "{"+setting, 1)), tools.Deps{Edition: 2})
+		a, _, err := mcptool.Factory().New("effect", decode(t, strings.Replace(section, "{", "{"+setting, 1)), tools.Deps{})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -64,8 +64,8 @@ func (a *agent) prepareRetry(ctx context.Context, waitStep protocol.StepID, repl
 	case reply.RetryMS > 0:
 		*tried = retries{rounds: tried.rounds + 1, lost: tried.lost, searches: tried.searches, summaryWords: tried.summaryWords}
 	default:
-		// The reply asks for neither a fallback nor a backoff: the call reached a limit, its worker stopped, or a
-		// worker of an earlier release dropped images or reasoning in order to try again.
+		// The reply asks for neither a fallback nor a backoff: the call reached a limit, its worker stopped, or it is
+		// an older reply, after which images or reasoning were dropped in order to try again.
 		return nil
 	}
 	if reply.Failure == Lost {
@@ -164,7 +164,7 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 	req := call.req
 	resp := call.resp
 	if failure := call.failure; failure != nil {
-		reply.Reply = a.failedReply(req, p.reclassify(ctx, *failure), tried)
+		reply.Reply = a.failedReply(req, p.reclassify(*failure), tried)
 		err = context.Cause(ctx)
 		reply.Usage = reply.Usage.Add(p.spent)
 		reply.searchState = p.searchState
@@ -209,12 +209,12 @@ func (a *agent) checkCall(ctx context.Context, turn int, call modelCall, tried r
 }
 
 // reclassify changes the kind of a failure in two cases. A rejection of the account, such as a revoked key, becomes
-// Unavailable if the run waits out such errors (see outlastsRefusals). A request that is too long, and that a summary
+// Unavailable, so that the run waits. A request that is too long, and that a summary
 // cannot shorten, becomes Rejected, so that the next model gets the request. That second change is skipped if
 // p.lastResort is set.
-func (p *probe) reclassify(ctx context.Context, failure ModelError) ModelError {
+func (p *probe) reclassify(failure ModelError) ModelError {
 	switch {
-	case failure.Kind == Rejected && failure.Account && p.outlastsRefusals(ctx):
+	case failure.Kind == Rejected && failure.Account:
 		failure.Kind = Unavailable
 	case failure.Kind == ContextFull && !p.lastResort && !p.compactsInstead():
 		failure.Kind = Rejected

@@ -55,14 +55,12 @@ func TestRunFailsOnlyIfEveryModelRejects(t *testing.T) {
 	}
 }
 
-func TestRefusedAccountHoldsConversationsAndEdition2(t *testing.T) {
+func TestRefusedAccountHoldsTheRun(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		edition                      int
 		conversation, account, waits bool
-	}{{1, false, true, false}, {1, true, true, true}, {2, false, true, true}, {2, false, false, false}} {
+	}{{true, true, true}, {false, true, true}, {false, false, false}} {
 		s := setup(t, outcome{err: &agent.ModelError{Kind: agent.Rejected, Account: c.account}}, says("done"))
-		s.Edition = c.edition
 		if c.conversation {
 			s.say(agent.UserMessage{})
 		}

@@ -191,7 +191,6 @@ func TestWorkflowCallsAnAgentAsAChild(t *testing.T) {
 		return out.Answer, err
 	})
 	env := workflowtest.New(t, agent.New(agent.Config{Models: map[string]agent.Model{"main": model}}))
-	env.Edition = 2
 	if got, err := workflowtest.Run(env, triage, "Buy now"); err != nil || string(got) != `"spam"` {
 		t.Errorf("%s, %v", got, err)
 	}

@@ -14,15 +14,14 @@ const RetryModel workflow.Signal[struct{}] = "retry_model"
 type halt struct {
 	// Question says what has happened. It is empty unless the run must wait.
 	Question string `json:"question,omitempty"`
-	// Fence is set with Question. Workers of releases 0.5 to 0.7 would ignore Question and send the next request. They decode
-	// this string into the list "stages", because JSON names match in any case. That fails, so they block the run until a
-	// newer worker takes it. Earlier workers skip the run; see adaptedReply.ExtendsFormat.
+	// Fence is only read. Older replies have a text named "Stages" beside Question. JSON names match in any case, so without this
+	// field that text would be decoded into the list "stages", which fails and blocks the run.
 	Fence string `json:"Stages,omitempty"`
 }
 
 // haltWith makes an operator's answer the only thing that can follow the failed reply r.
 func (r *adaptedReply) haltWith(happened string) {
-	r.halt = halt{Question: happened, Fence: "needs release 0.8"}
+	r.halt = halt{Question: happened}
 	r.NextModel, r.RetryMS, r.Brief = "", 0, ""
 }
 

@@ -24,23 +24,20 @@ func TestSafetyStopIsFollowedByNoRequestUntilAnOperatorAnswers(t *testing.T) {
 		refund = signed(calls(call("pay_refund", `{}`)), "main")
 	)
 	for name, c := range map[string]struct {
-		edition int
-		in      agent.Input
+		in agent.Input
 		// before answers the requests that precede the operator's answer, minimal ones too.
 		before []outcome
 	}{
-		"edition 1":       {1, agent.Input{}, []outcome{refund, stop}},
-		"edition 2":       {2, agent.Input{}, []outcome{refund, stop}},
-		"minimal request": {2, agent.Input{}, []outcome{refund, no, stop}},
-		"trial":           {2, agent.Input{}, []outcome{refund, no, ok, no, stop}},
-		"last check":      {2, agent.Input{}, []outcome{no, ok, no, stop}},
-		"compaction":      {1, agent.Input{}, []outcome{refund, refund, fails(agent.ContextFull), stop}},
-		"interrupt":       {2, agent.Input{Conversation: true, Prompt: "Refund"}, []outcome{refund, stop}},
+		"first request":   {agent.Input{}, []outcome{refund, stop}},
+		"minimal request": {agent.Input{}, []outcome{refund, no, stop}},
+		"trial":           {agent.Input{}, []outcome{refund, no, ok, no, stop}},
+		"last check":      {agent.Input{}, []outcome{no, ok, no, stop}},
+		"compaction":      {agent.Input{}, []outcome{refund, refund, fails(agent.ContextFull), ok, stop}},
+		"interrupt":       {agent.Input{Conversation: true, Prompt: "Refund"}, []outcome{refund, stop}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := setup(t)
-			s.Edition = c.edition
 			s.fallback = setup(t, ok)
 			left := slices.Clone(c.before)
 			s.minimal = func() outcome {
@@ -70,8 +67,7 @@ func TestSafetyStopIsFollowedByNoRequestUntilAnOperatorAnswers(t *testing.T) {
 
 func TestSafetyStopDiscardsTheReplyThatItsRequestWasToConfirm(t *testing.T) {
 	t.Parallel()
-	s := setup(t, fails(agent.Rejected), calls(call("pay_refund", `{}`)), fails(agent.SafetyStop), says("done"))
-	s.Edition = 1
+	s := setup(t, fails(agent.Rejected), fails(agent.Rejected), calls(call("pay_refund", `{}`)), fails(agent.SafetyStop), says("done"))
 	in := agent.Input{Tools: []string{"pay.refund"}}
 	for i := range 128 { // the trial leaves out the last tool
 		name := fmt.Sprint("tool", i)

@@ -149,7 +149,7 @@ func (h *history) awaitsAnswer() bool {
 }
 
 // messages returns the messages to send to the model that issuer identifies. Replies of other models lose their
-// provider-specific fields (Extra). Replies that older releases journaled have no issuer, and keep those fields.
+// provider-specific fields (Extra). Older replies have no issuer, and keep those fields.
 func (h *history) messages(issuer string) (out []Message) {
 	add := func(m Message) {
 		// Some chat templates reject two user messages in a row.

@@ -46,7 +46,7 @@ type Input struct {
 	// Bind maps tool arguments to fixed values, which the model cannot override. Each key is a property's name or a
 	// JSON Pointer. Bind also applies to sub-agents.
 	Bind map[string]json.RawMessage `json:"bind,omitempty"`
-	// ParallelWrites starts all calls of a reply together, as edition 1 does.
+	// ParallelWrites starts all calls of a reply together.
 	ParallelWrites bool `json:"parallel_writes,omitempty"`
 	// Agents are sub-agents by name. The model calls one like a tool, which starts a child run.
 	Agents map[string]Input `json:"agents,omitempty"`

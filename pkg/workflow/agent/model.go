@@ -166,8 +166,8 @@ type ModelError struct {
 	Message string
 	// Brief, if set, replaces Message in the list of stuck runs, where space is short. It is stored too.
 	Brief string
-	// Account marks a rejection that concerns the account and not the request, such as an invalid API key. A conversation,
-	// and any run of edition 2, treats such a rejection as [Unavailable].
+	// Account marks a rejection that concerns the account and not the request, such as an invalid API key. An agent
+	// treats such a rejection as [Unavailable].
 	Account bool
 }
 

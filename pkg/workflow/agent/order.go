@@ -22,11 +22,10 @@ func (r adaptedReply) stages() []stage {
 	return r.Stages
 }
 
-var _ stepctx.Extender = adaptedReply{}
+var _ stepctx.OrderedReply = adaptedReply{}
 
-// ExtendsFormat makes older workers skip a run whose reply has Stages. They would ignore the order, and start all its calls
-// together. They also skip one whose reply has a Question, which they would not ask.
-func (r adaptedReply) ExtendsFormat() bool { return r.Stages != nil || r.Question != "" }
+// HasOrder implements stepctx.OrderedReply.
+func (r adaptedReply) HasOrder() bool { return r.Stages != nil }
 
 // isDuplicate reports whether a call of a reply was refused only because an earlier one is identical.
 func (c Call) isDuplicate() bool { return c.Problem != "" && c.Arguments != nil }
@@ -40,7 +39,7 @@ func writes(ctx context.Context, kind CallKind, target string) bool {
 // planStages divides a reply's calls into stages. A call that may have a side effect gets a stage of its own, except that
 // consecutive sub-agents share one. Consecutive calls without side effects also share one. It returns nil if all calls start together.
 func (a *agent) planStages(ctx context.Context, calls []Call) (stages []stage) {
-	if a.in.ParallelWrites || stepctx.Edition(ctx) < 2 {
+	if a.in.ParallelWrites {
 		return nil
 	}
 	var previous Call

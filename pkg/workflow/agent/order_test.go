@@ -42,10 +42,10 @@ func TestOrderOfTheCallsOfOneReply(t *testing.T) {
 		mail  = call("mail", `{}`)
 	)
 	for name, c := range map[string]struct {
-		reply              outcome
-		parallel, edition1 bool
-		minutes            time.Duration
-		want               []string
+		reply    outcome
+		parallel bool
+		minutes  time.Duration
+		want     []string
 	}{
 		"writes in turn":       {reply: calls(pay, mail), minutes: 2, want: []string{"ok", "ok"}},
 		"reads overlap":        {reply: calls(get, other, pay), minutes: 2, want: []string{"ok", "ok", "ok"}},
@@ -56,15 +56,11 @@ func TestOrderOfTheCallsOfOneReply(t *testing.T) {
 		"listed twice":         {reply: calls(pay, pay, mail), minutes: 2, want: []string{"ok", "identical", "ok"}},
 		"already done":         {reply: calls(pay, call("pay", `{ }`), mail), minutes: 2, want: []string{"ok", "already done", "ok"}},
 		"parallel_writes":      {reply: calls(call("broken", `{}`), mail), parallel: true, minutes: 1, want: []string{"declined", "ok"}},
-		"edition 1":            {reply: calls(call("broken", `{}`), mail), edition1: true, minutes: 1, want: []string{"declined", "ok"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := setupShop(t, c.reply, says("done"))
 			s.OnceWithin("pay", "", time.Hour)
-			if c.edition1 {
-				s.Edition = 1
-			}
 			s.run(agent.Input{Tools: shopTools, ParallelWrites: c.parallel})
 			s.expectResults(c.want...)
 			if s.Elapsed() != c.minutes*time.Minute {

@@ -1,19 +1,9 @@
 package agent
 
-import (
-	"context"
-
-	"github.com/leasehold/leasehold/pkg/internal/stepctx"
-)
+import "context"
 
 // minimalPrompt has nothing of the task. It names JSON, because a server in JSON mode requires that word.
 const minimalPrompt = "Reply with an empty JSON object."
-
-// outlastsRefusals reports whether the run treats a model that rejects every request as an outage, and waits instead of
-// failing.
-func (a *agent) outlastsRefusals(ctx context.Context) bool {
-	return a.in.Conversation || stepctx.Edition(ctx) >= 2
-}
 
 // checkOutage tells an outage from a bad request, by a minimal request. It returns nil if the model answers that.
 func (p *probe) checkOutage(ctx context.Context) *ModelError {
@@ -41,11 +31,10 @@ func (p *probe) checkOutage(ctx context.Context) *ModelError {
 // sendChecked is send with a check for an outage. A broken server may reject every request, or report that every
 // request is too long, and the agent would then drop content for nothing. So after such a failure, sendChecked sends a
 // minimal request, and reports an outage if that fails too. Otherwise it sends a rejected request once more, but not
-// one that was too long. It skips the check if the model has already answered a minimal request, or if outlastsRefusals
-// is false.
+// one that was too long. It skips the check if the model has already answered a minimal request.
 func (p *probe) sendChecked(ctx context.Context, changes []adaptation, onText func(string)) (Response, *ModelError) {
 	resp, failure := p.send(ctx, changes, onText)
-	if p.Answered || !p.outlastsRefusals(ctx) {
+	if p.Answered {
 		return resp, failure
 	}
 	rejected := failure != nil && failure.Kind == Rejected && !failure.Account
@@ -73,7 +62,7 @@ func (p *probe) searchChecked(ctx context.Context, tried retries, onText func(st
 	if failure != nil {
 		givesUp = failure.Kind == Rejected && !failure.Account || failure.Kind == Lost && tried.lost+1 >= maxLost
 	}
-	if givesUp && p.outlastsRefusals(ctx) {
+	if givesUp {
 		if outage := p.checkOutage(ctx); outage != nil {
 			return Response{}, outage
 		}

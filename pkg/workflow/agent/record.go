@@ -95,7 +95,7 @@ type Reply struct {
 // searchState records which changes to a rejected request have been tried with a model. If a rate limit interrupts
 // those trials, the next attempt resumes them. Starting over could hit the limit at the same trial for ever.
 type searchState struct {
-	// NextTrial is an index into probe.trials. Earlier releases store an index into a different list as
+	// NextTrial is an index into probe.trials. Older replies have an index into a different list as
 	// "failed_trials", so this one has another name in the journal.
 	NextTrial int `json:"next_trial,omitempty"`
 	// Answered reports that the model has answered a minimal request.

@@ -20,7 +20,7 @@ func TestMissingTextPassesOnlyForAFunctionWithoutEffect(t *testing.T) {
 		tool, child string
 		passes      bool
 	}{"local": {"", "", true}, "read": {"get", "", true}, "write": {"put", "", false}, "child": {"", "get", false}} {
-		s := setupRelay(t, "chat", 2, pays(`{}`), pays(`{}`), pays(`{}`))
+		s := setupRelay(t, "chat", pays(`{}`), pays(`{}`), pays(`{}`))
 		s.Context = context.WithValue(s.Context, stepctx.ReadOnlyKey{}, stepctx.ReadOnlyCheck(func(tool string) bool { return tool == "get" }))
 		workflowtest.Send(s.Env, answeredAt, agent.RetryModel, struct{}{})
 		req := relayRequest("chat", userPays)
@@ -47,7 +47,7 @@ func TestNullIsRemovedFromEveryCopyOfACall(t *testing.T) {
 		reply modeltest.Reply
 	}{{"chat", reply}, {"responses", reply}, {"anthropic", reply}, {"chat", modeltest.Reply{Body: oneIndex}}} {
 		for _, stream := range []bool{false, true} {
-			s, req := setupRelay(t, c.api, 2, c.reply), relayRequest(c.api, userPays)
+			s, req := setupRelay(t, c.api, c.reply), relayRequest(c.api, userPays)
 			req.Schemas = map[string]json.RawMessage{"pay": json.RawMessage(noteSchema)}
 			if req.Stream = stream; stream {
 				req.Body = append([]byte(`{"stream":true,`), req.Body[1:]...)
@@ -80,7 +80,7 @@ func TestGoFrameworkGetsChatCallsInOneForm(t *testing.T) {
 		for _, fragment := range c.fragments {
 			stream.WriteString(`data: {"choices":[{"delta":{"tool_calls":[{` + fragment + `}]}}]}` + "\n\n")
 		}
-		s := setupRelay(t, "chat", 2, modeltest.Reply{Body: stream.String() + `data: {"choices":[{"finish_reason":"tool_calls"}]}` + "\n\n"})
+		s := setupRelay(t, "chat", modeltest.Reply{Body: stream.String() + `data: {"choices":[{"finish_reason":"tool_calls"}]}` + "\n\n"})
 		req := relayRequest("chat", userPays)
 		req.Schemas = map[string]json.RawMessage{"pay": json.RawMessage(`{"type":"object"}`)}
 		body, err := s.send(req)
@@ -92,7 +92,7 @@ func TestGoFrameworkGetsChatCallsInOneForm(t *testing.T) {
 
 func TestModelsCopyOfThePlaceholderIsNoAnswer(t *testing.T) {
 	t.Parallel()
-	s := setupRelayWith(t, "chat", 2, func(r modeltest.Request) modeltest.Reply {
+	s := setupRelayWith(t, "chat", func(r modeltest.Request) modeltest.Reply {
 		if r.Turn() > 1 && !strings.Contains(r.Last(), "neither a call nor an answer") {
 			return modeltest.Reply{Text: r.Messages[1].Content}
 		}

@@ -76,7 +76,7 @@ func (a *agent) subAgentResult(ctx context.Context, f workflow.Future[Output], i
 		a.usage = a.usage.Add(out.Usage)
 		return a.resultText(out.Answer), true, err
 	}
-	// A failure that an older release journaled has no report of usage. Assume that the sub-agent spent its whole
+	// An older failure has no report of usage. Assume that the sub-agent spent its whole
 	// budget.
 	used := Usage{InputTokens: in.MaxTokens}
 	report, ok := errors.AsType[*stepctx.AgentReportError](err)
@@ -93,7 +93,7 @@ func (a *agent) subAgentResult(ctx context.Context, f workflow.Future[Output], i
 }
 
 // describeEffects returns text that tells the parent's model what a failed sub-agent has done, so that the model does not request
-// the same effects again. report is nil if an older release ran the sub-agent. An err that lists no effects then proves nothing.
+// the same effects again. report is nil for the older failures of sub-agents. An err that lists no effects then proves nothing.
 // hasUndos is set for a child that is no agent.
 func describeEffects(err error, report *stepctx.AgentReportError, hasUndos bool) (text string) {
 	below, ok := errors.AsType[*workflow.EffectsError](err)

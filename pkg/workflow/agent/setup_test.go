@@ -66,7 +66,6 @@ type scene struct {
 func setup(t *testing.T, script ...outcome) *scene {
 	t.Helper()
 	s := &scene{Env: workflowtest.New(t), t: t, script: script, tools: map[string]agent.Tool{"pay.refund": {}}}
-	s.Edition = 2
 	workflowtest.Stub(s.Env, "pay.refund", func(request json.RawMessage) (json.RawMessage, error) { return request, nil })
 	return s
 }

@@ -51,8 +51,7 @@ type offer struct {
 func (a *agent) loadTools(ctx context.Context) (err error) {
 	step := "tools"
 	if a.in.hasPattern() {
-		// Use a step id that older workers do not know, so that they cannot replay the run. They would not match patterns in
-		// Input.Approve, and would send calls without approval.
+		// Stored journals have this step id for a task with a pattern.
 		step = "tools.patterns"
 	}
 	if a.tools, err = workflow.Do(ctx, a.run, protocol.StepID(a.stepPrefix+step), a.listTools); err != nil {

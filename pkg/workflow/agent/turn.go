@@ -84,7 +84,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 		case reply.Failure == "":
 			a.unanswered = nil
 			a.history.compact(reply.Compacts, reply.Text)
-			if stored.Writes.Calls != nil { // a summary that an older release journaled has no list of writes
+			if stored.Writes.Calls != nil { // an older summary has no list of writes
 				a.history.setWrites(stored.Writes)
 			}
 			tried, overflows = retries{fallback: tried.fallback}, 0

@@ -20,8 +20,7 @@ const (
 	partSize    part = "size"
 	partSchemas part = "schemas"
 	partTools   part = "tools"
-	// partResult is the result of the call CallID. It cannot be stored as partText with a CallID: older workers ignore CallID,
-	// and would leave out all results of the exchange.
+	// partResult is the result of the call CallID.
 	partResult part = "result"
 	// partReplyText is partReply, except that calls keep their arguments.
 	partReplyText part = "reply_text"

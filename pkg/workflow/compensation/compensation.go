@@ -25,9 +25,11 @@ import (
 const Name = "compensation"
 
 // New returns the workflow.
-//
-//nolint:staticcheck // the journals of stored compensations were written without strict replay
-func New() workflow.Workflow { return workflow.New(Name, run) }
+func New() workflow.Workflow { return undoer{} }
+
+type undoer struct{}
+
+func (undoer) Name() string { return Name }
 
 type input struct {
 	Steps []step `json:"steps"`
@@ -46,7 +48,7 @@ type result struct {
 	Skipped     []protocol.OperationID `json:"skipped"`
 }
 
-func run(ctx context.Context, r *workflow.Run) (any, error) {
+func (undoer) Run(ctx context.Context, r *workflow.Run) (any, error) {
 	var in input
 	if err := json.Unmarshal(r.RawInput(), &in); err != nil {
 		return nil, workflow.Fail(fmt.Errorf("input: %w: %w", protocol.ErrInvalid, err))

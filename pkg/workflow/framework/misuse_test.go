@@ -173,13 +173,3 @@ func TestCancelledCallIsNotMade(t *testing.T) {
 		t.Errorf("error %v, paid %q, %d model requests", err, f.effects("pay"), len(f.model.Requests()))
 	}
 }
-
-func TestWorkflowWithoutStrictReplayIsRefused(t *testing.T) {
-	t.Parallel()
-	wf := workflow.New("clerk", func(ctx context.Context, run *workflow.Run) (any, error) {
-		return framework.Run(ctx, run, "bills", func(context.Context) (string, error) { return "", nil })
-	})
-	if _, err := replay.Verify(t.Context(), wf, workflow.State{}); err == nil || !strings.Contains(err.Error(), "workflow.Define") {
-		t.Errorf("the error is %v", err)
-	}
-}

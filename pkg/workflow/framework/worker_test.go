@@ -37,7 +37,6 @@ func newScene(t *testing.T, script func(modeltest.Request) modeltest.Reply) *sce
 	t.Helper()
 	s := &scene{Scene: ledgertest.New(t), t: t, config: worker.DefaultConfig()}
 	_, s.models = startModel(t, script)
-	s.config.Edition = 2
 	s.config.PollInterval, s.config.ParkAfter = 50*time.Millisecond, time.Hour
 	s.config.RetryBase, s.config.RetryCap, s.config.DrainTimeout = time.Millisecond, time.Millisecond, time.Millisecond
 	s.config.Tools = map[string]tools.Capabilities{"pay": {Class: tools.ClassNone, MaxRequestMS: 1}, "unpay": {Class: tools.ClassNone, MaxRequestMS: 1}}
@@ -165,17 +164,15 @@ func TestAnyFailureOfAnAgentUndoesNothing(t *testing.T) {
 	t.Parallel()
 	prose := errors.New("the reply is prose")
 	for name, c := range map[string]struct {
-		edition int
-		fail    func() error
+		fail func() error
 		// handle gets the error of framework.Run, and returns that of the workflow.
 		handle func(context.Context, *workflow.Run, error) error
 		want   string
 	}{
-		"last reply":     {2, func() error { return prose }, nil, "retrying"},
-		"panic":          {2, func() error { panic(prose) }, nil, "retrying"},
-		"edition 1":      {1, func() error { return prose }, nil, "failed"},
-		"reworded error": {2, func() error { return prose }, func(context.Context, *workflow.Run, error) error { return errors.New("no data") }, "retrying"},
-		"a later step's error": {2, func() error { return prose }, func(ctx context.Context, run *workflow.Run, _ error) error {
+		"last reply":     {func() error { return prose }, nil, "retrying"},
+		"panic":          {func() error { panic(prose) }, nil, "retrying"},
+		"reworded error": {func() error { return prose }, func(context.Context, *workflow.Run, error) error { return errors.New("no data") }, "retrying"},
+		"a later step's error": {func() error { return prose }, func(ctx context.Context, run *workflow.Run, _ error) error {
 			_, err := workflow.Do(ctx, run, "fallback", func(context.Context) (int, error) { return 0, errors.New("down") })
 			return err
 		}, "failed"},
@@ -183,7 +180,6 @@ func TestAnyFailureOfAnAgentUndoesNothing(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s := newScene(t, payBills)
-			s.config.Edition = c.edition
 			s.start(workflow.Define("clerk", func(ctx context.Context, run *workflow.Run, _ string) (string, error) {
 				if _, err := pay.Call(ctx, run, "fee", bill{"f"}); err != nil {
 					return "", err
@@ -206,7 +202,7 @@ func TestAnyFailureOfAnAgentUndoesNothing(t *testing.T) {
 type plainSource struct{ runcheck.Source }
 
 func (plainSource) ProtectedFields(context.Context, string) ([]string, error) { return nil, nil }
-func (plainSource) WriterShape(context.Context, protocol.RunID, int) ([]string, error) {
+func (plainSource) WriterShape(context.Context, protocol.RunID) ([]string, error) {
 	return nil, nil
 }
 

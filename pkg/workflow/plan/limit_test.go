@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/replay"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/plan"
@@ -13,11 +14,9 @@ import (
 
 // largeResponses completes every operation with over half of a run's result limit.
 type largeResponses struct {
-	workflow.Backend
+	replay.Offline
 	operations []workflow.Operation
 }
-
-func (*largeResponses) Ready(context.Context) error { return nil }
 
 func (b *largeResponses) Commit(_ context.Context, rec workflow.Record) error {
 	for _, in := range rec.Intents {
@@ -29,8 +28,8 @@ func (b *largeResponses) Commit(_ context.Context, rec workflow.Record) error {
 	return nil
 }
 
-func (b *largeResponses) Wait(context.Context, []protocol.OperationID) ([]workflow.Operation, error) {
-	return b.operations, nil
+func (b *largeResponses) Await(context.Context, workflow.Awaited) ([]workflow.Operation, []protocol.Event, error) {
+	return b.operations, nil, nil
 }
 
 func TestPlanStopsOnceItsResultExceedsTheLimit(t *testing.T) {
@@ -49,7 +48,7 @@ func TestResponsesAreNotCopied(t *testing.T) {
 	t.Parallel()
 	var backend largeResponses
 	out := workflow.Execute(t.Context(), workflow.Define("w", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (bool, error) {
-		response, err := run.Call(ctx, "a", "t", 1)
+		response, err := workflow.Tool[any, json.RawMessage]{Name: "t"}.Call(ctx, run, "a", 1)
 		return err == nil && &response[0] == &backend.operations[0].Result[0], err
 	}), workflow.State{Tenant: "t", RunID: protocol.RunID{1}}, &backend)
 	if string(out.Result) != "true" {

@@ -16,14 +16,14 @@ import (
 const Name = "plan"
 
 // New returns the plan workflow.
-//
-//nolint:staticcheck // the journals of stored plans were written without strict replay
-func New() workflow.Workflow { return limited{workflow.New(Name, run)} }
+func New() workflow.Workflow { return executor{} }
 
-type limited struct{ workflow.Workflow }
+type executor struct{}
+
+func (executor) Name() string { return Name }
 
 // MaxResponseBytes lets the worker stop reading responses that cannot fit into the plan's result.
-func (limited) MaxResponseBytes() int { return protocol.MaxValueBytes }
+func (executor) MaxResponseBytes() int { return protocol.MaxValueBytes }
 
 type result struct {
 	Steps map[protocol.StepID]json.RawMessage `json:"steps"`
@@ -47,7 +47,7 @@ func (r result) reuse(repeat *workflow.RepeatError) json.RawMessage {
 	return repeat.Result
 }
 
-func run(ctx context.Context, r *workflow.Run) (any, error) {
+func (executor) Run(ctx context.Context, r *workflow.Run) (any, error) {
 	s, err := parse(r.RawInput())
 	if err != nil {
 		return nil, workflow.Fail(err)

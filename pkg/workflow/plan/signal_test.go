@@ -22,7 +22,6 @@ func TestSignalStepFeedsLaterCallsOrTimesOut(t *testing.T) {
 		25 * time.Hour: `[{t 1}]  no signal "amount" within 24h`,
 	} {
 		env := workflowtest.New(t)
-		env.Edition = 2
 		workflowtest.Stub(env, "t", func(n int) (int, error) { return n, nil })
 		workflowtest.Send(env, after, "amount", map[string]int{"cents": 5})
 		result, err := env.RunJSON(plan.New(), []byte(input))

@@ -12,7 +12,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// backend is a task's workflow.EventBackend. Every wait parks the run. The backend's methods run in the workflow's
+// backend is a task's workflow.Backend. Every wait parks the run. The backend's methods run in the workflow's
 // goroutine, where t.Fatal must not be called. So they add any work that can fail the test to Env.agenda, which the
 // test's goroutine executes.
 type backend struct {
@@ -158,14 +158,6 @@ func (b backend) Await(ctx context.Context, w workflow.Awaited) ([]workflow.Oper
 		return ops, events, nil
 	}
 	return nil, nil, b.park(ctx, &w)
-}
-
-func (b backend) Wait(ctx context.Context, ids []protocol.OperationID) ([]workflow.Operation, error) {
-	ops, _, err := b.Await(ctx, workflow.Awaited{Operations: ids})
-	if err == nil && len(ops) < len(ids) {
-		return nil, context.Cause(ctx)
-	}
-	return ops, err
 }
 
 func (b backend) Pause(ctx context.Context, d time.Duration) error {

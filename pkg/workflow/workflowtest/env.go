@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/reply"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -35,7 +36,7 @@ type Env struct {
 	// Context is the parent of the workflow's context. It defaults to the test's context. Set it to supply values, such
 	// as the models of agent.WithConfig.
 	Context context.Context
-	// Edition is the setting of that name. Zero means 1.
+	// Edition selects nothing. It must be 0 or 2.
 	Edition int
 	// Tenant is that of the task. Empty means "default".
 	Tenant string
@@ -246,6 +247,9 @@ func (e *Env) RunJSON(wf workflow.Workflow, input json.RawMessage) (json.RawMess
 	e.t.Helper()
 	if len(e.tasks) > 0 {
 		e.t.Fatal("an Env runs one task; call workflowtest.New again")
+	}
+	if e.Edition != 0 && e.Edition != 2 {
+		e.t.Fatalf("Env.Edition is %d, but %s", e.Edition, engine.OneEdition)
 	}
 	e.workflows[wf.Name()] = wf
 	e.addTask("test", wf.Name(), input, nil)

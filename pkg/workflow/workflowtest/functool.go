@@ -34,7 +34,7 @@ func (e *Env) UseTools(factories ...tools.Factory) {
 		if !isFunction {
 			continue
 		}
-		adapter, c, err := f.New(f.Tool, input, tools.Deps{Logger: e.logger(), Edition: e.Edition})
+		adapter, c, err := f.New(f.Tool, input, tools.Deps{Logger: e.logger()})
 		if err != nil {
 			e.t.Fatalf("tool %q: %v", f.Tool, err)
 		}
@@ -125,7 +125,7 @@ func (e *Env) callLinked(tool tools.Tool, req tools.Request, accepted *job) (jso
 
 // isExhaustedRead reports whether a read fails because o, which is no success, has ended its last attempt.
 func (e *Env) isExhaustedRead(c tools.Capabilities, o tools.Outcome, delivered int) bool {
-	return c.ReadOnly && c.Attempts > 0 && delivered >= c.Attempts && (o.Ended != tools.EndedWithBadResult || e.Edition < 2 || !e.hasUndosAtStake())
+	return c.ReadOnly && c.Attempts > 0 && delivered >= c.Attempts && (o.Ended != tools.EndedWithBadResult || !e.hasUndosAtStake())
 }
 
 // refusalOf returns the error with which a stub would report that a call was not executed.

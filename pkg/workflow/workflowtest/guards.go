@@ -12,14 +12,11 @@ import (
 )
 
 // The methods in this file say how the test kit differs from a worker.
-var (
-	_ workflow.EventBackend                               = backend{}
-	_ engine.Backend[workflow.Record, workflow.Operation] = backend{}
-)
+var _ workflow.Backend = backend{}
 
 // BlocksOnBug answers as a worker does. A blocked run fails the test.
 func (b backend) BlocksOnBug() bool {
-	return engine.BugsMayBlock(b.workflow, b.env.Edition) && b.env.hasUndosAtStake()
+	return !engine.IsBuiltIn(b.workflow) && b.env.hasUndosAtStake()
 }
 
 // IsLastAttempt is false, because any concurrent use fails the test.

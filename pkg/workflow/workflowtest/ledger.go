@@ -299,7 +299,7 @@ type compensation struct {
 // parent has ended, because here a cancellation reaches the child at once. ended is l or an ancestor, and has failed or was
 // cancelled. It is nil if the parent's code has asked to undo l.
 func (l *line) planCompensation(ended *line) {
-	inOrder := ended != nil && l.task.env.Edition >= 2
+	inOrder := ended != nil
 	for _, own := range l.task.lines {
 		for _, child := range own.children {
 			if inOrder && child.independentUndo && child.status == protocol.RunSucceeded && !child.discharged && child.line().compensation == nil {
@@ -343,9 +343,8 @@ func (op *operation) ownUndo() (undo *operation) {
 // compensate advances each compensation up to its first operation that is in flight.
 func (e *Env) compensate() {
 	inOrder := slices.Clone(e.compensations)
-	if e.Edition >= 2 { // descendants first
-		slices.SortStableFunc(inOrder, func(a, b *compensation) int { return len(a.line.task.family()) - len(b.line.task.family()) })
-	}
+	// Descendants come first.
+	slices.SortStableFunc(inOrder, func(a, b *compensation) int { return len(a.line.task.family()) - len(b.line.task.family()) })
 	for _, c := range inOrder {
 		if c.waits && slices.ContainsFunc(c.line.task.family()[1:], (*task).isUndoing) {
 			continue

@@ -61,7 +61,6 @@ func TestSetsStateFreesAnIntentAfterAChangeOfItsResource(t *testing.T) {
 	})
 	for key, want := range map[string]string{"/ID": "[true true true true false]", "": "[true true false true false]"} {
 		env := workflowtest.New(t)
-		env.Edition = 2
 		workflowtest.Stub(env, "set", func(request) (int, error) { return 0, nil })
 		env.OnceWithin("set", "", time.Hour)
 		env.SetsState("set", key)

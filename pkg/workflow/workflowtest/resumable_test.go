@@ -58,7 +58,6 @@ func (c *counter) run(env *workflowtest.Env) error {
 	})
 	first := functool.Define("first", functool.Options{}, func(context.Context, int) (int, error) { return 0, nil }).WithUndo(undo)
 	count := functool.Define("count", c.options, c.count).WithUndo(undo)
-	env.Edition = 2
 	env.UseTools(first.Factory(), count.Factory(), undo.Factory())
 	_, err := workflowtest.Run(env, workflow.Define("w", func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
 		if _, err := first.Call(ctx, run, "first", 0); err != nil {

@@ -123,7 +123,7 @@ func (p *retryPlan) choose(f failures, prefix protocol.StepID) retryNote {
 	return retryNote{Retry: steps, Restart: steps, Final: true, Chosen: true, Overdue: overdue}
 }
 
-// retry mirrors the SQL function retry_task_v3.
+// retry mirrors the SQL function retry_task.
 func (t *task) retry(named []protocol.StepID) error {
 	p := retryPlan{named: named, choices: map[*line]retryNote{}}
 	if err := p.add(t, ""); err != nil {
@@ -134,7 +134,7 @@ func (t *task) retry(named []protocol.StepID) error {
 			t.env.t.Fatalf("step %q has no journaled failure to repeat", name)
 		}
 	}
-	if named == nil && p.unclear != nil && t.env.Edition >= 2 {
+	if named == nil && p.unclear != nil {
 		return fmt.Errorf("retry task: %w: it is unclear which failed steps to repeat: %s. Choose with RetrySteps", protocol.ErrNotAllowed, strings.Join(p.unclear, "; "))
 	}
 	if p.undone != nil {

@@ -81,7 +81,7 @@ func (e *Env) addTask(id protocol.TaskID, name string, input json.RawMessage, pa
 
 func (t *task) addLine(input json.RawMessage) {
 	t.lines = append(t.lines, &line{task: t, state: workflow.State{
-		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: cmp.Or(t.env.Tenant, "default"), Input: input, Attempt: 1, Edition: t.env.Edition,
+		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: cmp.Or(t.env.Tenant, "default"), Input: input, Attempt: 1,
 		Logger: t.env.logger(),
 	}})
 }

@@ -22,7 +22,7 @@ func create(ctx context.Context, r *workflow.Run, name string) (string, error) {
 func newCloud(t testing.TB, remove func(string) (string, error), children ...workflow.Workflow) *workflowtest.Env {
 	t.Helper()
 	env := workflowtest.New(t, children...)
-	env.Edition, env.FuncTools = 2, true
+	env.FuncTools = true
 	workflowtest.Stub(env, "create", func(name string) (string, error) { return name, nil })
 	workflowtest.Stub(env, "delete", remove)
 	return env

@@ -29,11 +29,6 @@ const (
 	Plain Endpoint = "plain"
 )
 
-// Asked is the released name of [Queryable].
-//
-// Deprecated: Use [Queryable].
-const Asked = Queryable
-
 // Endpoints lists the endpoints whose faults can be armed.
 func Endpoints() []Endpoint { return []Endpoint{Keyed, Named, Queryable, Plain} }
 

@@ -1,5 +1,4 @@
 # The installation that the scenarios share. The test fills in the addresses.
-edition: 2
 console: {listen: "CONSOLE"}
 worker: {poll_interval: 200ms}
 # A decision waits for the claim and max_request to pass, so both are short.

@@ -17,7 +17,6 @@ func TestAgentWaitsForAWorkerWithItsModelAndTools(t *testing.T) {
 	t.Parallel()
 	w, model := labtest.New(t, &programs), modeltest.Start(refundThenRepeat)
 	t.Cleanup(model.Close)
-	w.Edition = 1 // edition 2 also waits for the mistyped model
 	before := lab.BaseSettings + fmt.Sprintf("\nmodels:\n  - {name: main, base_url: %q, model: scripted}\n", model.BaseURL)
 	after := lab.WithFile(w.File(before + fmt.Sprintf(`  - {name: new, base_url: %q, model: scripted}
 tools: [{name: pay.refund, kind: http, config: {url: %q, timeout: 1s}}]`, model.BaseURL, lab.NewTool(t).URL+"/effects")))
@@ -29,11 +28,11 @@ tools: [{name: pay.refund, kind: http, config: {url: %q, timeout: 1s}}]`, model.
 		return w.Submit(store.NewTask{Workflow: "agent", MaxAttempts: 1, Input: []byte(`{"prompt": "Refund", ` + members + `}`)})
 	}
 	newModel, newTool := submit(`"model": "new"`), submit(`"model": "main", "tools": ["pay.refund"]`)
-	mistyped := submit(`"model": "mian"`)
+	mistyped := submit(`"model": "main", "tools": ["pay.rfund"]`)
 	const parked = `SELECT count(DISTINCT run_id) FROM leasehold.run_journal WHERE kind = 'park' AND payload ->> 'since' LIKE $1 AND revision > $2`
 	w.Until("all runs are parked", func() bool { return w.Number(parked, "%", 0) == 3 })
 
-	// After the grace period, only what some process has is still worth a wait.
+	// After the grace period, a tool is still worth a wait only if some process has it.
 	old.Terminate()
 	old.Wait()
 	revision := w.Number(`SELECT max(revision) FROM leasehold.run_journal`)

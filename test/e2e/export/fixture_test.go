@@ -237,7 +237,7 @@ func (f *fixture) cancelAnExport() time.Duration {
 	}
 	began := time.Now()
 	cancel := exec.CommandContext(f.Ctx, f.program, "run", "cancel", run.String(), "--actor", "test", "--reason", "test")
-	cancel.Env = append(f.AsOperator(), "LEASEHOLD_EDITION=2")
+	cancel.Env = f.AsOperator()
 	if out, err := cancel.CombinedOutput(); err != nil {
 		f.t.Fatalf("cancel: %v\n%s", err, out)
 	}

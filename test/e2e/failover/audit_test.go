@@ -201,7 +201,7 @@ func TestAuditRestoresNoIntentThatALostTaskHadUndone(t *testing.T) {
 		fmt.Fprint(w, cmp.Or(map[string]string{"/charges?page=1": charges, "/refunds?page=1": refunds}[r.RequestURI], "[]"))
 	}))
 	t.Cleanup(remote.Close)
-	config := w.File(strings.ReplaceAll(`edition: 2
+	config := w.File(strings.ReplaceAll(`
 tools:
   - name: charge
     kind: http

@@ -89,8 +89,6 @@ func (s setting) nonDefault() (text, printed string) {
 		return "queue=bulk after=2h,after=never", "[queue=bulk after=2h, after=never]"
 	case s.Key == "retention.forget_after":
 		return "48h", "48h"
-	case s.Key == "edition":
-		return "2", "2"
 	case s.Key == "log.format":
 		return "text", "text"
 	case s.Value == "false":
@@ -113,7 +111,6 @@ func (s setting) nonDefault() (text, printed string) {
 func TestEveryEnvironmentVariableAppliesWithOrWithoutFile(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t)
-	w.Edition = 0
 	defaults := w.settings(nil)
 	if len(defaults) < 40 {
 		t.Fatalf("only %d settings are printed", len(defaults))

@@ -115,7 +115,7 @@ func TestSweepDoesNotRequeueConcurrentlyTakenOverRun(t *testing.T) {
 		epoch   int64
 		owner   = protocol.NewOwner().String()
 	)
-	if err := tx.QueryRow(w.Ctx, `SELECT outcome, epoch FROM leasehold.acquire_lease($1, $2, 3600000, 'S', 100)`,
+	if err := tx.QueryRow(w.Ctx, `SELECT outcome, epoch FROM leasehold.acquire_lease($1, $2, 3600000, 'S', 100, 6)`,
 		runs[0].String(), owner).Scan(&outcome, &epoch); err != nil || outcome != "ok" {
 		t.Fatalf("S takes the run over: %q %v", outcome, err)
 	}

@@ -44,7 +44,7 @@ func TestWatchdogEndsOnlyRuntimeConnections(t *testing.T) {
 		{"migrator", "leasehold migrate host 1", "LOCK leasehold.audit_log", false},
 		{"worker", "leasehold worker", "SELECT 1", false}, // a reader gets a minute
 		{"worker", "leasehold worker", "SELECT pg_current_xact_id()", true},
-		{"worker", "a program of the user's", "SELECT leasehold.acquire_lease(gen_random_uuid(), 'me', 1000, 'w', 100)", true},
+		{"worker", "a program of the user's", "SELECT leasehold.acquire_lease(gen_random_uuid(), 'me', 1000, 'w', 100, 6)", true},
 	} {
 		conn := installtest.Session(t, s.DSN(c.login), `SET application_name = "`+c.application+`"; BEGIN; `+c.sql)
 		w.Until("the session is silent", func() bool {

@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/leasehold/leasehold/internal/access"
-	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/test/e2e/internal/installtest"
@@ -19,7 +18,6 @@ import (
 
 // recommended leaves all timing at its default.
 const recommended = `
-edition: 2
 http: {listen: "127.0.0.1:0"}
 contract: {witness_file: %[1]q}
 console: {listen: "127.0.0.1:0", public_url: "https://leasehold.example", tokens: "shop submitter %[2]s\nann operator %[3]s"}
@@ -44,13 +42,12 @@ input:
     - {id: receipt, tool: mail, request: {charge: {$ref: "steps.charge#/id"}}}
 `
 
-// The set-up is that of the manual: a restricted migrator, a login for each role, the shipped PgBouncer file and edition 2.
+// The set-up is that of the manual: a restricted migrator, a login for each role and the shipped PgBouncer file.
 func TestRecommendedSetUpCompletesAnOrder(t *testing.T) {
 	t.Parallel()
 	s := installtest.NewServer(t, &programs, installtest.GuideSQL(t))
 	s.Install(t)
 	w := labtest.On(t, pgtest.NewPooler(t, s, "exec"), &programs)
-	w.Edition = 0 // the file has it
 	chat := lab.NewTool(t)
 	service := lab.NewTool(t)
 	service.Change(func(f *lab.Tool) {
@@ -88,27 +85,11 @@ func TestRecommendedSetUpCompletesAnOrder(t *testing.T) {
 	if by := w.Op(charge).ResolvedBy; by != "query" {
 		t.Errorf("the lost response was resolved by %q", by)
 	}
-	if edition := w.Number(`SELECT least(min(leasehold.edition_of(journal_format)), leasehold.fleet_edition()) FROM leasehold.agent_runs`); edition != 2 {
-		t.Errorf("a run or the fleet has edition %d", edition)
-	}
 	w.Leasehold(w.AsOperator(), "doctor").Must(t)
 	for _, p := range processes {
-		if p.Count(`"msg":"failed to`)+p.Count(`"level":"ERROR"`)+p.Count(config.UnsetEdition) > 0 {
+		if p.Count(`"msg":"failed to`)+p.Count(`"level":"ERROR"`) > 0 {
 			t.Errorf("%s has logged a problem", p.Name)
 		}
-	}
-}
-
-func TestEachProcessPointsOutAnUnsetEdition(t *testing.T) {
-	t.Parallel()
-	w := labtest.New(t, &programs)
-	w.Edition = 0
-	_, digest := access.NewToken()
-	for _, p := range startAll(w, w.File(`
-http: {listen: "127.0.0.1:0"}
-console: {listen: "127.0.0.1:0", tokens: "ann viewer `+digest+`"}
-tools: [{name: mail, kind: http, config: {url: "http://127.0.0.1:1"}}]`)) {
-		p.AwaitLog(config.UnsetEdition)
 	}
 }
 

@@ -47,7 +47,7 @@ func (c rawClient) execute(sql string, parameters ...string) {
 	c.SendExecute(&pgproto3.Execute{})
 }
 
-const acquireSQL = `SELECT outcome FROM leasehold.acquire_lease($1, $2, 60000, 'silent', 1000)`
+const acquireSQL = `SELECT outcome FROM leasehold.acquire_lease($1, $2, 60000, 'silent', 1000, 6)`
 
 func TestWatchdogDisconnectsStalledLockHolder(t *testing.T) {
 	for _, c := range []struct {

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
 	"github.com/leasehold/leasehold/test/lab"
 )
@@ -151,7 +152,7 @@ func lateApproval(s *scene) {
 			s.t.Errorf("%s does not show %s:\n%s", page, want, html)
 		}
 	}
-	view, err := s.Operator.ReadCall(s.t.Context(), held.Call)
+	view, err := dbquery.ReadCall(s.t.Context(), s.Operator.Pool(), held.Call)
 	check(s.t, err)
 	s.Leasehold(s.AsOperator(), "operation", "approve", string(view.OperationID), "--actor", "ada", "--reason", "checked").Must(s.t)
 	s.expectDone(s.awaitChange(held), 1)
@@ -170,7 +171,7 @@ func repeatWhileUnknown(s *scene) {
 		s.t.Errorf("the calls are %s and %s, want one", unknown.Call, again.Call)
 	}
 	s.expectEffects(1)
-	view, err := s.Operator.ReadCall(s.t.Context(), unknown.Call)
+	view, err := dbquery.ReadCall(s.t.Context(), s.Operator.Pool(), unknown.Call)
 	check(s.t, err)
 	s.receiver.hidden.Delete(view.OperationID)
 	s.expectDone(s.awaitChange(unknown), 1)

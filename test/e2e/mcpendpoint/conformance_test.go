@@ -32,7 +32,7 @@ func startFixture(t *testing.T) string {
 	server := mcp.NewServer(&mcp.Implementation{Name: "fixture"}, nil)
 	remote := httptest.NewServer(mcp.NewStreamableHTTPHandler(func(*http.Request) *mcp.Server { return server }, &mcp.StreamableHTTPOptions{Stateless: true}))
 	t.Cleanup(remote.Close)
-	settings := "edition: 2\ntools:\n"
+	settings := "tools:\n"
 	for name, content := range map[string][]mcp.Content{
 		"test_simple_text":            {text},
 		"test_image_content":          {image},

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -18,10 +19,11 @@ import (
 func TestWorkerWithoutAnEncryptRuleLeavesTheCallToAnother(t *testing.T) {
 	t.Parallel()
 	w, keys := labtest.New(t, &programs), t.TempDir()
-	w.Edition = 1 // edition 2 refuses the plan with its plain value
 	w.Leasehold(nil, "keys", "new", "--dir", keys).Must(t)
 	w.AddTool("pay", lab.NewTool(t), tools.ClassNone, nil)
 	w.AddTool("mail", lab.NewTool(t), tools.ClassNone, nil)
+	// The task is older than the rule, which would refuse its plain value.
+	run := w.Submit(store.NewTask{AvailableAt: time.Now().Add(time.Hour), Input: []byte(`{"steps": [{"id": "pay", "tool": "pay", "request": {"card": "card-4242"}}]}`)})
 	old := w.Start("worker").Ready()
 	w.Policy("pay", map[string]any{"request": map[string]string{"/card": "encrypt"}})
 	keyset := func(name string) lab.Option {
@@ -29,7 +31,7 @@ func TestWorkerWithoutAnEncryptRuleLeavesTheCallToAnother(t *testing.T) {
 	}
 	w.Start("dispatcher", keyset("seal"), keyset("digest"), keyset("open")).AwaitLog("role started")
 
-	run := w.Submit(store.NewTask{Input: []byte(`{"steps": [{"id": "pay", "tool": "pay", "request": {"card": "card-4242"}}]}`)})
+	w.Exec(`UPDATE leasehold.run_queue SET available_at = now()`)
 	old.AwaitLog("run needs a rule that this worker cannot apply")
 	w.UntilRun(w.Submit(store.NewTask{Input: lab.Chain("mail", 1)}), protocol.RunSucceeded)
 	w.Until("the old worker's metric shows the difference", func() bool { return old.Ready().Metric("leasehold_differing_rules") == 1 })

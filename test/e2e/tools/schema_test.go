@@ -32,28 +32,25 @@ func submitPayment(w *lab.World, members string) (op, failure string) {
 	return op, w.Run(run).Failure
 }
 
-func TestEdition2RefusesACallThatDoesNotFitItsSchema(t *testing.T) {
+func TestCallThatDoesNotFitItsSchemaIsRefused(t *testing.T) {
 	t.Parallel()
-	for edition := 1; edition <= 2; edition++ {
-		w := labtest.New(t, &programs)
-		w.Edition = edition
-		startWithSchema(w, "worker", "amount")
-		for members, want := range map[string]string{
-			`"request": {"amonut": 1}`: "'amonut' not allowed",
-			`"request": {}, "compensate": {"tool": "pay", "request": {"amount": "1"}}`: "compensation of step",
-		} {
-			if _, failure := submitPayment(w, members); strings.Contains(failure, want) != (edition == 2) {
-				t.Errorf("edition %d, %s: failure %q", edition, members, failure)
-			}
+	w := labtest.New(t, &programs)
+	startWithSchema(w, "worker", "amount")
+	for members, want := range map[string]string{
+		`"request": {"amonut": 1}`: "'amonut' not allowed",
+		`"request": {}, "compensate": {"tool": "pay", "request": {"amount": "1"}}`: "compensation of step",
+	} {
+		if _, failure := submitPayment(w, members); !strings.Contains(failure, want) {
+			t.Errorf("%s: failure %q", members, failure)
 		}
-		op, failure := submitPayment(w, `"request": {"amount": 1}, "compensate": {"tool": "pay", "request": {"amount": {"$ref": "result#/n"}}}`)
-		if failure != "" {
-			t.Fatal(failure)
-		}
-		amended := w.Leasehold(w.AsOperator(), "operation", "amend", op, "--request", w.File(`{"amonut": 2}`), "--reason", "a test")
-		if strings.Contains(amended.Errors, "'amonut' not allowed") != (edition == 2) {
-			t.Errorf("edition %d: amendment by a CLI without the schema: %+v", edition, amended)
-		}
+	}
+	op, failure := submitPayment(w, `"request": {"amount": 1}, "compensate": {"tool": "pay", "request": {"amount": {"$ref": "result#/n"}}}`)
+	if failure != "" {
+		t.Fatal(failure)
+	}
+	amended := w.Leasehold(w.AsOperator(), "operation", "amend", op, "--request", w.File(`{"amonut": 2}`), "--reason", "a test")
+	if !strings.Contains(amended.Errors, "'amonut' not allowed") {
+		t.Errorf("amendment by a CLI without the schema: %+v", amended)
 	}
 }
 

@@ -12,7 +12,7 @@
 // # A framework's agent, plain and durable
 //
 // TestTrainedModel in test/frameworks/eino gives 36 tasks to Eino's ReAct agent, once without Leasehold and once in
-// framework.Run, on workflowtest with edition 2. Both sides have the same two examples, temperature 0, 96 tokens a reply
+// framework.Run, on workflowtest. Both sides have the same two examples, temperature 0, 96 tokens a reply
 // and 8 steps. The two tools have a required integer, optional members and an enum. Twelve tasks give each value,
 // twelve give one in another form, six omit one, and six need two calls, another tool or none.
 //

@@ -22,7 +22,6 @@ const contextTokens = 768
 
 // The models have no context_tokens, so only the server's error can start a compaction.
 const settings = `
-edition: 2
 models:
   - {name: chat, api: chat, base_url: %[1]q, model: small, stream: true, params: {max_tokens: 96}}
   - {name: responses, api: responses, base_url: %[1]q, model: small, params: {max_output_tokens: 96}}

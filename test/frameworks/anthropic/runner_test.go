@@ -46,7 +46,6 @@ func TestRunnerAddsAToolAndCompacts(t *testing.T) {
 		t.Fatal(err)
 	}
 	env, chat := workflowtest.New(t), &framework.Conversation{Model: "main"}
-	env.Edition = 2
 	env.Context = agent.WithConfig(env.Context, agent.Config{Models: map[string]agent.Model{"main": model}})
 	workflowtest.Stub(env, "pay", func(p transcripttest.Payment) (string, error) { return "paid " + p.Name, nil })
 	pay, err := newTool("pay", "Pay.", framework.Func(chat, workflow.Tool[transcripttest.Payment, string]{Name: "pay"}))

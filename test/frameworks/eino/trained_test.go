@@ -185,7 +185,6 @@ func runDurable(t *testing.T, server modelServer, prompt string) *trial {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*lab.Limit)
 	defer cancel()
 	env := workflowtest.New(t)
-	env.Edition = 2
 	env.Context = agent.WithConfig(ctx, agent.Config{Models: map[string]agent.Model{"main": model}})
 	workflowtest.Stub(env, "pay", tr.pay)
 	workflowtest.Stub(env, "resize", tr.resize)

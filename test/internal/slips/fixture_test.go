@@ -80,11 +80,11 @@ func (s *shop) expectEffects(t *testing.T, task, want string) {
 	}
 }
 
-// start runs roles in this process, under edition 2 unless settings say otherwise.
+// start runs roles in this process.
 func (s *shop) start(t *testing.T, w *lab.World, p runner.Program, settings map[string]string, roles ...runner.Role) (stop func()) {
 	t.Helper()
 	service := &runner.Service{
-		Program: p, Roles: roles, ConfigFile: w.File("edition: 2"), Settings: settings,
+		Program: p, Roles: roles, Settings: settings,
 		DSNs: map[runner.Role]string{}, Logger: slog.New(slog.NewTextHandler(s, nil)),
 	}
 	for _, role := range []runner.Role{runner.RoleWorker, runner.RoleDispatcher, runner.RoleReconciler} {

@@ -8,7 +8,6 @@ import (
 	"io"
 	"math"
 	"runtime"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -74,12 +73,11 @@ func (k *kitTest) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
-func runInKit(t *testing.T, slip slips.Slip, edition int, fixed bool) *kitTest {
+func runInKit(t *testing.T, slip slips.Slip, fixed bool) *kitTest {
 	t.Helper()
 	k := &kitTest{TB: t}
 	parent, children := slip.Workflows(func() bool { return fixed })
 	env := workflowtest.New(k, children...)
-	env.Edition = edition
 	env.UseTools(k.tools()...)
 	var running sync.WaitGroup
 	running.Go(func() { _, _ = workflowtest.Run(env, parent, struct{}{}) }) // a failed run shows as a refund
@@ -92,24 +90,15 @@ func TestSlipsUnderTheKit(t *testing.T) {
 	for _, slip := range slips.Table() {
 		t.Run(slip.Name, func(t *testing.T) {
 			t.Parallel()
-			k, want := runInKit(t, slip, 2, false), cmp.Or(slip.Kit, slip.Blocks)
+			k, want := runInKit(t, slip, false), cmp.Or(slip.Kit, slip.Blocks)
 			if !strings.Contains(k.failure, want) || want == "" && k.failure != "" || !strings.Contains(k.logged(), slip.Warns) {
 				t.Errorf("the kit fails with %q, want %q; its log: %s", k.failure, want, k.logged())
 			}
-			if k = runInKit(t, slip, 2, true); k.failure != "" {
+			if k = runInKit(t, slip, true); k.failure != "" {
 				t.Fatalf("the corrected code fails with %q", k.failure)
 			}
 			k.expectEffects(t, "test", slip.After)
 		})
-	}
-}
-
-func TestKitRefundsAfterABugUnderEditionOne(t *testing.T) {
-	t.Parallel()
-	table := slips.Table()
-	for _, name := range []string{"nil_pointer", "oversized_reply", "oversized_question"} {
-		k := runInKit(t, table[slices.IndexFunc(table, func(s slips.Slip) bool { return s.Name == name })], 1, false)
-		k.expectEffects(t, "test", "refund")
 	}
 }
 
@@ -142,7 +131,6 @@ func TestKitHoldsAReadWithABugAndWarnsOfAMissingUndo(t *testing.T) {
 		return err
 	})
 	env := workflowtest.New(k)
-	env.Edition = 2
 	env.UseTools(k.tools()[0], rate.Factory())
 	var running sync.WaitGroup
 	running.Go(func() { _, _ = env.RunJSON(p.Workflows[len(p.Workflows)-1], []byte("true")) })
@@ -163,7 +151,6 @@ func TestCleanUpOfAnUnregisteredCallIsNoBug(t *testing.T) {
 		return errors.Join(err, run.Compensate(ctx, "a"))
 	})
 	env := workflowtest.New(t)
-	env.Edition = 2
 	env.UseTools(s.tools()...)
 	if _, err := env.RunJSON(p.Workflows[len(p.Workflows)-1], []byte("true")); !errors.Is(err, context.DeadlineExceeded) {
 		t.Errorf("the run ended with %v", err)

@@ -70,36 +70,26 @@ func awaitBugInInbox(w *lab.World, run protocol.RunID) {
 
 func TestReadWithABugWaitsOnlyIfAnUndoIsAtStake(t *testing.T) {
 	t.Parallel()
-	for _, edition := range []string{"1", "2"} {
-		t.Run(edition, func(t *testing.T) {
-			t.Parallel()
-			var (
-				s     shop
-				fixed atomic.Bool
-			)
-			rate := functool.Define("rate", functool.Options{ReadOnly: true, Attempts: 2}, func(context.Context, slips.Item) (float64, error) {
-				return map[bool]float64{false: math.NaN()}[fixed.Load()], nil
-			})
-			p := s.afterCharge(func(ctx context.Context, run *workflow.Run, in slips.Item) error {
-				_, err := rate.Call(ctx, run, "a", in)
-				return err
-			})
-			p.Tools = append(p.Tools, rate.Factory())
-			w, settings := labtest.New(t, &programs), quickRounds()
-			settings["edition"] = edition
-			s.start(t, w, p, settings)
-			undoable := submit(w, "undoable", "true")
-			w.UntilRun(submit(w, "plain", "false"), protocol.RunFailed)
-			if edition == "1" {
-				w.UntilRun(undoable, protocol.RunFailed)
-				return
-			}
-			awaitBugInInbox(w, undoable)
-			fixed.Store(true)
-			w.UntilRun(undoable, protocol.RunSucceeded)
-			s.expectEffects(t, "undoable", "")
-		})
-	}
+	var (
+		s     shop
+		fixed atomic.Bool
+	)
+	rate := functool.Define("rate", functool.Options{ReadOnly: true, Attempts: 2}, func(context.Context, slips.Item) (float64, error) {
+		return map[bool]float64{false: math.NaN()}[fixed.Load()], nil
+	})
+	p := s.afterCharge(func(ctx context.Context, run *workflow.Run, in slips.Item) error {
+		_, err := rate.Call(ctx, run, "a", in)
+		return err
+	})
+	p.Tools = append(p.Tools, rate.Factory())
+	w, settings := labtest.New(t, &programs), quickRounds()
+	s.start(t, w, p, settings)
+	undoable := submit(w, "undoable", "true")
+	w.UntilRun(submit(w, "plain", "false"), protocol.RunFailed)
+	awaitBugInInbox(w, undoable)
+	fixed.Store(true)
+	w.UntilRun(undoable, protocol.RunSucceeded)
+	s.expectEffects(t, "undoable", "")
 }
 
 func TestWriteWithABugWaitsForAnOperatorsResend(t *testing.T) {

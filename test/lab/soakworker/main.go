@@ -16,7 +16,7 @@ import (
 
 func callTwice(ctx context.Context, run *workflow.Run, _ int) (int, error) {
 	for _, step := range []protocol.StepID{"a", "b"} {
-		if _, err := run.Call(ctx, step, "once", map[string]string{"key": fmt.Sprint(run.RunID(), step)}); err != nil {
+		if _, err := (workflow.Tool[any, json.RawMessage]{Name: "once"}).Call(ctx, run, step, map[string]string{"key": fmt.Sprint(run.RunID(), step)}); err != nil {
 			return 0, err
 		}
 	}

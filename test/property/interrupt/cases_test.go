@@ -15,7 +15,7 @@ func TestApprovalAfterAnInterruptSendsNothingWithoutAWorker(t *testing.T) {
 	s := newSite(t)
 	c := &chat{task: "chat", parallel: true, calls: []agent.ToolCall{toolCall("pay", "own", 100), toolCall("clerk", "sub", 0)}}
 	s.submit(c)
-	stop := s.startWorker(2, s.Worker)
+	stop := s.startWorker(s.Worker)
 	s.Until("two approvals", func() bool { return len(s.held()) == 2 })
 	s.must(stop())
 	c.interrupt()
@@ -29,7 +29,7 @@ func TestApprovalAfterAnInterruptSendsNothingWithoutAWorker(t *testing.T) {
 			t.Errorf("an amendment has changed the hold to %q", hold)
 		}
 	}
-	s.startWorker(2, s.Worker)
+	s.startWorker(s.Worker)
 	s.finish()
 	// The parent has made two model calls, and the clerk one.
 	result := s.Text(`SELECT result::text FROM leasehold.agent_runs WHERE task_id = 'chat'`)
@@ -43,7 +43,7 @@ func TestInterruptEndsACallThatWaitsForItsService(t *testing.T) {
 	s := newSite(t)
 	c := &chat{task: "chat", calls: []agent.ToolCall{toolCall("down", "call", 1)}}
 	s.submit(c)
-	s.startWorker(2, s.Worker)
+	s.startWorker(s.Worker)
 	s.Until("a long backoff", func() bool {
 		return s.Text(`WITH late AS (UPDATE leasehold.tool_operations SET next_attempt_at = now() + interval '1 hour'
 			WHERE status = 'unknown' AND reconcile_owner IS NULL RETURNING 1) SELECT count(*)::text FROM late`) == "1"
@@ -68,7 +68,7 @@ func TestInterruptAwaitsTheCallOfASubAgent(t *testing.T) {
 		case <-t.Context().Done():
 		}
 	}
-	s.startWorker(2, s.Worker)
+	s.startWorker(s.Worker)
 	s.Until("the parent to cancel the clerk", func() bool { return s.holds(`EXISTS (SELECT FROM leasehold.run_journal WHERE payload ? 'cancel')`) })
 	s.must(s.Worker.RelayChildUpdates(t.Context()))
 	if !s.holds(`SELECT bool_and(status = 'running') FROM leasehold.agent_runs`) {
@@ -88,7 +88,7 @@ func TestOrderedCallsCountAsStartedTogetherForTheirIntent(t *testing.T) {
 	again.ID = "second"
 	c := &chat{task: "chat", calls: []agent.ToolCall{toolCall("mail", "first", 1), toolCall("get", "between", 0), again}}
 	s.submit(c)
-	s.startWorker(2, dyingStore{s.Worker})
+	s.startWorker(dyingStore{s.Worker})
 	s.Until("the second mail to be held", func() bool { return len(s.held()) == 1 })
 	c.interrupt()
 	if told := s.finish(); told["receipt"] != 2 || told["withdrawn"] != 1 {

@@ -16,8 +16,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
-func generateChat(rng *rand.Rand, n, edition int) *chat {
-	c := &chat{task: protocol.TaskID(fmt.Sprint("chat", n)), parallel: edition == 1 || rng.IntN(3) == 0}
+func generateChat(rng *rand.Rand, n int) *chat {
+	c := &chat{task: protocol.TaskID(fmt.Sprint("chat", n)), parallel: rng.IntN(3) == 0}
 	for i := range 1 + rng.IntN(4) {
 		choices := []string{"get", "mail", "mail", "pay", "pay", "pay", "clerk", "clerk", "down", agent.AskUser}
 		tool := choices[rng.IntN(len(choices))]
@@ -59,19 +59,18 @@ func TestGeneratedInterrupts(t *testing.T) {
 		t.Fatal("SEED: ", err)
 	}
 	for name, mode := range map[string]struct {
-		seed           uint64
-		edition, chats int
-		dying          bool
+		seed  uint64
+		chats int
+		dying bool
 	}{
-		"steady":    {first, 2, 40, false},
-		"takeovers": {first + 1, 2, 16, true},
-		"edition 1": {first + 2, 1, 16, false},
+		"steady":    {first, 40, false},
+		"takeovers": {first + 1, 16, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newSite(t)
 			rng := rand.New(rand.NewPCG(mode.seed, 0))
 			for n := range mode.chats {
-				c := generateChat(rng, n, mode.edition)
+				c := generateChat(rng, n)
 				s.submit(c)
 				if c.moment == "start" {
 					c.interrupt()
@@ -81,15 +80,12 @@ func TestGeneratedInterrupts(t *testing.T) {
 			if mode.dying {
 				st = dyingStore{s.Worker}
 			}
-			s.startWorker(mode.edition, st)
+			s.startWorker(st)
 			s.race()
 			told := s.finish()
 			t.Logf("seed %d: %v", mode.seed, told)
 			if told["withdrawn"] == 0 || told["receipt"] == 0 {
 				t.Error("the interrupts came too early or too late to test anything")
-			}
-			if !s.holds(fmt.Sprint(`SELECT bool_and(leasehold.edition_of(journal_format) = `, mode.edition, `) FROM leasehold.agent_runs WHERE status = 'succeeded'`)) {
-				t.Error("a run has changed its edition")
 			}
 		})
 	}

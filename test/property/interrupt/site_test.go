@@ -93,10 +93,9 @@ func (s *site) must(err error) {
 	}
 }
 
-func (s *site) startWorker(edition int, st worker.Store) (stop func() error) {
+func (s *site) startWorker(st worker.Store) (stop func() error) {
 	s.t.Helper()
 	cfg := worker.DefaultConfig()
-	cfg.Edition = edition
 	cfg.Tools = s.capabilities
 	cfg.PollInterval = 50 * time.Millisecond
 	cfg.ParkAfter = 20 * time.Millisecond

@@ -22,9 +22,9 @@ func family() []mutant {
 		{"family: ended receiver", "a child stops because its ended parent does not listen", sql("send_family_signal", "worker_leases l", "agent_runs l"), limit},
 		{
 			"family: end first", "a parent learns of a child's end before its last signal",
-			sql("relay_child_updates_v3", "s.sender_run IS NOT NULL", "false"), store("TestChildsEndIsNeverVisibleBeforeItsSignal"),
+			sql("relay_child_updates", "s.sender_run IS NOT NULL", "false"), store("TestChildsEndIsNeverVisibleBeforeItsSignal"),
 		},
-		{"family: retry", "a retry loses a child's signal", sql("retry_task_v3", "PERFORM keep_family_signals(v_old.run_id, v_new);", ""), kept},
+		{"family: retry", "a retry loses a child's signal", sql("retry_task", "PERFORM keep_family_signals(v_old.run_id, v_new);", ""), kept},
 		{"family: client's signal", "a retry keeps a client's signal unasked", sql("keep_family_signals", " AND e.sender_run IS NOT NULL", ""), kept},
 		{"family: replaced child", "a fresh run gets a signal from both the old and the new child", sql("keep_family_signals", " AND NOT sender_is_replaced(e.task_id, e.sender_run)", ""), kept},
 		{"family: keep-signals", "--keep-signals keeps the signal of a replaced child", sql("keep_signals", " AND e.sender_run IS NULL", ""), kept},

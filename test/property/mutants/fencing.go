@@ -5,12 +5,12 @@ func fencing() []mutant {
 	return []mutant{
 		{
 			"acquire: held lease", "a live lease is taken over",
-			[]edit{{in: function("acquire_lease_v2"), old: "WHEN NOT lease_is_free(v_lease, v_at) THEN 'held'"}},
+			[]edit{{in: function("acquire_lease"), old: "WHEN NOT lease_is_free(v_lease, v_at) THEN 'held'"}},
 			store("TestALiveLeaseIsNotTakenOver"),
 		},
 		{
 			"acquire from the queue: held lease", "a stale queue row takes a run from its live owner",
-			[]edit{{in: function("acquire_runs_v4"), old: "lease_is_free(l, v_at) AND "}},
+			[]edit{{in: function("acquire_runs"), old: "lease_is_free(l, v_at) AND "}},
 			store("TestALiveLeaseIsNotTakenOver"),
 		},
 		{

@@ -38,7 +38,7 @@ func restores() []mutant {
 		},
 		{
 			"platform: claims", "a claim outlasts a loss",
-			sql("acknowledge_failover_v2", " AND NOT p_lost", ""), store("TestOnlyALosslessFailoverOfThePlatformKeepsClaims"),
+			sql("start_incarnation", " AND NOT p_lost", ""), store("TestOnlyALosslessFailoverOfThePlatformKeepsClaims"),
 		},
 		{"restore: digest", "an id with another digest proves an effect", sql("id_names_request", "= left(p.request_digest, 10)", "IS NOT NULL"), derived},
 		{"restore: amendment", "the id of an amended call proves an effect", anyID("p.effect_version = 1"), derived},

@@ -53,7 +53,7 @@ func resuming() []mutant {
 		{"resume: lost later attempt", "a reconciler does not wait for that attempt", sql("in_flight_until", "is_resumable(p.capabilities)", "false"), loss},
 		{
 			"resume: switchover", "a switchover interrupts hours of work",
-			sql("acknowledge_failover_v2", "NOT is_resumable(o.capabilities)", "true"), store("TestRenewedClaimSurvivesASwitchoverButNoLoss"),
+			sql("start_incarnation", "NOT is_resumable(o.capabilities)", "true"), store("TestRenewedClaimSurvivesASwitchoverButNoLoss"),
 		},
 		{
 			"resume: probe", "a tenant's calls wait for hours behind a probe",

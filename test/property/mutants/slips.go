@@ -24,7 +24,7 @@ func slips() []mutant {
 	inPython := test{"./test/python", "TestSlipsUndoNothing"}
 	return []mutant{
 		{"slip: repeated id", "a run ships after an error that dooms it", code(engine+"stepid.go", `r.abort(bug("a step`, `r.recordMisuse(bug("a step`), onWorker},
-		{"slip: unstorable id", "a NUL in a step id starts the undos", never(engine+"stepid.go", "r.state.Edition >= 2"), inKit},
+		{"slip: unstorable id", "a NUL in a step id starts the undos", code(engine+"stepid.go", "!utf8.ValidString(string(id)) || strings.ContainsRune(string(id), 0)", "!utf8.ValidString(string(id)) && strings.ContainsRune(string(id), 0)"), inKit},
 		{"slip: call id", "a space in a call's id starts the undos", never(engine+"call.go", "protocol.ValidateStepID(c.Step) != nil"), inKit},
 		{"slip: child id", "a space in a child's id starts the undos", code(engine+"child.go", "bug(invalidStepID, ", "("), inKit},
 		{"slip: reworded", "a bug that is wrapped with %v starts the undos", never(bugGo, "reworded != nil"), inKit},

@@ -14,7 +14,7 @@ func undoing() []mutant {
 		},
 		{
 			"undo: order", "a parent is undone before its child",
-			without("undoes_in_order", "edition_of(r.journal_format) >= 2"), store("TestEdition2UndoesChildrenFirstAndKeepsTheKey"),
+			sql("undoes_in_order", "r.status IN ('failed','cancelled')", "false"), store("TestChildrenAreUndoneFirstAndTheKeyIsKept"),
 		},
 		{
 			"undo: late child", "a child that succeeds during its parent's end keeps its effects",
@@ -38,11 +38,7 @@ func deciding() []mutant {
 	return []mutant{
 		{
 			"undo: crash", "a run that keeps killing its worker is undone",
-			without("crashed_runs", "edition_of(r.journal_format) >= 2"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
-		},
-		{
-			"undo: crash with the option", "RetryInsteadOfUndo does not cover crashes under edition 1",
-			without("crashed_runs", "has_retry_option(r.task_id)"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
+			sql("crashed_runs", "has_lost_an_attempt(r.run_id)", "false"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
 		},
 		{
 			"undo: crash while retrying", "a retrying run kills workers without limit",

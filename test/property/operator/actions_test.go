@@ -176,7 +176,7 @@ func (j *activeJob) actOnTask(verb, task string) bool {
 		}
 		return j.do(e, "run cancel", task)
 	case keepEffects:
-		return j.previewsCancel && j.cancelAfterPreview(e, "task cancel --keep-effects")
+		return j.cancelAfterPreview(e, "task cancel --keep-effects")
 	case "cancel-own":
 		return j.cancelOwn(task)
 	case "cancel-by-filter":

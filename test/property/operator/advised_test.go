@@ -46,7 +46,7 @@ func (j *activeJob) attend() bool {
 			return j.point == nil && j.giveUpAgain(o)
 		case o.Hold == "rule":
 			return j.addRequiredField(o)
-		case o.heldForLoss() && j.recovers:
+		case o.heldForLoss():
 			return slices.Contains(o.Holds, "approval") && j.approveOrDeny(o) || !j.recovering && j.answerQuestions(j.questions())
 		case o.needsReview():
 			return j.lookUp(o) || j.deny(o)

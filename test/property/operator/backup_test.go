@@ -46,7 +46,7 @@ func (s *site) load(b backup) {
 			}
 		}
 		change := "timeline = '00000000'"
-		if len(b["leasehold.agent_tasks"]) > 0 && !s.programs.Prebuilt {
+		if len(b["leasehold.agent_tasks"]) > 0 {
 			change = "table_oid = 1"
 		}
 		_, err := tx.Exec(s.Ctx, "UPDATE leasehold.database_gate SET "+change)

@@ -88,7 +88,7 @@ func (t *trial) runDoctor() {
 	if len(t.history.where(func(e event) bool { return e.is(keepEffects) })) == 0 {
 		return
 	}
-	if result := t.programs.Run(t.T, t.dir, nil, "node", "doctor", "--ledger", "--all", "--config", t.config); result.Code != 0 {
+	if result := programs.Run(t.T, t.dir, nil, "node", "doctor", "--ledger", "--all", "--config", t.config); result.Code != 0 {
 		t.test.Errorf("doctor: exit code %d\n%s%s", result.Code, result.Out, result.Errors)
 	}
 }

@@ -3,15 +3,12 @@
 package operator_test
 
 import (
-	"cmp"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
-	"github.com/leasehold/leasehold/test/lab"
 )
 
 // These operators look at no service. Clients and approvers repeat their lost inputs all the same.
@@ -47,7 +44,7 @@ func (t *trial) recoverCarelessly() {
 	const maxPastes = 3 // of one line
 	lines := []string{"leasehold failover acknowledge --fenced --reason restored"}
 	if t.taken.Careless == pastingOperator {
-		page := cmp.Or(os.Getenv(lab.SourceVariable), programs.Root) + "/docs/operations/restore.md"
+		page := programs.Root + "/docs/operations/restore.md"
 		blocks := doctest.Blocks(doctest.Section(t.test, page, "Recover lost history"), "sh")
 		lines = printedCommand.FindAllString(strings.Join(blocks, "\n"), -1)
 	}
@@ -63,7 +60,7 @@ func (t *trial) recoverCarelessly() {
 		} else if slices.Contains(args, "--apply") {
 			args = append(args, "--wait=1s")
 		}
-		result := t.programs.Run(t.T, t.dir, nil, "node", append(args, "--config", t.config)...)
+		result := programs.Run(t.T, t.dir, nil, "node", append(args, "--config", t.config)...)
 		if !started && t.Text(`SELECT leasehold.gate_state()`) != "closed" {
 			started = true
 			t.startRoles()
@@ -88,7 +85,7 @@ func (j *activeJob) approveListed() bool {
 
 // hurry releases everything, or confirms the lost inputs, although that is wrong.
 func (t *trial) hurry() {
-	if t.taken.Careless == pastingOperator && t.recovers {
+	if t.taken.Careless == pastingOperator {
 		t.confirmInputs(t.questions())
 		return
 	}

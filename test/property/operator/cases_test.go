@@ -77,7 +77,7 @@ func loadCases(t *testing.T) map[string]scenario {
 				}
 			}
 		}
-		key := toJSON(c.Edition) + toJSON(c.Advised) + c.Careless + toJSON(shared)
+		key := toJSON(c.Advised) + c.Careless + toJSON(shared)
 		s := merged[key]
 		for i, round := range c.Rounds {
 			if i == len(s.Rounds) {
@@ -87,7 +87,7 @@ func loadCases(t *testing.T) map[string]scenario {
 			}
 		}
 		maps.Copy(c.Jobs, s.Jobs)
-		merged[key] = scenario{Jobs: c.Jobs, Rounds: s.Rounds, Edition: c.Edition, Advised: c.Advised, Careless: c.Careless, fixed: true}
+		merged[key] = scenario{Jobs: c.Jobs, Rounds: s.Rounds, Advised: c.Advised, Careless: c.Careless, fixed: true}
 	}
 	return merged
 }

@@ -63,7 +63,7 @@ func (j *activeJob) reapplyEarly() bool {
 	// A root task waits for its cancellation, so its calls are recorded first. If its own undo were still open,
 	// the cancellation would start a compensation that the lost history did not have, and that forbids a retry.
 	settles := slices.ContainsFunc(j.lost, func(e event) bool { return e.is("settle") })
-	if j.recovers && !settles && (run{Task: next.task}).isRoot() {
+	if !settles && (run{Task: next.task}).isRoot() {
 		return false
 	}
 	// The run must first register every call that it had made, also while the cancellation was under way.
@@ -116,7 +116,7 @@ func (j *activeJob) confirmLost(o operation) bool {
 	}) {
 		return false
 	}
-	inTheWay := j.appliesAudit && (len(j.lost) > 0 || len(j.unrecorded()) > 1)
+	inTheWay := len(j.lost) > 0 || len(j.unrecorded()) > 1
 	return (o.heldForLoss() || o.needsReview() || inTheWay) && (j.cancelBeforeLastStep(effect) || j.confirm(o, effect))
 }
 

@@ -22,7 +22,7 @@ const (
 	byCallError  = "final error of a call"
 	byCancel     = "cancel"
 	byDeadline   = "deadline"
-	// byAttempts is the released behaviour, which remains for outages without RetryInsteadOfUndo, and for crashes under edition 1.
+	// byAttempts is an outage that outlasts the attempts of a workflow without RetryInsteadOfUndo.
 	byAttempts = "unprotected attempts"
 )
 
@@ -114,13 +114,12 @@ func (j *activeJob) keepingCancelBefore(undo event) (event, bool) {
 // trace holds what has happened to a job until some time.
 type trace struct {
 	job
-	edition int
-	events  []event
-	now     time.Time
+	events []event
+	now    time.Time
 }
 
 func (j *activeJob) trace(events []event, now time.Time) trace {
-	return trace{j.job, j.taken.Edition, events, now}
+	return trace{j.job, events, now}
 }
 
 func (t trace) decisions(kind, task string, match func(event) bool) (all []decision) {
@@ -198,7 +197,7 @@ func (t trace) failuresAt(s script.Step) []decision {
 		return t.decisions(byFail, "", func(e event) bool { return e.is(script.Fail) && e.request.Step == s.ID })
 	case script.Read:
 		return t.decisions(byAttempts, "", func(e event) bool {
-			return e.request.Step == s.ID && !t.Retrying && (e.is(outage) || e.is(crash) && t.edition == 1)
+			return e.request.Step == s.ID && !t.Retrying && e.is(outage)
 		})
 	case script.Child:
 		if !s.Optional || t.hasFailedUndo(s) {
@@ -258,7 +257,7 @@ func (j *activeJob) judgeUndos() (found []violation) {
 // covers the children that only independent children separate from the root, and only jobs that no retry or restore has rerun.
 func (j *activeJob) judgeOrder(undo event) (found []violation) {
 	tasks := j.ancestry(undo.request.Step)
-	if j.taken.Edition == 1 || !undo.ofCompensation() || j.has("restore") || j.has(retryVerbs...) {
+	if !undo.ofCompensation() || j.has("restore") || j.has(retryVerbs...) {
 		return nil
 	}
 	for depth := 1; depth < len(tasks) && j.step(tasks[depth]).Independent; depth++ {

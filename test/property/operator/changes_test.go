@@ -112,7 +112,7 @@ func generateChanges(seed uint64) scenario {
 
 // addChangedTools sets the files of the site's other processes, and returns the first configuration.
 func (s *site) addChangedTools(config, serviceURL string) string {
-	s.programs.Run(s.T, s.dir, nil, "node", "keys", "new", "--dir", s.dir).Must(s.T)
+	programs.Run(s.T, s.dir, nil, "node", "keys", "new", "--dir", s.dir).Must(s.T)
 	keys := "data:\n"
 	for _, name := range []string{"seal", "open", "digest"} {
 		keys += fmt.Sprintf("  %s_keyset_file: %q\n", name, filepath.Join(s.dir, name+"_keyset"))
@@ -154,7 +154,7 @@ func (t *trial) change(name string) {
 	old.Wait()
 }
 
-// stray stops the stray process, and starts one of the given role, if any. A bare console has neither tools nor an edition.
+// stray stops the stray process, and starts one of the given role, if any. A bare console has no tools.
 func (t *trial) stray(role string) {
 	t.note("stray " + role)
 	if t.strayProcess != nil {
@@ -168,9 +168,6 @@ func (t *trial) stray(role string) {
 		const bare = `{database: {dsn: %q}, http: {listen: "127.0.0.1:0"}, console: {listen: "127.0.0.1:0", tokens: "ann admin %s"}}`
 		_, digest := access.NewToken()
 		t.strayProcess, _ = t.startConsole(t.File(fmt.Sprintf(bare, t.DB.DSN("operator"), digest)))
-		if edition := t.Number(`SELECT leasehold.fleet_edition()`); edition != 2 {
-			t.T.Errorf("a bare console has brought edition %d", edition)
-		}
 	case "console":
 		t.strayProcess, _ = t.startConsole(t.strayConfig)
 	default:

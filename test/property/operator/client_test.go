@@ -128,7 +128,7 @@ func (j *activeJob) submit() bool {
 
 // cancelOwn lets the client cancel its task twice, as after a lost response. Where it has no such right, the operator cancels.
 func (j *activeJob) cancelOwn(task string) bool {
-	if j.Kind == mcpJob || j.programs.Prebuilt {
+	if j.Kind == mcpJob {
 		return j.actOnTask("cancel", task)
 	}
 	cancelled := j.cancelAfterPreview(event{verb: "cancel", task: task}, "task cancel")

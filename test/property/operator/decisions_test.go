@@ -36,7 +36,7 @@ func (j *activeJob) decide(o operation) bool {
 		return j.decideAgain(o)
 	case o.needsApproval() && run{Task: o.Task}.isUndo() && j.keepsEffects():
 		return j.deny(o)
-	case j.recovers && o.needsAnswer():
+	case o.needsAnswer():
 		return j.answerUnsent(o)
 	}
 	return o.needsApproval() && j.do(about("approve", o), "operation approve", o.ID, "--digest", o.Digest)
@@ -65,9 +65,6 @@ func (j *activeJob) idIsTaken(o operation) bool {
 
 // confirm records that a call has happened.
 func (j *activeJob) confirm(o operation, effect event) bool {
-	if o.Status == "prepared" && !j.appliesAudit {
-		return j.deny(o) // as the runbook of that release says
-	}
 	e := about("confirm", o)
 	e.effect = effect.effect
 	accepted := j.do(e, "operation resolve", o.ID, "--happened", "--remote-id", effect.effect, "--result", toJSON(recordOf(effect)))

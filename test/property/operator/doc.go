@@ -7,7 +7,7 @@
 //
 // In every trial, cause_test.go traces each undo to its decision: Compensate, Fail, the final error of a call, a
 // cancellation or a deadline. Running out of attempts counts only where it still fails a run: in an outage
-// without RetryInsteadOfUndo, and in a crash under edition 1 without that option. cancel_test.go compares the dry
+// without RetryInsteadOfUndo. cancel_test.go compares the dry
 // run of a root's cancellation with the undos that follow, or with the effects that are given up.
 //
 // A seed gives 60 jobs and one kind of operator, which ONLY can select:
@@ -29,7 +29,7 @@
 // After each acknowledged restore, lost_test.go compares the lists of "failover inputs" with the rows that were lost.
 //
 // JOB=job7 runs one of the seed's jobs. SHRINK=2m says how long to shrink a seed's first failure; with 0s,
-// the test goes on after a failure. LEASEHOLD_TEST_SOURCE tests the source tree at that absolute path.
+// the test goes on after a failure.
 //
 // A restore reloads the tables from a snapshot. So the suite does not test the detection of a failover,
 // which test/e2e/failover does with real servers. test/docs restores real dumps.

@@ -111,7 +111,7 @@ func TestGeneratedOperators(t *testing.T) {
 	if total.lostEffects < total.effects/10 {
 		t.Error("the restores lost too few effects")
 	}
-	if total.familySignals == 0 && !programs.Prebuilt {
+	if total.familySignals == 0 {
 		t.Error("no family exchanged a signal")
 	}
 	for _, kind := range []string{byCompensate, byFail, byCallError, byCancel, byDeadline} {

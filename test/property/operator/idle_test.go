@@ -41,7 +41,7 @@ func TestIdleTasksMakeOneQuestionAndAWrongConfirmationRepeatsNoCallWithALookup(t
 	tr.loseHistory(false)
 
 	began := time.Now()
-	printed := tr.programs.Run(t, tr.dir, nil, "node", "failover", "recover", "--fenced", "--stopped-for=1h", "--reason=test", "--config", tr.config)
+	printed := programs.Run(t, tr.dir, nil, "node", "failover", "recover", "--fenced", "--stopped-for=1h", "--reason=test", "--config", tr.config)
 	text := printed.Errors + printed.Must(t)
 	t.Logf("recover took %s:\n%s", time.Since(began), text)
 	state := tr.questions()

@@ -121,7 +121,7 @@ func (j *activeJob) repeatSignal() bool {
 	}
 	e := event{kind: acted, job: j.name, verb: "repeat-signal", task: lost[0].task, request: lost[0].request, recovery: true}
 	args := []string{e.task, signalName(e.request), "--key", e.request.Step, "--data", toJSON(e.request)}
-	if j.Dated && j.datesSignals || strings.Contains(j.command("run signal", args...).Errors, asksForTime) {
+	if j.Dated || strings.Contains(j.command("run signal", args...).Errors, asksForTime) {
 		e.command = "--accepted-at=" + j.acceptedAt[e.request].Format(time.RFC3339Nano)
 		j.command("run signal", append(args, e.command)...)
 	}

@@ -47,10 +47,6 @@ type loss struct{ discarded, kept []string }
 
 // loadAndCompare restores a backup, and notes what that loses.
 func (t *trial) loadAndCompare(b backup) {
-	if t.programs.Prebuilt {
-		t.load(b)
-		return
-	}
 	before := t.acceptedByConsole()
 	t.load(b)
 	kept := t.acceptedByConsole()
@@ -64,7 +60,7 @@ func (t *trial) listLostInputs() inputlog.Report {
 // checkLostInputs compares the lists of "failover inputs" with what the last restore has really lost. It needs the whole log,
 // so it skips a trial that replaces the console.
 func (t *trial) checkLostInputs() {
-	if t.programs.Prebuilt || t.newConfig != "" || t.strayConfig != "" {
+	if t.newConfig != "" || t.strayConfig != "" {
 		return
 	}
 	report := t.listLostInputs()

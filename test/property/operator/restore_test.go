@@ -122,7 +122,7 @@ func TestReleaseCoversOnlyWhatAnAuditHasShown(t *testing.T) {
 	releaseNothing("no audit has looked up")
 
 	tr.note("outage")
-	failed := tr.programs.Run(t, tr.dir, nil, "node", "failover", "audit", "--apply", "--wait=0", "--reason=test", "--config", tr.config)
+	failed := programs.Run(t, tr.dir, nil, "node", "failover", "audit", "--apply", "--wait=0", "--reason=test", "--config", tr.config)
 	if failed.Code != 1 || strings.Contains(failed.Errors, "failover release") {
 		t.Errorf("an audit whose queries fail: %+v", failed)
 	}

@@ -53,7 +53,7 @@ func (t *trial) restore(when string) {
 	switch {
 	case t.taken.Careless != "":
 		t.recoverCarelessly()
-	case t.taken.Advised && t.recovers:
+	case t.taken.Advised:
 		t.recoverAsAdvised(cmp.Or(strings.TrimPrefix(when, "late"), "0s"))
 	default:
 		t.followRunbook()
@@ -87,23 +87,14 @@ func (t *trial) loseHistory(late bool) {
 // followRunbook decides calls one by one and ends with a release, as docs/operations/restore.md allows.
 func (t *trial) followRunbook() {
 	t.recovering = true
-	if t.appliesAudit {
-		t.must("failover audit")
-		t.must("failover acknowledge", "--fenced", "--no-dispatch")
-		t.checkLostInputs()
-		t.Until("the decisions that precede the audit are repeated", func() bool {
-			t.read()
-			return len(filter(t.jobs, (*activeJob).reapplyEarly)) == 0
-		})
-		if t.recovers {
-			t.must("failover recover", "--fenced", "--wait=0")
-		} else {
-			t.must("failover audit", "--apply")
-		}
-	} else {
-		// The audit of that release changes nothing, and the operator has the service's list.
-		t.must("failover acknowledge", "--fenced")
-	}
+	t.must("failover audit")
+	t.must("failover acknowledge", "--fenced", "--no-dispatch")
+	t.checkLostInputs()
+	t.Until("the decisions that precede the audit are repeated", func() bool {
+		t.read()
+		return len(filter(t.jobs, (*activeJob).reapplyEarly)) == 0
+	})
+	t.must("failover recover", "--fenced", "--wait=0")
 	for target, paused := range t.paused {
 		t.applyPause(target, paused && target != wholeQueue) // runs must move to catch up
 	}
@@ -115,10 +106,8 @@ func (t *trial) followRunbook() {
 			j.submit()
 		}
 	}
-	if t.appliesAudit {
-		t.must("failover open")
-		t.note("open")
-	}
+	t.must("failover open")
+	t.note("open")
 	t.repeat((*activeJob).catchUp)
 	t.lookForLaterSteps()
 	t.releaseHolds()
@@ -144,7 +133,7 @@ func (t *trial) repeat(step func(*activeJob) bool) {
 // task has not reached, the operator gives up its undos and does not retry it.
 func (t *trial) lookForLaterSteps() {
 	overtaken := filter(t.jobs, func(j *activeJob) bool { return j.root().failed() && len(j.lostEffects()) > 0 })
-	if len(overtaken) == 0 || !t.appliesAudit {
+	if len(overtaken) == 0 {
 		return
 	}
 	findings := fromJSON[[]finding](t.must("failover audit"))
@@ -170,7 +159,7 @@ func (t *trial) releaseHolds() {
 	keep := map[string]bool{}
 	for _, j := range t.jobs {
 		for _, e := range j.unauditable() {
-			if !j.ended() && t.appliesAudit {
+			if !j.ended() {
 				keep[e.tool] = true
 			}
 		}

@@ -3,7 +3,6 @@
 package operator_test
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -80,8 +79,6 @@ type scenario struct {
 	// siteActions with its argument, or a job's name with keys of jobActions. Of these, the first
 	// that applies is taken.
 	Rounds [][]string `json:"rounds"`
-	// Edition is that of every process. Zero means 2.
-	Edition int `json:"edition"`
 	// Advised means that the operator only follows advice.
 	Advised bool `json:"advised"`
 	// Careless is idleOperator or pastingOperator if the operator does not finish a recovery.
@@ -108,8 +105,8 @@ func (s scenario) String() string {
 	for _, round := range s.Rounds {
 		rounds = append(rounds, "    "+toJSON(round))
 	}
-	return fmt.Sprintf("{\n  \"edition\": %d,\n  \"advised\": %t,\n  \"careless\": %q,\n  \"jobs\": {\n%s\n  },\n  \"rounds\": [\n%s\n  ]\n}\n",
-		cmp.Or(s.Edition, 2), s.Advised, s.Careless, strings.Join(jobs, ",\n"), strings.Join(rounds, ",\n"))
+	return fmt.Sprintf("{\n  \"advised\": %t,\n  \"careless\": %q,\n  \"jobs\": {\n%s\n  },\n  \"rounds\": [\n%s\n  ]\n}\n",
+		s.Advised, s.Careless, strings.Join(jobs, ",\n"), strings.Join(rounds, ",\n"))
 }
 
 const (
@@ -130,9 +127,6 @@ func generate(seed uint64) scenario {
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 0))}
 	s := scenario{Jobs: map[string]job{}, Rounds: make([][]string, eras*roundsPerEra+3)}
 	rollout := seed%5 == 0
-	if seed%5 == 2 {
-		s.Edition = 1
-	}
 	for i := range jobsPerTrial {
 		name := fmt.Sprint("job", i)
 		s.Jobs[name] = g.job()

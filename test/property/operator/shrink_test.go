@@ -16,7 +16,7 @@ import (
 
 // only returns the scenario without the other jobs.
 func (s scenario) only(name string) scenario {
-	one := scenario{Jobs: map[string]job{name: s.Jobs[name]}, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless}
+	one := scenario{Jobs: map[string]job{name: s.Jobs[name]}, Advised: s.Advised, Careless: s.Careless}
 	for _, round := range s.Rounds {
 		one.Rounds = append(one.Rounds, filter(round, func(action string) bool {
 			subject, target, _ := strings.Cut(action, " ")
@@ -34,7 +34,7 @@ func (s scenario) only(name string) scenario {
 func (s scenario) smaller() (all []scenario) {
 	add := func(rounds [][]string) {
 		if toJSON(rounds) != toJSON(s.Rounds) {
-			all = append(all, scenario{Jobs: s.Jobs, Rounds: rounds, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless})
+			all = append(all, scenario{Jobs: s.Jobs, Rounds: rounds, Advised: s.Advised, Careless: s.Careless})
 		}
 	}
 	add(filter(s.Rounds, func(round []string) bool { return len(round) > 0 }))
@@ -52,7 +52,7 @@ func (s scenario) smaller() (all []scenario) {
 	for name, j := range s.Jobs {
 		for _, steps := range simplerSteps(j.Steps) {
 			j.Steps = steps
-			all = append(all, scenario{Jobs: map[string]job{name: j}, Rounds: s.Rounds, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless})
+			all = append(all, scenario{Jobs: map[string]job{name: j}, Rounds: s.Rounds, Advised: s.Advised, Careless: s.Careless})
 		}
 	}
 	return filter(all, func(c scenario) bool { return strings.Contains(toJSON(c.Rounds), " submit") })

@@ -17,7 +17,10 @@ import (
 	"github.com/leasehold/leasehold/internal/cli"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/test/lab"
+	"github.com/leasehold/leasehold/test/lab/labtest"
 )
+
+var programs = &lab.Programs{Extra: []string{"./test/property/operator/internal/node"}, Fast: true}
 
 // Runs park at once, so that a lease means work in progress. They are not cached, so that
 // skipPollsSQL works.
@@ -36,7 +39,6 @@ tools:
 // site is an installation: a database, a console, and one process of each role.
 type site struct {
 	*lab.World
-	release
 	// These are the scenario's.
 	fixed          bool
 	requestTimeout time.Duration
@@ -58,24 +60,14 @@ type site struct {
 }
 
 func newSite(t *testing.T, serviceURL, modelURL string, of scenario) *site {
-	r, err := buildRelease()
-	if err != nil {
-		t.Fatal(err)
-	}
-	s := &site{World: r.newWorld(t), release: r, dir: t.TempDir(), accepted: map[string]int{}, fixed: of.fixed, requestTimeout: of.requestTimeout()}
+	s := &site{World: labtest.New(t, programs), dir: t.TempDir(), accepted: map[string]int{}, fixed: of.fixed, requestTimeout: of.requestTimeout()}
 	s.client = &http.Client{Transport: &http.Transport{}, Timeout: lab.Limit}
 	var operatorDigest, clientDigest string
 	s.operatorToken, operatorDigest = access.NewToken()
 	s.clientToken, clientDigest = access.NewToken()
-	if !r.programs.Prebuilt {
-		clientDigest += " cancel=own"
-	}
+	clientDigest += " cancel=own"
 	claimTTL := s.requestTimeout + 500*time.Millisecond
 	config := fmt.Sprintf(settings, claimTTL, s.requestTimeout, s.DB.DSN("operator"), filepath.Join(s.dir, "witness.json"), operatorDigest, clientDigest, modelURL)
-	s.Edition = 0 // the file has it, if the release does
-	if r.hasEditions {
-		config = fmt.Sprint("edition: ", cmp.Or(of.Edition, 2), config)
-	}
 	newConfig := config
 	for name, tool := range tools {
 		config += tool.entry(name, serviceURL, s)
@@ -129,8 +121,8 @@ func (s *site) killRoles() {
 // console, which saves starting a process and a database session.
 func (s *site) command(name string, args ...string) (result lab.CommandResult) {
 	args = slices.Concat(strings.Fields(name), args, []string{"--reason", "generated", "-o", "json"})
-	if args[0] == "failover" || args[0] == "archive" || name == "tool list" || name == "tool dismiss" || name == "operation amend" && s.programs.Prebuilt {
-		result = s.programs.Run(s.T, s.dir, nil, "node", append(args, "--config", s.configOf("console"), "--actor", "ann")...)
+	if args[0] == "failover" || args[0] == "archive" || name == "tool list" || name == "tool dismiss" {
+		result = programs.Run(s.T, s.dir, nil, "node", append(args, "--config", s.configOf("console"), "--actor", "ann")...)
 	} else {
 		tokenFile := s.tokenFile
 		if name == "task create" || name == "task cancel" {

@@ -89,13 +89,13 @@ func (t tool) entry(name, serviceURL string, s *site) string {
 		settings = "expose: true, repeat: approve, "
 		intent += "/step"
 	}
-	if !t.listsIntent || !s.appliesAudit {
+	if !t.listsIntent {
 		intent = ""
 	}
 	if t.listed {
 		config += fmt.Sprintf(", list: {url: %q, whole: true, items: /data, operation_id: /operation, remote_id: /id, at: /at%s}", address, intent)
 	}
-	if t.listed && s.hasEditions {
+	if t.listed {
 		settings += "pause_by_tenant: true, "
 	}
 	if t.data != "" {

@@ -84,7 +84,7 @@ func newTrial(t *testing.T, s scenario) *trial {
 	h := &history{superseded: map[string]bool{}}
 	var started atomic.Pointer[site]
 	tr := &trial{
-		test: t, serviceURL: startService(t, s.Jobs, h, &started), history: h, taken: scenario{Jobs: s.Jobs, Edition: s.Edition, Advised: s.Advised, Careless: s.Careless},
+		test: t, serviceURL: startService(t, s.Jobs, h, &started), history: h, taken: scenario{Jobs: s.Jobs, Advised: s.Advised, Careless: s.Careless},
 		requests: map[string]script.Request{}, recorded: map[string]bool{}, paused: map[string]bool{},
 	}
 	tr.site = newSite(t, tr.serviceURL, startModel(t, s.Jobs, h), s)

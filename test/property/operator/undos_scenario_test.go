@@ -15,9 +15,6 @@ func generateUndos(seed uint64) scenario {
 	const jobs, rounds = 40, 8
 	g := generator{Rand: rand.New(rand.NewPCG(seed, 4))}
 	s := scenario{Jobs: map[string]job{}, Rounds: make([][]string, rounds)}
-	if seed%7 == 0 {
-		s.Edition = 1
-	}
 	restores := seed%2 == 1
 	for i := range jobs {
 		name, j := fmt.Sprint("job", i), g.undoJob()

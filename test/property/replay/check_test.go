@@ -100,8 +100,7 @@ func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations
 			standing = append(standing, strings.TrimSuffix(string(parts.StepID), renamed))
 		}
 		for _, text := range run.Retried {
-			// Without strict replay, the next attempt waits for a call again.
-			v.unless(t.Lenient || !strings.Contains(text, "deadline exceeded"), "a returned deadline ends the run", text)
+			v.unless(!strings.Contains(text, "deadline exceeded"), "a returned deadline ends the run", text)
 		}
 		forgotten := slices.Contains(last.Report.Forgotten, strings.ReplaceAll(run.Path, ".n", ""))
 		v.unless(!forgotten || !run.Active || run.Status != "cancelled", "the children of a succeeded task are not left cancelled", run.Path)

@@ -49,7 +49,7 @@ func (e *execution) start(ctx context.Context, path string, s statement) started
 		tool, req := e.tool(path, s)
 		return track(e, path, s, tool.Start(ctx, e.run, id, req), func(request) { e.report.Done = append(e.report.Done, s.intent(path)) })
 	case "child":
-		child, input := workflow.Child[job, report](e.workflow()), job{Trial: e.name, Path: path, Body: s.Body}
+		child, input := workflow.Child[job, report](interpreterName), job{Trial: e.name, Path: path, Body: s.Body}
 		if s.N == 0 {
 			e.use("Child.StartWith")
 			return track(e, path, s, child.StartWith(ctx, e.run, id, input, workflow.ChildOptions{ConcurrencyKey: e.name + path}), e.report.add)

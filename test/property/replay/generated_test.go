@@ -108,9 +108,8 @@ const disagreement = "all executions agree"
 // attempt is a program in a mode, with what it violates.
 type attempt struct {
 	program
-	mode    mode
-	edition int
-	seed    uint64
+	mode mode
+	seed uint64
 	violations
 }
 
@@ -123,7 +122,7 @@ func (w *world) tryAll(attempts []*attempt, count *tally) {
 		for _, a := range attempts {
 			if unit == units[0] || len(a.violations) > 0 && a.violations[0].rule == disagreement {
 				running.Go(func() error {
-					a.violations = w.try(a.program, a.mode, a.edition, unit, count)
+					a.violations = w.try(a.program, a.mode, unit, count)
 					return nil
 				})
 			}
@@ -132,8 +131,8 @@ func (w *world) tryAll(attempts []*attempt, count *tally) {
 	}
 }
 
-func (w *world) try(p program, m mode, edition int, unit time.Duration, count *tally) violations {
-	t, got, accepted := w.run(p, m, edition, unit)
+func (w *world) try(p program, m mode, unit time.Duration, count *tally) violations {
+	t, got, accepted := w.run(p, m, unit)
 	v := append(checkEffects(t, got), t.mispredictions...)
 	if last := got[len(got)-1]; last.Status == "blocked" || last.Status == "stuck" {
 		w.cancelRest(t)
@@ -143,10 +142,10 @@ func (w *world) try(p program, m mode, edition int, unit time.Duration, count *t
 	if len(v) == 0 && !m.mustAgree(p) {
 		count.invariantsOnly.Add(1)
 	} else if len(v) == 0 {
-		switch model, want := runInMemory(w.t, p, t.edition, 0); {
+		switch _, want := runInMemory(w.t, p, 0); {
 		case reflect.DeepEqual(got, want):
 			count.agreed.Add(1)
-		case model.mayBlock.Load() && agreeUntilBlocked(got, want), w.races(p, t.edition, want):
+		case w.races(p, want):
 			count.raced.Add(1)
 		default:
 			count.repeated.Add(1)
@@ -160,10 +159,10 @@ func (w *world) try(p program, m mode, edition int, unit time.Duration, count *t
 }
 
 // races reports whether small delays change how a program ends.
-func (w *world) races(p program, edition int, want []ending) bool {
-	racy, _ := w.racy.LoadOrStore(fmt.Sprint(edition, p), sync.OnceValue(func() bool {
+func (w *world) races(p program, want []ending) bool {
+	racy, _ := w.racy.LoadOrStore(fmt.Sprint(p), sync.OnceValue(func() bool {
 		for perturbation := range uint64(perturbations) {
-			if _, got := runInMemory(w.t, p, edition, perturbation+1); !reflect.DeepEqual(got, want) {
+			if _, got := runInMemory(w.t, p, perturbation+1); !reflect.DeepEqual(got, want) {
 				return true
 			}
 		}
@@ -178,7 +177,7 @@ func shrink(failed *attempt, tryAll func([]*attempt)) *attempt {
 	for limit := time.Now().Add(2 * time.Minute); time.Now().Before(limit); {
 		var candidates []*attempt
 		for _, p := range failed.smaller() {
-			candidates = append(candidates, &attempt{program: p, mode: failed.mode, edition: failed.edition, seed: failed.seed})
+			candidates = append(candidates, &attempt{program: p, mode: failed.mode, seed: failed.seed})
 		}
 		tryAll(candidates)
 		i := slices.IndexFunc(candidates, func(a *attempt) bool { return len(a.violations) > 0 && a.violations[0].rule == rule })
@@ -191,7 +190,7 @@ func shrink(failed *attempt, tryAll func([]*attempt)) *attempt {
 }
 
 func (a *attempt) String() string {
-	return fmt.Sprintf("seed %d, %s, edition %d, violates %q: %s\n%s", a.seed, a.mode, a.edition, a.violations[0].rule, a.violations[0].detail, a.program)
+	return fmt.Sprintf("seed %d, %s, violates %q: %s\n%s", a.seed, a.mode, a.violations[0].rule, a.violations[0].detail, a.program)
 }
 
 // Not parallel: it needs the machine.
@@ -200,7 +199,7 @@ func TestGeneratedPrograms(t *testing.T) {
 	var count tally
 	seed := first
 	for ; !t.Failed() && (seed == first || time.Now().Before(until)); seed += batchSize {
-		t.Run(fmt.Sprint("from seed ", seed), func(t *testing.T) { newWorld(t, 1, 2).runBatch(seed, &count) })
+		t.Run(fmt.Sprint("from seed ", seed), func(t *testing.T) { newWorld(t).runBatch(seed, &count) })
 	}
 	t.Logf("%d programs from seed %d: %d trials agreed with workflowtest, %d had a race, %d were checked only for invariants, %d were repeated",
 		seed-first, first, count.agreed.Load(), count.raced.Load(), count.invariantsOnly.Load(), count.repeated.Load())
@@ -214,7 +213,7 @@ func (w *world) runBatch(first uint64, count *tally) {
 	for seed := first; seed < first+batchSize; seed++ {
 		for _, m := range modes {
 			if p := generate(seed); m.applies(p) {
-				attempts = append(attempts, &attempt{program: p, mode: m, edition: editionOf(seed), seed: seed})
+				attempts = append(attempts, &attempt{program: p, mode: m, seed: seed})
 			}
 		}
 	}
@@ -247,15 +246,14 @@ func TestGeneratedProgramsInMemory(t *testing.T) {
 	used := map[string]bool{}
 	for seed := first; seed < first+inMemorySeeds && !t.Failed(); seed++ {
 		// Every other program is perturbed, which decides its races differently.
-		edition := editionOf(seed)
-		trial, endings := runInMemory(t, generate(seed), edition, seed%2*seed)
+		trial, endings := runInMemory(t, generate(seed), seed%2*seed)
 		for function := range trial.used {
 			used[function] = true
 		}
 		if v := checkEffects(trial, endings); len(v) > 0 {
-			t.Error(shrink(&attempt{trial.program, inMemory, edition, seed, v}, func(candidates []*attempt) {
+			t.Error(shrink(&attempt{trial.program, inMemory, seed, v}, func(candidates []*attempt) {
 				for _, a := range candidates {
-					a.violations = checkEffects(runInMemory(t, a.program, edition, seed%2*seed))
+					a.violations = checkEffects(runInMemory(t, a.program, seed%2*seed))
 				}
 			}))
 		}

@@ -62,8 +62,10 @@ type quotaError struct{ left int }
 
 func (quotaError) Error() string { return "over quota" }
 
-// interpreters returns the two workflows that run jobs.
-func interpreters(find func(trial string) *trial) []workflow.Workflow {
+// interpreterName is that of the workflow that runs jobs.
+const interpreterName = "interpreter"
+
+func interpreter(find func(trial string) *trial) workflow.Workflow {
 	interpret := func(ctx context.Context, run *workflow.Run, j job) (report, error) {
 		t := find(j.Trial)
 		e := &execution{trial: t, root: ctx, run: run, report: j.Earlier, release: t.begin(run.RunID())}
@@ -82,9 +84,7 @@ func interpreters(find func(trial string) *trial) []workflow.Workflow {
 		}
 		return e.report, err
 	}
-	return []workflow.Workflow{
-		workflow.Define("strict", interpret), workflow.WithOptions(workflow.Define("lenient", interpret), workflow.Options{}),
-	}
+	return workflow.Define(interpreterName, interpret)
 }
 
 // execution interprets a job once.
@@ -139,7 +139,7 @@ func (e *execution) nothingSent(err error) bool {
 	_, own := errors.AsType[*afterError](err)
 	_, rejected := errors.AsType[*workflow.CallError](err)
 	_, childEnded := errors.AsType[*workflow.ChildError](err)
-	timedOut := errors.Is(err, context.DeadlineExceeded) && !e.Lenient
+	timedOut := errors.Is(err, context.DeadlineExceeded)
 	return !own && (rejected || childEnded || timedOut) && !errors.Is(err, workflow.ErrMayTakeEffect)
 }
 
@@ -265,9 +265,6 @@ func (e *execution) call(ctx context.Context, path string, s statement) (err err
 		if results, err = e.run.CallAll(ctx, workflow.Call{Step: id, Tool: tool.Name, Request: req, Hold: tool.Hold, Compensate: tool.Compensate}); err == nil {
 			err = results[0].Err
 		}
-	case s.N == 2 && tool.Hold == "" && s.Undo == "":
-		e.use("Run.Call")
-		_, err = e.run.Call(ctx, id, tool.Name, req)
 	default:
 		e.use("Tool.Call")
 		_, err = tool.Call(ctx, e.run, id, req)
@@ -295,7 +292,7 @@ func (e *execution) call(ctx context.Context, path string, s statement) (err err
 
 func (e *execution) child(ctx context.Context, path string, s statement) error {
 	e.use("Child.Call")
-	got, err := workflow.Child[job, report](e.workflow()).Call(ctx, e.run, e.effectID(path), job{Trial: e.name, Path: path, Body: s.Body})
+	got, err := workflow.Child[job, report](interpreterName).Call(ctx, e.run, e.effectID(path), job{Trial: e.name, Path: path, Body: s.Body})
 	if err == nil && s.After != "" {
 		return e.afterChild(ctx, path, s, got)
 	}
@@ -338,9 +335,6 @@ func (e *execution) do(ctx context.Context, path string, s statement) error {
 		var results []json.RawMessage
 		results, err = workflow.Map(ctx, e.run, id, workflow.Policy{}, []int{0}, func(ctx context.Context, _ int) (json.RawMessage, error) { return fn(ctx) })
 		result = slices.Concat(results...)
-	case s.N == 2:
-		e.use("Run.Do")
-		result, err = e.run.Do(ctx, id, func(ctx context.Context) (any, error) { return fn(ctx) })
 	default:
 		e.use("Do")
 		result, err = workflow.Do(ctx, e.run, id, fn)

@@ -55,22 +55,17 @@ func TestValueIsPublishedAgainAfterARepeatedFailure(t *testing.T) {
 	p.wantPublished("failed failed done")
 }
 
-func TestDoAfterAFailureMakesItUnclearInEdition2(t *testing.T) {
+func TestDoAfterAFailureMakesItUnclear(t *testing.T) {
 	t.Parallel()
-	for _, edition := range []int{1, 2} {
-		p := newPlatform(t)
-		p.edition = edition
-		p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
-			_, err := workflow.All(ctx, r, echo.Start(ctx, r, "ann", "ann"), flaky.Start(ctx, r, "bob", "bob"))
-			workflow.Do(ctx, r, "unpaid", func(context.Context) (bool, error) { return err != nil, nil })
-			return "", err
-		})
-		p.ends("failed", "ann")
-		p.wantStep("bob", "send_again", edition == 2)
-		if edition == 2 {
-			p.retryAs(store.RetryTask{}, "unclear", `step "bob" was followed by unpaid`)
-		}
-	}
+	p := newPlatform(t)
+	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
+		_, err := workflow.All(ctx, r, echo.Start(ctx, r, "ann", "ann"), flaky.Start(ctx, r, "bob", "bob"))
+		workflow.Do(ctx, r, "unpaid", func(context.Context) (bool, error) { return err != nil, nil })
+		return "", err
+	})
+	p.ends("failed", "ann")
+	p.wantStep("bob", "send_again", true)
+	p.retryAs(store.RetryTask{}, "unclear", `step "bob" was followed by unpaid`)
 }
 
 func TestDryRunListsALocalStepThatHasUsedUpItsAttempts(t *testing.T) {

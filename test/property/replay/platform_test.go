@@ -30,7 +30,6 @@ import (
 //   - flaky rejects each request the first time;
 //   - slow stays in flight until its run has the step "moved-on".
 type platform struct {
-	edition int
 	*ledgertest.Scene
 	t        *testing.T
 	stop     func() error
@@ -88,7 +87,7 @@ func newPlatform(t *testing.T) *platform {
 
 func newPlatformFor(t *testing.T, task store.NewTask) *platform {
 	t.Helper()
-	p := &platform{edition: 2, Scene: ledgertest.New(t), t: t, rejected: map[string]bool{}, stop: func() error { return nil }}
+	p := &platform{Scene: ledgertest.New(t), t: t, rejected: map[string]bool{}, stop: func() error { return nil }}
 	_, err := p.Operator.CreateTasks(t.Context(), tester, []store.NewTask{task})
 	p.must(err)
 	return p
@@ -109,7 +108,6 @@ func (p *platform) deploy(c code) {
 
 func (p *platform) startWorker(queue string, workflows ...workflow.Workflow) (stop func() error) {
 	cfg, none := worker.DefaultConfig(), tools.Capabilities{Class: tools.ClassNone}
-	cfg.Edition = p.edition
 	cfg.Queues = []string{queue}
 	cfg.Name, cfg.Tools = "test", map[string]tools.Capabilities{"echo": none, "flaky": none, "slow": none}
 	cfg.Tools["once"] = tools.Capabilities{Class: tools.ClassNone, OnceWithinMS: time.Hour.Milliseconds()}

@@ -29,8 +29,6 @@ type statement struct {
 
 type program struct {
 	Body []statement
-	// Lenient turns strict replay off.
-	Lenient bool `json:",omitempty"`
 	// Signals are sent to the task.
 	Signals []timedSignal `json:",omitempty"`
 }
@@ -62,7 +60,7 @@ type generator struct {
 
 func generate(seed uint64) program {
 	g := &generator{rand.New(rand.NewPCG(seed, 0)), 10}
-	p := program{Body: g.workflow(3), Lenient: g.IntN(6) == 0}
+	p := program{Body: g.workflow(3)}
 	if seed%3 == 0 {
 		// These have their own random numbers, so they do not change the rest of a seed's program.
 		p.Body = (&generator{Rand: rand.New(rand.NewPCG(seed, 1))}).withFamilySignals(p.Body)
@@ -163,10 +161,10 @@ func (g *generator) of(kind string, depth int) statement {
 // smaller returns the programs that one simplification of p gives.
 func (p program) smaller() (programs []program) {
 	for _, body := range smallerBlocks(p.Body) {
-		programs = append(programs, program{body, p.Lenient, p.Signals})
+		programs = append(programs, program{body, p.Signals})
 	}
 	for i := range p.Signals {
-		programs = append(programs, program{p.Body, p.Lenient, slices.Delete(slices.Clone(p.Signals), i, i+1)})
+		programs = append(programs, program{p.Body, slices.Delete(slices.Clone(p.Signals), i, i+1)})
 	}
 	slices.SortStableFunc(programs, func(a, b program) int { return cmp.Compare(len(a.String()), len(b.String())) })
 	return programs

@@ -12,16 +12,12 @@ import (
 
 // cards pays one intent with the first card that works. Only the results say when to stop, and all errors are returned.
 func (e *execution) cards(ctx context.Context, path string) (errs error) {
-	// Edition 1 takes two calls of one tool for the rounds of a loop, and charges both after a retry.
-	tools, due := []string{"flaky", "quick"}, 1
-	if e.edition >= 2 {
-		tools[1] = "flaky"
-	}
-	for i, card := range []string{"visa", "amex"} {
+	due := 1
+	for _, card := range []string{"visa", "amex"} {
 		if due == 0 {
 			break
 		}
-		paid, err := workflow.Tool[request, request]{Name: tools[i]}.Call(ctx, e.run, e.effectID(path+".card-"+card), request{e.name, path, 1, false, card})
+		paid, err := workflow.Tool[request, request]{Name: "flaky"}.Call(ctx, e.run, e.effectID(path+".card-"+card), request{e.name, path, 1, false, card})
 		due, errs = due-paid.Amount, errors.Join(errs, err)
 		if err != nil && !e.nothingSent(err) {
 			break

@@ -72,10 +72,9 @@ func (p *platform) blocks(reason string) {
 	p.until(`EXISTS (SELECT FROM leasehold.blocked_runs() WHERE mismatch ->> 'reason' LIKE '%` + reason + `%')`)
 }
 
-func TestRetryBlocksBeforeRestartingAChildThatHadAFallback(t *testing.T) {
+func TestRetryDoesNotRestartAChildThatHadAFallback(t *testing.T) {
 	t.Parallel()
 	p := newPlatform(t)
-	p.edition = 1 // edition 2 refuses the retry
 	p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
 		_, err := helper.Call(ctx, r, "child", "flaky")
 		if err != nil {
@@ -84,8 +83,7 @@ func TestRetryBlocksBeforeRestartingAChildThatHadAFallback(t *testing.T) {
 		return "", err
 	})
 	p.ends("failed", "before fallback")
-	p.retry()
-	p.blocks("followed by other calls")
+	p.retryAs(store.RetryTask{}, "unclear", `step "child" was followed by fallback`)
 }
 
 func TestChangedCodeBlocksUntilItIsRolledBack(t *testing.T) {

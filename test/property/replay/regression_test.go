@@ -17,44 +17,43 @@ var wideFanOut = `{"Body":[{"Kind":"group","Variant":"join","Futures":[` +
 func TestRarePrograms(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		mode    mode
-		edition int
-		json    string
+		mode mode
+		json string
 	}{
-		"a wide fan-out is retried":     {cached, 2, wideFanOut},
-		"a wide fan-out is interrupted": {mixed, 2, wideFanOut},
+		"a wide fan-out is retried":     {cached, wideFanOut},
+		"a wide fan-out is interrupted": {mixed, wideFanOut},
 		"a retry leaves the winning signal of a select behind": {
-			interrupted, 2,
+			interrupted,
 			`{"Body":[{"Kind":"group","Variant":"first","Futures":[{"Kind":"signal","Variant":"b","N":2}]}],"Signals":[{"Name":"b"}]}`,
 		},
 		"a parent and its child carelessly have one intent": {
-			undisturbed, 2,
+			undisturbed,
 			`{"Body":[{"Kind":"group","Variant":"each","Futures":[{"Kind":"call","Variant":"once"},{"Kind":"child","Body":[{"Kind":"call","Variant":"once"}]}]}]}`,
 		},
 		"a retry replays a checkpoint before a clean-up": {
-			inMemory, 1, `{"Body":[{"Kind":"reminders","OnError":"handle"},{"Kind":"defer","Body":[{"Kind":"do","Variant":"flaky"},{"Kind":"sleep","N":1}]}]}`,
+			inMemory, `{"Body":[{"Kind":"reminders","OnError":"handle"},{"Kind":"defer","Body":[{"Kind":"do","Variant":"flaky"},{"Kind":"sleep","N":1}]}]}`,
 		},
-		"a guess of edition 1 changes as a timeout nears": {
-			undisturbed, 1,
+		"errors are collected as a timeout nears": {
+			undisturbed,
 			`{"Body":[{"Kind":"scope","Variant":"nested","OnError":"collect","Body":[{"Kind":"sleep","N":2,"OnError":"collect"},
 				{"Kind":"scope","Variant":"long","N":1,"Body":[{"Kind":"defer","N":2,"OnError":"handle","Body":[{"Kind":"call","Variant":"late"}]}]},
 				{"Kind":"do","Variant":"flaky","N":2,"OnError":"collect"}]},{"Kind":"signal","Variant":"b","N":1,"OnError":"collect"}],"Signals":[{"Name":"b","At":3.25}]}`,
 		},
 		"an undo precedes a patch": {
-			replayed, 2, `{"Body":[{"Kind":"call","Variant":"quick","Undo":"plain","After":"compensate"},{"Kind":"patch"},{"Kind":"sleep","N":1}]}`,
+			replayed, `{"Body":[{"Kind":"call","Variant":"quick","Undo":"plain","After":"compensate"},{"Kind":"patch"},{"Kind":"sleep","N":1}]}`,
 		},
 		"a retry reaches a signal wait instead of a clean-up": {
-			inMemory, 1,
+			inMemory,
 			`{"Body":[{"Kind":"defer","Body":[{"Kind":"do","Variant":"flaky","N":2}]},{"Kind":"patch","Variant":"ask"}]}`,
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			a := &attempt{program: fromJSON[program]([]byte(c.json)), mode: c.mode, edition: c.edition}
+			a := &attempt{program: fromJSON[program]([]byte(c.json)), mode: c.mode}
 			if c.mode == inMemory {
-				a.violations = checkEffects(runInMemory(t, a.program, c.edition, 0))
+				a.violations = checkEffects(runInMemory(t, a.program, 0))
 			} else {
-				newWorld(t, c.edition).tryAll([]*attempt{a}, &tally{})
+				newWorld(t).tryAll([]*attempt{a}, &tally{})
 			}
 			if len(a.violations) > 0 {
 				t.Error(a)
@@ -70,7 +69,7 @@ func TestPatchDoesNotHideARaceFromThePerturbations(t *testing.T) {
 		{"Kind":"group","Variant":"siblings","N":1,"OnError":"collect","Futures":[{"Kind":"signal","Variant":"b","N":1}]},
 		{"Kind":"group","Variant":"forget","Futures":[{"Kind":"child","Body":[{"Kind":"sleep","N":1},{"Kind":"call","Variant":"quick"}]}]}]}`))
 	for perturbation := range uint64(20 * perturbations) {
-		if _, endings := runInMemory(t, p, 2, perturbation+1); slices.Contains(endings[1].Effects, "r.2.f0.1") {
+		if _, endings := runInMemory(t, p, perturbation+1); slices.Contains(endings[1].Effects, "r.2.f0.1") {
 			return
 		}
 	}

@@ -5,7 +5,6 @@ package replay_test
 import (
 	"context"
 	"fmt"
-	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -67,11 +66,10 @@ func (s statement) reacts() bool {
 }
 
 // isRepairable reports whether an operator can remove every cause of a failure. A program's own timeouts and
-// cancellations stay. Edition 1 does not find the step behind a reworded error.
+// cancellations stay.
 func (t *trial) isRepairable() bool {
 	return !has(t.Body, func(s statement) bool {
-		return s.Kind == "signal" || s.Kind == "scope" && s.Variant != "long" || s.hasOwnTimeout() || s.Variant == "cancel" ||
-			s.OnError == "reword" && t.edition < 2
+		return s.Kind == "signal" || s.Kind == "scope" && s.Variant != "long" || s.hasOwnTimeout() || s.Variant == "cancel"
 	})
 }
 
@@ -112,26 +110,13 @@ func (w *world) starts(t *trial) map[string]int {
 			UNION ALL SELECT split_part(task_id, '/', 3) FROM run WHERE resumed_from IS NOT NULL) x GROUP BY 1) y`, t.name)
 }
 
-// Unchanged code may block a run b for these two reasons.
-const (
-	// It resumes, under edition 1, a run that made further calls after an error that it then returned.
-	guessedSQL = `EXISTS (SELECT FROM leasehold.run_ancestry(b.run_id) a JOIN leasehold.agent_runs r USING (run_id) JOIN leasehold.run_journal j USING (run_id)
-		WHERE a.depth > 0 AND r.journal_format < 4 AND j.payload @? '$.note ? (@.retry[*] == @.unclear[*])')`
-	// In its own line, a call or child timed out before its start in one release. After a retry, the other release
-	// has started it under its own name. Each release has then taken its own path.
-	forkedSQL = `EXISTS (WITH entry AS (SELECT a.depth, j.* FROM leasehold.run_ancestry(b.run_id) a JOIN leasehold.run_journal j USING (run_id)),
+// forkedSQL selects the one reason for which unchanged code may block a run b. In its own line, a call or child timed out before
+// its start in one release. After a retry, the other release has started it under its own name. Each has then taken its own path.
+const forkedSQL = `EXISTS (WITH entry AS (SELECT a.depth, j.* FROM leasehold.run_ancestry(b.run_id) a JOIN leasehold.run_journal j USING (run_id)),
 			start AS (SELECT * FROM entry WHERE kind = 'plan' OR payload ? 'child')
 		SELECT FROM entry timeout JOIN start ON start.depth < timeout.depth
 			AND (timeout.step_id = start.step_id || '` + renamed + `' OR start.step_id = timeout.step_id || '` + renamed + `')
 		WHERE timeout.payload -> 'note' ? 'expired' AND timeout.step_id NOT IN (SELECT step_id FROM start))`
-)
-
-// agreeUntilBlocked compares two trials in which edition 1 has guessed. Each replay guesses anew, with the time that its
-// timeouts have left. So one trial can block where the other, which is not replayed at that point, goes on.
-func agreeUntilBlocked(a, b []ending) bool {
-	last := min(len(a), len(b)) - 1
-	return reflect.DeepEqual(a[:last], b[:last]) && (a[last].Status == "blocked" || b[last].Status == "blocked")
-}
 
 func TestReleasesThatForkAtATimeoutBothBlock(t *testing.T) {
 	t.Parallel()

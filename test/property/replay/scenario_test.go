@@ -154,7 +154,6 @@ func TestScenariosInMemory(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			env, effects := workflowtest.New(t, helper), []string{}
-			env.Edition = 2
 			for _, tool := range []string{"echo", "once", "slow"} {
 				workflowtest.Stub(env, tool, func(s string) (string, error) { effects = append(effects, s); return s, nil })
 			}

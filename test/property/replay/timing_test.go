@@ -31,8 +31,8 @@ func (e *execution) jitter() {
 // would always win that race.
 func (e *execution) jitterInEachRun(id string) {
 	step := fmt.Sprint(id, "-", e.run.RunID())
-	if e.edition >= 2 && e.patchAhead {
-		step = id + "-jitter" // edition 2 blocks a new step before a recorded patch
+	if e.patchAhead {
+		step = id + "-jitter" // a new step before a recorded patch blocks the run
 	}
 	e.delay(step, id)
 }

@@ -19,7 +19,6 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
-	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
 
@@ -46,15 +45,7 @@ const (
 	purged   mode = "purged"
 )
 
-func (m mode) queue(edition int) string { return fmt.Sprint(m, ".", edition) }
-
-// editionOf gives edition 1 to a quarter of the seeds, both even and odd ones.
-func editionOf(seed uint64) int {
-	if seed/2%4 == 0 {
-		return 1
-	}
-	return 2
-}
+func (m mode) queue() string { return fmt.Sprint(m) }
 
 // These are in units. Tools take no time, except that slow stays in flight, late stays unsent and
 // lost stays unknown. flaky rejects the first request of an intent, and refused rejects all. once is as
@@ -82,8 +73,7 @@ type trial struct {
 	perturbation uint64
 	// onBegin, if not nil, is called at the start of each execution.
 	onBegin func(protocol.RunID)
-	edition int
-	// mayBlock reports that every blocked run has one of the reasons in retry_test.go.
+	// mayBlock reports that every blocked run has the reason of forkedSQL.
 	mayBlock atomic.Bool
 	// mismatch says why workflowtest has stopped at a block.
 	mismatch string
@@ -105,9 +95,9 @@ type trial struct {
 	effects          []request
 }
 
-func newTrial(p program, name string, m mode, edition int, unit time.Duration) *trial {
+func newTrial(p program, name string, m mode, unit time.Duration) *trial {
 	t := &trial{
-		program: p, name: name, mode: m, unit: unit, release: 2, edition: edition,
+		program: p, name: name, mode: m, unit: unit, release: 2,
 		used: map[string]bool{}, cured: map[string]bool{}, toCure: map[protocol.RunID][]string{}, declined: map[string]bool{},
 		switches: map[protocol.RunID]int{}, blocks: map[protocol.RunID]int{},
 	}
@@ -115,10 +105,6 @@ func newTrial(p program, name string, m mode, edition int, unit time.Duration) *
 		t.release = 1
 	}
 	return t
-}
-
-func (t *trial) workflow() string {
-	return map[bool]string{false: "strict", true: "lenient"}[t.Lenient]
 }
 
 func (t *trial) input() job { return job{Trial: t.name, Path: "r", Body: t.Body} }
@@ -245,13 +231,13 @@ func (r *recorder) Fatalf(format string, args ...any) {
 }
 
 // runInMemory runs a program in workflowtest.
-func runInMemory(tb testing.TB, p program, edition int, perturbation uint64) (t *trial, endings []ending) {
-	t = newTrial(p, "memory", inMemory, edition, time.Hour)
+func runInMemory(tb testing.TB, p program, perturbation uint64) (t *trial, endings []ending) {
+	t = newTrial(p, "memory", inMemory, time.Hour)
 	t.perturbation = perturbation
 	rec := &recorder{TB: tb}
-	workflows := interpreters(func(string) *trial { return t })
-	env := workflowtest.New(rec, workflows...)
-	env.SkipReplay, env.FuncTools, env.Edition = perturbation != 0, true, edition
+	root := interpreter(func(string) *trial { return t })
+	env := workflowtest.New(rec, root)
+	env.SkipReplay, env.FuncTools = perturbation != 0, true
 	for _, tool := range toolNames {
 		serve := func(req request) (request, error) {
 			if !t.serve(tool, req) {
@@ -279,7 +265,6 @@ func runInMemory(tb testing.TB, p program, edition int, perturbation uint64) (t 
 	}
 	var running sync.WaitGroup
 	running.Go(func() {
-		root := workflows[slices.IndexFunc(workflows, func(wf workflow.Workflow) bool { return wf.Name() == t.workflow() })]
 		raw, err := env.RunJSON(root, mustJSON(t.input()))
 		if err == nil {
 			endings = append(endings, t.ending("succeeded", fromJSON[report](raw)))
@@ -304,14 +289,7 @@ func (t *trial) retryInMemory(env *workflowtest.Env) retrier {
 		if steps != nil {
 			retry = func(env *workflowtest.Env) (report, error) { return workflowtest.RetrySteps[report](env, *steps...) }
 		}
-		// Edition 1 may block only where edition 2 asks. So ask under that, and execute under the trial's own.
-		env.Edition, t.onBegin = 2, func(protocol.RunID) { env.Edition = t.edition }
 		result, err := retry(env)
-		if t.edition < 2 && stepsIn(err) != nil {
-			t.mayBlock.Store(true)
-			env.Edition = t.edition
-			result, err = retry(env)
-		}
 		if errors.Is(err, protocol.ErrNotAllowed) {
 			return ending{}, err
 		}

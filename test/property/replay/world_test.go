@@ -24,7 +24,7 @@ import (
 )
 
 // world is a database with its workers. It plays the dispatcher, the tools and the operator, and is
-// the workers' store. Each trial is a tenant, and each mode has a queue for each edition.
+// the workers' store. Each trial is a tenant, and each mode has a queue.
 type world struct {
 	*store.Store
 	t     *testing.T
@@ -54,39 +54,36 @@ type fleet struct {
 	next chan struct{}
 }
 
-func newWorld(t *testing.T, editions ...int) *world {
+func newWorld(t *testing.T) *world {
 	scene := ledgertest.New(t)
 	ctx, stop := context.WithCancel(t.Context())
 	w := &world{Store: scene.Worker, t: t, ctx: ctx, scene: scene}
 	w.fleet.Store(&fleet{next: make(chan struct{})})
 	t.Cleanup(func() { stop(); w.background.Wait() })
 	w.exec(noLateEvidenceSQL)
-	for _, edition := range editions {
-		w.startWorker(edition, func(*worker.Config) {}, undisturbed, interrupted, members)
-		w.startWorker(edition, func(c *worker.Config) { c.ParkAfter = time.Millisecond }, cached)
-		w.startWorker(edition, func(c *worker.Config) { c.CacheBytes = 0 }, deployed, mixed, archived, purged, replayed)
-	}
+	w.startWorker(func(*worker.Config) {}, undisturbed, interrupted, members)
+	w.startWorker(func(c *worker.Config) { c.ParkAfter = time.Millisecond }, cached)
+	w.startWorker(func(c *worker.Config) { c.CacheBytes = 0 }, deployed, mixed, archived, purged, replayed)
 	w.every(10*time.Millisecond, w.dispatch)
 	w.every(20*time.Millisecond, w.sweep)
 	w.every(50*time.Millisecond, w.observe)
 	return w
 }
 
-func (w *world) startWorker(edition int, change func(*worker.Config), modes ...mode) {
+func (w *world) startWorker(change func(*worker.Config), modes ...mode) {
 	cfg := worker.DefaultConfig()
-	cfg.Name, cfg.Queues, cfg.Tools = modes[0].queue(edition), nil, map[string]tools.Capabilities{}
+	cfg.Name, cfg.Queues, cfg.Tools = modes[0].queue(), nil, map[string]tools.Capabilities{}
 	// Time is scaled down, so polls and retries are too.
 	cfg.PollInterval, cfg.RetryBase, cfg.RetryCap = 20*time.Millisecond, time.Millisecond, time.Millisecond
 	for _, m := range modes {
-		cfg.Queues = append(cfg.Queues, m.queue(edition))
+		cfg.Queues = append(cfg.Queues, m.queue())
 	}
 	for _, name := range toolNames {
 		cfg.Tools[name] = tools.Capabilities{Class: tools.ClassNone}
 	}
 	cfg.Tools["once"] = tools.Capabilities{Class: tools.ClassNone, IntentKey: "/Intent", OnceWithinMS: time.Hour.Milliseconds()}
-	cfg.Edition = edition
 	change(&cfg)
-	role, err := worker.New(cfg, w, append(interpreters(w.trial), compensation.New()), slog.New(slog.DiscardHandler), worker.Metrics{})
+	role, err := worker.New(cfg, w, []workflow.Workflow{interpreter(w.trial), compensation.New()}, slog.New(slog.DiscardHandler), worker.Metrics{})
 	if err != nil {
 		w.t.Fatal(err)
 	}
@@ -262,7 +259,7 @@ func (w *world) observe() {
 	now := query[fleet](w, `SELECT json_build_object('Live', json_object_agg(tenant_id, live), 'Blocked', json_object_agg(tenant_id, blocked),
 			'MayBlock', json_object_agg(tenant_id, may_block))
 		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked,
-			count(*) FILTER (WHERE b.run_id IS NOT NULL AND (`+guessedSQL+` OR `+forkedSQL+`)) AS may_block
+			count(*) FILTER (WHERE b.run_id IS NOT NULL AND `+forkedSQL+`) AS may_block
 		FROM (
 			SELECT r.tenant_id, r.run_id FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id)
 			UNION ALL SELECT split_part(operation_id, '/', 1), NULL FROM leasehold.tool_operations WHERE status IN ('dispatching', 'unknown')
@@ -358,8 +355,8 @@ func (w *world) end(t *trial) ending {
 }
 
 // run runs a program, and returns its endings and the number of signals that were accepted.
-func (w *world) run(p program, m mode, edition int, unit time.Duration) (t *trial, endings []ending, accepted int) {
-	t = newTrial(p, fmt.Sprintf("%s-%d:%d", m, w.count.Add(1), unit.Milliseconds()), m, edition, unit)
+func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []ending, accepted int) {
+	t = newTrial(p, fmt.Sprintf("%s-%d:%d", m, w.count.Add(1), unit.Milliseconds()), m, unit)
 	t.onBegin = func(run protocol.RunID) {
 		w.byRun.Store(run, t)
 		if m == archived || m == purged {
@@ -370,7 +367,7 @@ func (w *world) run(p program, m mode, edition int, unit time.Duration) (t *tria
 	// The signals of time 0 arrive before the task starts.
 	start := time.Now().Add(unit / 2)
 	created, err := w.scene.Operator.CreateTasks(w.ctx, tester, []store.NewTask{{
-		TaskID: protocol.TaskID(t.name), Tenant: t.name, Queue: m.queue(edition), Workflow: t.workflow(), Input: mustJSON(t.input()),
+		TaskID: protocol.TaskID(t.name), Tenant: t.name, Queue: m.queue(), Workflow: interpreterName, Input: mustJSON(t.input()),
 		MaxAttempts: 50, AvailableAt: start,
 	}})
 	w.check(err)

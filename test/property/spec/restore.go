@@ -156,7 +156,7 @@ func (s *restoreSteps) ofRestore() {
 	s.healthy("failover recover", w.stage == restored && (haveEnded || !s.rules.assumes(requestsHaveEnded)), s.acknowledge)
 }
 
-// acknowledge is acknowledge_failover_v4, followed by an audit that finds nothing.
+// acknowledge is acknowledge_failover, followed by an audit that finds nothing.
 func (s *restoreSteps) acknowledge(*call) string {
 	w := &s.after
 	w.stage, w.inRecovery, w.lostSendsLeft, s.to.noDispatch = awaitingInputs, true, s.maxRequest+s.settle, true

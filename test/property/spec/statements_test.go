@@ -114,14 +114,14 @@ func (x *trial) reportRule() error {
 		setting = fmt.Sprint(`"once_within_ms": `, x.scenario.onceWithin.duration().Milliseconds())
 	}
 	rules := fmt.Sprintf(`{%q: {%s}}`, x.tool, setting)
-	_, err := dbquery.ReportRules(x.ctx, x.reconciler.Pool(), uuid.New(), x.tool, "reconciler", 2, rules, time.Hour)
+	_, err := dbquery.ReportRules(x.ctx, x.reconciler.Pool(), uuid.New(), x.tool, "reconciler", rules, time.Hour)
 	return err
 }
 
 // acquire takes the trial's one queued run of a workflow.
 func (x *trial) acquire(workflow string) []store.Acquired {
 	return must(x.worker.AcquireRuns(x.ctx, store.AcquireRequest{
-		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{workflow}, Queues: []string{x.tool}, TTL: time.Hour, Worker: "test", Edition: 2,
+		Owners: []protocol.Owner{protocol.NewOwner()}, Workflows: []string{workflow}, Queues: []string{x.tool}, TTL: time.Hour, Worker: "test",
 	}))
 }
 

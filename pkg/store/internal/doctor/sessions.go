@@ -13,7 +13,7 @@ func sessionChecks() []Check {
 		Code: "mcp-session-shared", Group: Ledger, Severity: Warning, Scans: "operation_journal",
 		Title:   "tenants shared an MCP server's process or session in the last day",
 		Meaning: "If the server keeps state, one tenant's call can read or change another's.",
-		Action:  "For a command, set `server.process_per_tenant` to true, or to false if the server keeps no state. For a URL, use edition 2.",
+		Action:  "Set `server.process_per_tenant` to true, or to false if the server keeps no state.",
 		sql:     sessionSharedSQL,
 	}}
 }

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/hosted/relay"
-	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/pkg/workflow/agent/internal/wire"
 )
@@ -90,7 +89,7 @@ func (m *Model) Complete(ctx context.Context, req agent.Request) (agent.Response
 	}
 	api.Model = m.cfg.Model
 	resp, err := m.endpoint.Complete(ctx, api, req)
-	if m.cfg.Responses && stepctx.Edition(ctx) >= 2 && m.endsAtLimit(ctx, resp) {
+	if m.cfg.Responses && m.endsAtLimit(ctx, resp) {
 		resp.FinishReason = "length"
 	}
 	return resp, err

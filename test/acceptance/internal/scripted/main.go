@@ -3,7 +3,6 @@ package main
 
 import (
 	"context"
-	"encoding/json"
 	"os"
 	"time"
 
@@ -14,18 +13,12 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, workflow.New("checkpoints", checkpoints), workflow.New("gated", gated))
+	p.Workflows = append(p.Workflows, workflow.Define("checkpoints", checkpoints), workflow.Define("gated", gated))
 	os.Exit(runner.Worker(p))
 }
 
 // checkpoints saves the number of checkpoints that its input specifies.
-func checkpoints(ctx context.Context, r *workflow.Run) (any, error) {
-	var in struct {
-		N int `json:"n"`
-	}
-	if err := r.Input(&in); err != nil {
-		return nil, err
-	}
+func checkpoints(ctx context.Context, r *workflow.Run, in struct{ N int }) (any, error) {
 	for i := range in.N {
 		if err := r.Checkpoint(ctx, map[string]int{"i": i + 1}); err != nil {
 			return nil, err
@@ -36,15 +29,9 @@ func checkpoints(ctx context.Context, r *workflow.Run) (any, error) {
 
 // gated runs a local step that lasts until a file appears, and then saves a checkpoint. The step
 // ignores its context, as CPU-bound code does.
-func gated(ctx context.Context, r *workflow.Run) (any, error) {
-	var in struct {
-		File string `json:"file"`
-	}
-	if err := json.Unmarshal(r.RawInput(), &in); err != nil {
-		return nil, workflow.Fail(err)
-	}
+func gated(ctx context.Context, r *workflow.Run, in struct{ File string }) (any, error) {
 	attempt := r.Attempt()
-	by, err := r.Do(ctx, protocol.StepID("compute"), func(context.Context) (any, error) {
+	by, err := workflow.Do(ctx, r, protocol.StepID("compute"), func(context.Context) (any, error) {
 		if attempt > 1 {
 			return os.Getpid(), nil // the second attempt does not wait
 		}

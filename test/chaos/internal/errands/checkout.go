@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -16,11 +17,7 @@ var errNoQuote = errors.New("no quote")
 // checkout pays each item once, by one of several steps. Which one depends on a flaky quote, on
 // a rejection, and on the release that the worker runs. The part of a step id before the colon
 // names the business intent.
-func checkout(ctx context.Context, r *workflow.Run) (any, error) {
-	var in struct{ Steps []struct{ ID, Tool string } }
-	if err := r.Input(&in); err != nil {
-		return nil, err
-	}
+func checkout(ctx context.Context, r *workflow.Run, in struct{ Steps []struct{ ID, Tool string } }) (any, error) {
 	for _, item := range in.Steps {
 		price, err := workflow.Do(ctx, r, protocol.StepID("quote-"+item.ID), func(context.Context) (int, error) {
 			if rand.IntN(2) == 0 {
@@ -35,7 +32,7 @@ func checkout(ctx context.Context, r *workflow.Run) (any, error) {
 		for _, method := range []string{"card", "wallet"} {
 			// A careless deploy renames the steps.
 			step := protocol.StepID(fmt.Sprintf("%s:%s-%s-%s", item.ID, way, method, os.Getenv("CHAOS_RELEASE")))
-			_, err = r.Call(ctx, step, item.Tool, map[string]string{"item": item.ID, "method": method, "amount": fmt.Sprint(price)})
+			_, err = workflow.Tool[any, json.RawMessage]{Name: item.Tool}.Call(ctx, r, step, map[string]string{"item": item.ID, "method": method, "amount": fmt.Sprint(price)})
 			if _, rejected := errors.AsType[*workflow.CallError](err); !rejected {
 				break
 			}

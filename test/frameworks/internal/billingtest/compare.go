@@ -127,7 +127,6 @@ func runPlain(t *testing.T, transcript *transcripttest.Transcript, ask Plain, st
 func runDurable(t *testing.T, api string, transcript *transcripttest.Transcript, ask Plain, stream bool) (answer string, neededOperator bool) {
 	t.Helper()
 	env := workflowtest.New(t)
-	env.Edition = 2
 	env.Context = agent.WithConfig(env.Context, agent.Config{Models: map[string]agent.Model{"main": newModel(t, api, startModel(t, transcript).BaseURL)}})
 	workflowtest.Stub(env, "pay", transcript.Pay)
 	workflowtest.Stub(env, "resize", transcript.Resize)

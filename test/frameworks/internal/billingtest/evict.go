@@ -53,7 +53,6 @@ func evict(t *testing.T, api string, build billing.Framework, job billing.Job) {
 	for evictions < 1000 {
 		before := evictions
 		env = workflowtest.New(t)
-		env.Edition = 2
 		env.SkipReplay = true // a replay could also stop at a model request, and would be counted
 		env.Context = agent.WithConfig(env.Context, config)
 		env.Delay("bank.pay", time.Minute)

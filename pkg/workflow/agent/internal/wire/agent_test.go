@@ -86,13 +86,12 @@ func TestAnthropicGetsIsErrorOnFailedResults(t *testing.T) {
 	}
 }
 
-func TestEdition2KeepsTextBeforeAnUnopenedThinkTag(t *testing.T) {
+func TestTextBeforeAnUnopenedThinkTagIsKept(t *testing.T) {
 	t.Parallel()
 	const unopened = "End it with:\n</think>\n\nThen answer."
 	eachAPI(t, func(t *testing.T, api string) {
 		for text, want := range map[string]string{unopened: unopened, "</think>\n\nYes": "</think>\n\nYes", "<think>" + unopened: "Then answer."} {
 			env := workflowtest.New(t)
-			env.Edition = 2
 			if _, answer := runAgent(t, env, api, `{}`, modeltest.Reply{Text: text}); answer != want {
 				t.Errorf("%q became %q", text, answer)
 			}
@@ -115,7 +114,6 @@ func TestNotFoundAndRateLimitsSetNothingAside(t *testing.T) {
 			return modeltest.Reply{Text: "Done"}
 		})
 		env := workflowtest.New(t)
-		env.Edition = 2
 		workflowtest.Stub(env, "refund", func(struct{}) (string, error) { return "receipt 7", nil })
 		workflowtest.Send(env, time.Hour, agent.NextMessage, agent.UserMessage{Text: "Thanks", End: true})
 		_, err := workflowtest.Run(env, agent.New(agent.Config{Models: map[string]agent.Model{"main": c.Model}, Tools: map[string]agent.Tool{"refund": {}}}),

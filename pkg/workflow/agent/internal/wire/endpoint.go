@@ -21,7 +21,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/hosted/relay"
-	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 )
 
@@ -78,7 +77,6 @@ type call struct {
 	secrets []string
 	// hasFields is set if the request sends back the Extra of a reply.
 	hasFields bool
-	edition   int
 	resp      *http.Response
 	// exchange is set if the request comes from an agent framework in a Python app; see package relay.
 	exchange *relay.Exchange
@@ -193,7 +191,6 @@ func (e *Endpoint) Complete(ctx context.Context, api API, req agent.Request) (ag
 		}
 	}
 	c.hasFields = slices.ContainsFunc(req.Messages, hasFields)
-	c.edition = stepctx.Edition(ctx)
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(e.cfg.Timeout, DefaultTimeout))
 	defer cancel()
 	var dialed, connected atomic.Bool
@@ -216,7 +213,7 @@ func (e *Endpoint) Complete(ctx context.Context, api API, req agent.Request) (ag
 		return agent.Response{}, err
 	}
 	text.flush()
-	thought, answer := splitThink(resp.Message.Content, stepctx.Edition(ctx))
+	thought, answer := splitThink(resp.Message.Content)
 	resp.Message.Role, resp.Message.Content, resp.Reasoning = agent.RoleAssistant, answer, Paragraphs(resp.Reasoning, thought)
 	return resp, nil
 }

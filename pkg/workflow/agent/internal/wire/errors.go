@@ -115,9 +115,8 @@ func (c *call) classify(status int, p problem, what string) *agent.ModelError {
 		e.Kind = agent.ContextFull
 	case c.hasFields && reasoningRejected.MatchString(text):
 		e.Kind = agent.ReasoningRejected
-	// A 404 usually means a wrong address or model name. Edition 2 treats it as an outage, and retries. Under edition 1
-	// it stays a plain rejection, so that the agent tries a changed request before the run fails.
-	case status == http.StatusNotFound && c.edition >= 2:
+	// A 404 usually means a wrong address or model name. It is treated as an outage, and retried.
+	case status == http.StatusNotFound:
 		e.Account = true
 	case status == 0, status == http.StatusGatewayTimeout, status == statusOriginTimeout:
 		e.Kind = agent.Lost // the model may have finished behind the gateway

@@ -41,12 +41,8 @@ func TestCompletedResponseAtTheOutputLimitIsCutOff(t *testing.T) {
 		"no limit and no count":    {`{}`, llamaResponse(0, text), "It is", 0},
 	} {
 		env := workflowtest.New(t)
-		env.Edition = 2
 		if _, answer := runAgent(t, env, responses, tt.params, tt.reply, modeltest.Reply{Text: "Done"}); answer != tt.answer || len(env.Calls()) != tt.calls {
 			t.Errorf("%s: %q after %d calls", name, answer, len(env.Calls()))
 		}
-	}
-	if _, answer := runAgent(t, workflowtest.New(t), responses, limit, llamaResponse(16, text), modeltest.Reply{Text: "Done"}); answer != "It is" {
-		t.Errorf("edition 1: %q", answer)
 	}
 }

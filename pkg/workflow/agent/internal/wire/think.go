@@ -9,15 +9,12 @@ import (
 const thinkOpen, thinkClose = "<think>", "</think>"
 
 // splitThink separates the reasoning at the start of a text from the answer.
-func splitThink(text string, edition int) (thought, answer string) {
+func splitThink(text string) (thought, answer string) {
 	rest, opened := strings.CutPrefix(trimStart(text), thinkOpen)
-	thought, answer, closed := strings.Cut(rest, thinkClose)
-	// Some chat templates put <think> in the prompt, so the reply has only </think>. Edition 1 treats the text before such a
-	// </think> as reasoning, provided that the tag starts a line and is followed by a blank line.
-	endsLine := edition < 2 && closed && (thought == "" || strings.HasSuffix(thought, "\n")) && strings.HasPrefix(answer, "\n\n")
-	if !opened && (!endsLine || strings.Contains(thought, thinkOpen)) {
+	if !opened {
 		return "", text
 	}
+	thought, answer, _ = strings.Cut(rest, thinkClose)
 	return strings.TrimSpace(thought), trimStart(answer)
 }
 

@@ -42,7 +42,7 @@ func fetch(ctx context.Context, run *workflow.Run, tool string) (json.RawMessage
 	if tool == "" {
 		return nil, nil
 	}
-	return run.Call(ctx, "fetch", tool, struct{}{})
+	return workflow.Tool[any, json.RawMessage]{Name: tool}.Call(ctx, run, "fetch", struct{}{})
 }
 
 var child = workflow.Define("child", func(ctx context.Context, run *workflow.Run, tool string) (got []int, err error) {

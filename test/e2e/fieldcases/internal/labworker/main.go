@@ -14,12 +14,12 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, workflow.New("poison", poison), workflow.New("linger", linger))
+	p.Workflows = append(p.Workflows, workflow.Define("poison", poison), workflow.Define("linger", linger))
 	os.Exit(runner.Worker(p))
 }
 
 // poison kills its own process, as an out-of-memory kill would.
-func poison(ctx context.Context, _ *workflow.Run) (any, error) {
+func poison(ctx context.Context, _ *workflow.Run, _ json.RawMessage) (any, error) {
 	if err := syscall.Kill(os.Getpid(), syscall.SIGKILL); err != nil {
 		return nil, err
 	}
@@ -29,21 +29,14 @@ func poison(ctx context.Context, _ *workflow.Run) (any, error) {
 
 // linger runs a local step that lasts until a file appears. It then calls a tool, if the input
 // names one.
-func linger(ctx context.Context, r *workflow.Run) (any, error) {
-	var in struct {
-		File string `json:"file"`
-		Tool string `json:"tool"`
-	}
-	if err := json.Unmarshal(r.RawInput(), &in); err != nil {
-		return nil, workflow.Fail(err)
-	}
-	_, err := r.Do(ctx, "linger", func(ctx context.Context) (any, error) {
+func linger(ctx context.Context, r *workflow.Run, in struct{ File, Tool string }) (any, error) {
+	_, err := workflow.Do(ctx, r, "linger", func(ctx context.Context) (any, error) {
 		return true, appeared(ctx, in.File)
 	})
 	if err != nil || in.Tool == "" {
 		return nil, err
 	}
-	return r.Call(ctx, "call", in.Tool, map[string]int{"amount": 1})
+	return workflow.Tool[any, json.RawMessage]{Name: in.Tool}.Call(ctx, r, "call", map[string]int{"amount": 1})
 }
 
 func appeared(ctx context.Context, file string) error {

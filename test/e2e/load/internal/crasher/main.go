@@ -3,6 +3,7 @@ package main
 
 import (
 	"context"
+	"encoding/json"
 	"os"
 	"syscall"
 	"time"
@@ -35,7 +36,7 @@ func unstable(ctx context.Context, run *workflow.Run, tool string) (bool, error)
 		Task workflow.TaskID
 		PID  int
 	}{run.TaskID(), os.Getpid()}
-	if _, err := run.Call(ctx, "send", tool, request); err != nil {
+	if _, err := (workflow.Tool[any, json.RawMessage]{Name: tool}).Call(ctx, run, "send", request); err != nil {
 		return false, err
 	}
 	return workflow.Signal[bool]("go").Receive(ctx, run, "wait")

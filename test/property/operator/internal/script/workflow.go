@@ -125,7 +125,7 @@ func (e execution) call(ctx context.Context, s Step) error {
 		return nil
 	case timedOut, refused && s.Optional:
 		return e.report(ctx, s.ID+".failed", []Report{{Step: s.ID, Outcome: NoEffect}})
-	case stopped && repeat.Result == nil: // purged, under edition 2
+	case stopped && repeat.Result == nil: // purged
 		err = nil
 	case stopped:
 		err = json.Unmarshal(repeat.Result, &receipt)
