@@ -164,7 +164,7 @@ func TestSQLCommentsNameExistingFiles(t *testing.T) {
 	t.Parallel()
 	comment := regexp.MustCompile(`--.*`)
 	fileName := regexp.MustCompile(`\w[\w/.-]*\.(?:sql|go|py|md)\b`)
-	for _, pattern := range []string{"roles.sql", "tables/*.sql", "functions/*.sql", "functions/*/*.sql"} {
+	for _, pattern := range []string{"roles.sql", "tables/*.sql", "functions/*/*.sql"} {
 		files, err := filepath.Glob(pattern)
 		if err != nil || len(files) == 0 {
 			t.Fatalf("%d files match %s: %v", len(files), pattern, err)

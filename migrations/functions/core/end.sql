@@ -108,5 +108,5 @@ BEGIN
   v_at := clock_timestamp();
   v_leases := ARRAY(SELECT l FROM unnest(v_leases) AS l WHERE lease_is_free(l, v_at));
   PERFORM FROM start_leases(v_leases, ARRAY(SELECT gen_random_uuid()::text FROM unnest(v_leases)), true, true,
-                            interval '1 second', 'deadline sweep', 1, v_at);
+                            interval '1 second', 'deadline sweep', v_at);
 END $$;
