@@ -377,35 +377,15 @@ func TestLeasesAreRenewedWhileWritesAreBlocked(t *testing.T) {
 	}
 }
 
-// untilPlanned returns a context that ends once an operation is stored. A timeout could end before that.
-func (b *bundle) untilPlanned(parent context.Context) context.Context {
-	ctx, cancel := context.WithCancel(parent)
-	go func() {
-		defer cancel()
-		poll := time.NewTicker(10 * time.Millisecond)
-		defer poll.Stop()
-		// The query fails once the execution has ended, which limits the wait.
-		for planned := false; !planned; <-poll.C {
-			if b.admin.QueryRow(ctx, `SELECT EXISTS (SELECT FROM leasehold.tool_operations)`).Scan(&planned) != nil {
-				return
-			}
-		}
-	}()
-	return ctx
-}
-
-func TestCompletionWaitsForOperationOfEarlierAttempt(t *testing.T) {
+func TestCompletionWaitsForAnOpenOperation(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	var executed atomic.Int32
 	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("forgetful", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
-		if executed.Add(1) > 1 {
-			return "done", nil // the new version of the code makes no call
-		}
-		return workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(b.untilPlanned(ctx), r, "a", 1)
+		workflow.Tool[int, int]{Name: "echo"}.Start(ctx, r, "a", 1)
+		return "done", nil
 	}))
 	run := b.create(t, store.NewTask{Workflow: "forgetful"})
-	b.await(t, run, "the second execution to find the operation open", func(row) bool {
+	b.await(t, run, "the execution to find the operation open", func(row) bool {
 		return b.log.count("protected write refused", "reason=open_operations", run.String()) > 0
 	})
 	if r := b.run(t, run); r.Status != "running" {
@@ -420,7 +400,8 @@ func TestChangedRequestInLaterAttemptIsNotRegistered(t *testing.T) {
 	b := setup(t)
 	var executed atomic.Int64
 	b.start(t, fast(), b.open(t, "worker", 4), workflow.Define("fickle", func(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, error) {
-		return workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(b.untilPlanned(ctx), r, "a", executed.Add(1))
+		workflow.Tool[int64, int64]{Name: "echo"}.Start(ctx, r, "a", executed.Add(1))
+		return nil, errors.New("not yet")
 	}))
 	run := b.create(t, store.NewTask{Workflow: "fickle", MaxAttempts: 2})
 	b.await(t, run, "the run to be blocked", func(row) bool { return b.log.count("run blocked", "the request changed") > 0 })

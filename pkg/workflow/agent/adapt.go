@@ -55,7 +55,7 @@ func (p *probe) search(ctx context.Context, onText func(string)) (Response, *Mod
 		switch {
 		case failure == nil && endingOf(resp) != filtered:
 			p.accepted = trial{changes, current.notice}
-			return p.confirm(ctx, resp, current.changes, shortened)
+			return resp, nil
 		case failure == nil:
 			p.refusal = cmp.Or(p.refusal, &resp)
 			p.discard(resp)
@@ -91,29 +91,6 @@ func (p *probe) usageOf(resp Response) Usage {
 	}
 	p.estimated = true
 	return Usage{InputTokens: p.req.InputTokens, OutputTokens: estimateTokens(resp.Message.size())}
-}
-
-// confirm checks that a request which succeeded without its images or tools really had to lose them. The rejection may
-// have been a transient server fault, so confirm sends the request once more with those parts, and returns that
-// response if it succeeds. It skips the check if p.Answered is set: the model has then answered a minimal request,
-// which ruled out an outage (see sendChecked).
-func (p *probe) confirm(ctx context.Context, adapted Response, changes, shortened []adaptation) (Response, *ModelError) {
-	loses := func(c adaptation) bool { return c.Part == partImages || c.Part == partTools }
-	if p.Answered || !slices.ContainsFunc(changes, loses) {
-		return adapted, nil
-	}
-	before := p.spent
-	p.spent = before.Add(adapted.Usage)
-	whole, failure := p.send(ctx, shortened, nil)
-	switch {
-	case failure != nil && failure.endsSearch():
-		return whole, failure
-	case failure != nil || endingOf(whole) == filtered:
-		p.spent = before.Add(whole.Usage)
-		return adapted, nil
-	}
-	p.accepted = trial{changes: shortened}
-	return whole, nil
 }
 
 func (p *probe) question(v view) Request {

@@ -2,7 +2,6 @@ package agent_test
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -62,20 +61,6 @@ func TestSafetyStopIsFollowedByNoRequestUntilAnOperatorAnswers(t *testing.T) {
 				t.Errorf("%s after %s, with %d responses unused and %d fallback requests", out.Answer, s.Elapsed(), len(left), len(s.fallback.requests))
 			}
 		})
-	}
-}
-
-func TestSafetyStopDiscardsTheReplyThatItsRequestWasToConfirm(t *testing.T) {
-	t.Parallel()
-	s := setup(t, fails(agent.Rejected), fails(agent.Rejected), calls(call("pay_refund", `{}`)), fails(agent.SafetyStop), says("done"))
-	in := agent.Input{Tools: []string{"pay.refund"}}
-	for i := range 128 { // the trial leaves out the last tool
-		name := fmt.Sprint("tool", i)
-		s.tools[name], in.Tools = agent.Tool{}, append(in.Tools, name)
-	}
-	workflowtest.Send(s.Env, answeredAt, agent.RetryModel, struct{}{})
-	if s.run(in); len(s.Calls()) > 0 || s.Elapsed() < answeredAt {
-		t.Errorf("%d calls after %s", len(s.Calls()), s.Elapsed())
 	}
 }
 

@@ -48,8 +48,8 @@ func TestResponsesAreNotCopied(t *testing.T) {
 	t.Parallel()
 	var backend largeResponses
 	out := workflow.Execute(t.Context(), workflow.Define("w", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (bool, error) {
-		response, err := workflow.Tool[any, json.RawMessage]{Name: "t"}.Call(ctx, run, "a", 1)
-		return err == nil && &response[0] == &backend.operations[0].Result[0], err
+		results, err := run.CallAll(ctx, workflow.Call{Step: "a", Tool: "t", Request: 1})
+		return err == nil && &results[0].Value[0] == &backend.operations[0].Result[0], err
 	}), workflow.State{Tenant: "t", RunID: protocol.RunID{1}}, &backend)
 	if string(out.Result) != "true" {
 		t.Errorf("shares the stored response: %s, %v", out.Result, out.Err)

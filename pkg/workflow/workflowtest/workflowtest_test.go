@@ -68,7 +68,7 @@ func TestMistakesFailTheUsersTest(t *testing.T) {
 	next := func() int { n++; return n }
 	for want, c := range map[string]code{
 		"the request changed": func(ctx context.Context, r *workflow.Run, _ int) (int, error) { return pay.Call(ctx, r, "a", next()) },
-		"did not reach the recorded steps": func(ctx context.Context, r *workflow.Run, _ int) (int, error) {
+		"a recorded step was skipped": func(ctx context.Context, r *workflow.Run, _ int) (int, error) {
 			return workflow.Do(ctx, r, protocol.StepID(strconv.Itoa(next())), one)
 		},
 		"the result was": func(context.Context, *workflow.Run, int) (int, error) { return next(), nil },
@@ -183,7 +183,7 @@ func TestReplayChecksAnExport(t *testing.T) {
 		{"\ufeff" + export + "\r\n" + export, "quote", 0, ""},
 		{encrypted, "quote", 0, ""},
 		{export, "quote", 1, "the request changed"},
-		{export, "renamed", 0, `recorded steps ["pay" "quote"]`},
+		{export, "renamed", 0, `a recorded step was skipped (recorded: Do "quote"`},
 		{export + export[:40], "quote", 0, "run 2: unexpected EOF"},
 		{`{"format": 1, "workflow": "x"}`, "quote", 0, `"x" was not passed`},
 		{`{}`, "quote", 0, "format is 0"},

@@ -25,10 +25,10 @@ func TestSizeOfSQLFunctions(t *testing.T) {
 			names[folder] = append(names[folder], m[1])
 		}
 	}
-	checkSize(t, "sql_functions.golden", names, "A function that programs call is frozen at the next release")
+	checkSize(t, "sql_functions.golden", names, "A function that programs call can change only compatibly, unless its release is a handover")
 }
 
-// test/compat refuses incompatible changes with apidiff, but accepts every addition.
+// The list makes the diff of a feature show the names that it exports.
 func TestSizeOfExportedAPI(t *testing.T) {
 	t.Parallel()
 	names := map[string][]string{}
@@ -43,7 +43,7 @@ func TestSizeOfExportedAPI(t *testing.T) {
 		}
 		names[strings.TrimPrefix(importPath, module)] = exportedNames(pkg)
 	}
-	checkSize(t, "exported_names.golden", names, "An exported name is frozen at the next release")
+	checkSize(t, "exported_names.golden", names, "Export only what users need")
 }
 
 // exportedNames lists the exported names of pkg, with their fields and methods as Type.Name.

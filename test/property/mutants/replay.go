@@ -54,7 +54,7 @@ func replay() []mutant {
 		},
 		{
 			"replay: skipped effect", "code that skips a recorded effect continues",
-			[]edit{{file: dir + "mismatch.go", old: "r.journal.followsMissedPatch(op)", new: "false"}},
+			[]edit{{file: dir + "mismatch.go", old: "}\n\t\treturn reasonSkipped\n", new: "}\n\t\treturn \"\"\n"}},
 			unit("TestChangedCodeBlocksAndRegistersNothing"),
 		},
 		{

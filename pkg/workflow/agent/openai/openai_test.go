@@ -152,7 +152,7 @@ func TestErrorsAreClassifiedAndNeverRetried(t *testing.T) {
 		if err == nil {
 			t.Fatalf("%d %s is a reply", tt.status, tt.body)
 		}
-		account := tt.status == 401 || tt.status == 402 || strings.Contains(tt.body, "quota")
+		account := tt.status == 401 || tt.status == 402 || tt.status == 404 || strings.Contains(tt.body, "quota")
 		if failure, ok := errors.AsType[*agent.ModelError](err); ok && failure.Account != account {
 			t.Errorf("%d %s: Account is %t", tt.status, tt.body, failure.Account)
 		}

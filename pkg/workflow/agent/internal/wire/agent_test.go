@@ -18,6 +18,7 @@ func TestAgentRecoversThroughEveryAPI(t *testing.T) {
 	t.Parallel()
 	var (
 		call    = modeltest.Reply{Reasoning: "Refund it.", Calls: []modeltest.ToolCall{modeltest.Call("refund", `{}`)}}
+		works   = modeltest.Reply{Text: "{}"} // answers the minimal request that follows a rejection
 		summary = modeltest.Reply{Text: "I have refunded."}
 		answer  = modeltest.Reply{Text: `{"n":1}`}
 	)
@@ -26,8 +27,8 @@ func TestAgentRecoversThroughEveryAPI(t *testing.T) {
 			script       []modeltest.Reply
 			turns, calls int
 		}{
-			"overflow in a list":      {[]modeltest.Reply{call, {Status: 400, Body: "[" + problem("Input is too long") + "]"}, summary, answer}, 3, 1},
-			"overflow under 200":      {[]modeltest.Reply{call, {Body: `{"error":{"code":400,"message":"prompt is too long"}}`}, summary, answer}, 3, 1},
+			"overflow in a list":      {[]modeltest.Reply{call, {Status: 400, Body: "[" + problem("Input is too long") + "]"}, works, summary, answer}, 4, 1},
+			"overflow under 200":      {[]modeltest.Reply{call, {Body: `{"error":{"code":400,"message":"prompt is too long"}}`}, works, summary, answer}, 4, 1},
 			"server refuses its call": {[]modeltest.Reply{{Status: 400, Body: `{"error":{"code":"tool_use_failed"}}`}, answer}, 2, 0},
 			"null arguments":          {[]modeltest.Reply{modeltest.Calls(modeltest.Call("refund", "null")), answer}, 2, 1},
 			"think tags":              {[]modeltest.Reply{{Text: "<think>\nEasy.\n</think>\n\n" + answer.Text}}, 1, 0},
@@ -35,7 +36,7 @@ func TestAgentRecoversThroughEveryAPI(t *testing.T) {
 			"cut reply":               {[]modeltest.Reply{{Text: "I will refund", Calls: call.Calls, Cut: true}, answer}, 2, 0},
 			"truncated call":          {[]modeltest.Reply{{Reasoning: "Hm.", Calls: call.Calls, Truncated: true}, answer}, 2, 0},
 			"truncated reasoning":     {[]modeltest.Reply{{Reasoning: "Hm.", Truncated: true}, answer}, 2, 0},
-			"rejected signature":      {[]modeltest.Reply{call, {Status: 400, Body: problem("Corrupted thought signature")}, answer}, 2, 1},
+			"rejected signature":      {[]modeltest.Reply{call, {Status: 400, Body: problem("Corrupted thought signature")}, works, answer}, 2, 1},
 		} {
 			var requests atomic.Int32
 			// The server rejects this parameter in a compaction, which has no tools.
@@ -76,10 +77,10 @@ func runAgent(t *testing.T, env *workflowtest.Env, api, params string, script ..
 
 func TestAnthropicGetsIsErrorOnFailedResults(t *testing.T) {
 	t.Parallel()
-	calls := modeltest.Calls(modeltest.Call("refund", `{"Charge":"bad"}`), modeltest.Call("refund", `{"Charge":"good"}`), modeltest.Call("invented", `{}`))
+	calls := modeltest.Calls(modeltest.Call("refund", `{"Charge":"good"}`), modeltest.Call("refund", `{"Charge":"bad"}`), modeltest.Call("invented", `{}`))
 	c, _ := runAgent(t, workflowtest.New(t), messages, `{}`, calls, modeltest.Reply{Text: "Done"})
 	body := c.last().Body
-	expectJSON(t, body, "/messages/2/content/0/is_error", "true")
+	expectJSON(t, body, "/messages/2/content/1/is_error", "true")
 	expectJSON(t, body, "/messages/2/content/2/is_error", "true")
 	if n := strings.Count(string(body), "is_error"); n != 2 {
 		t.Errorf("%d results have is_error: %s", n, body)

@@ -141,7 +141,6 @@ func TestThinkTagsAreReasoning(t *testing.T) {
 		for _, tt := range []struct{ text, answer, reasoning, streamed string }{
 			{"\n<think>\nIt is easy.\n</think>\n\n{\"n\": 1}", `{"n": 1}`, "It is easy.", `{"n": 1}`},
 			{"<think>It is cut o", "", "It is cut o", ""},
-			{"Opened by the template.\n</think>\n\nYes", "Yes", "Opened by the template.", "Opened by the template.\n</think>\n\nYes"},
 			{"Like this:\n</think>\nDone.", "Like this:\n</think>\nDone.", "", "Like this:\n</think>\nDone."},
 			{"Write <think> and </think> around it", "Write <think> and </think> around it", "", "Write <think> and </think> around it"},
 			{" <th", " <th", "", " <th"},
