@@ -11,13 +11,20 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/replay/dryrun"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// Run replays wf. backend must embed a [ReadOnly].
-func Run(ctx context.Context, wf workflow.Workflow, state workflow.State, backend workflow.Backend) workflow.Outcome {
+// Backend stands in for the worker. It must embed a [ReadOnly].
+type Backend interface {
+	workflow.Backend
+	engine.Backend[workflow.Record, workflow.Operation]
+}
+
+// Run replays wf.
+func Run(ctx context.Context, wf workflow.Workflow, state workflow.State, backend Backend) workflow.Outcome {
 	state.DryRun = true
 	return workflow.Execute(ctx, wf, state, backend)
 }

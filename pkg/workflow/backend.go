@@ -13,8 +13,6 @@ import (
 // Backend is the worker's side of a [Run]. Any method may return a [*Stopped],
 // which the Run then returns from all later calls. Only Leasehold implements it; test workflows with package workflowtest.
 type Backend interface {
-	engine.Backend[Record, Operation]
-
 	// Ready blocks until the lease is confirmed and a step may start. It returns a
 	// *Stopped if the execution has ended or the worker is draining.
 	Ready(ctx context.Context) error
@@ -29,6 +27,12 @@ type Backend interface {
 	// Compensated returns the current state of the operations that this run
 	// compensates, if any.
 	Compensated(ctx context.Context) ([]Operation, error)
+}
+
+// wholeBackend is a Backend with the methods that apply the safety checks. They use internal types, so Backend cannot list them.
+type wholeBackend interface {
+	Backend
+	engine.Backend[Record, Operation]
 }
 
 // RecordKind is the type of a [Record].

@@ -205,3 +205,15 @@ func TestHandleIsClosedAfterWorkflowReturns(t *testing.T) {
 		t.Fatalf("error is %v, want ErrHandleClosed", err)
 	}
 }
+
+func TestBackendWithoutTheSafetyChecksIsRefused(t *testing.T) {
+	t.Parallel()
+	l := newLedger()
+	out := workflow.Execute(t.Context(), untyped(func(context.Context, *workflow.Run) (any, error) {
+		t.Error("the workflow ran")
+		return nil, nil
+	}), l.state("null"), struct{ workflow.Backend }{l})
+	if !errors.Is(out.Err, errors.ErrUnsupported) {
+		t.Errorf("the outcome is %+v", out)
+	}
+}

@@ -12,7 +12,10 @@ import (
 )
 
 // The methods in this file say how the test kit differs from a worker.
-var _ workflow.Backend = backend{}
+var (
+	_ workflow.Backend                                    = backend{}
+	_ engine.Backend[workflow.Record, workflow.Operation] = backend{}
+)
 
 // BlocksOnBug answers as a worker does. A blocked run fails the test.
 func (b backend) BlocksOnBug() bool {

@@ -13,7 +13,7 @@ import (
 	"testing"
 )
 
-// Code outside this module cannot name an internal type, and apidiff does not track its changes.
+// Code outside this module cannot name an internal type.
 func TestPublicAPIMentionsNoInternalType(t *testing.T) {
 	t.Parallel()
 	imports, paths := publicImporter(t, token.NewFileSet())
