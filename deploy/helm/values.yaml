@@ -8,7 +8,7 @@ imagePullSecrets: [] # such as [{name: registry}]
 fingerprint: ""
 
 # Your leasehold.yaml, as a section or with --set-file config=leasehold.yaml.
-# Unless it says otherwise, edition is 2 and database.max_conns is 4.
+# Unless it says otherwise, database.max_conns is 4.
 config:
 # Variables for every pod, such as {APPROVAL_LIMIT: 5000, NODE: {valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}}.
 # A value can name another variable, as in postgres://shop:$(DB_PASSWORD)@db/shop.

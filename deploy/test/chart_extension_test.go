@@ -11,7 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 )
 
-// allPods also returns the pod that drops logins, which no other check needs.
+// allPods also returns the pods that drop logins and revert a migration, which few checks need.
 func (m *manifest) allPods() []workload {
 	pods := m.processes()
 	for _, c := range m.cronJobs {

@@ -101,11 +101,11 @@ func TestChartFitsAHundredConnectionsDuringARollout(t *testing.T) {
 
 func TestChartKeepsTheUsersSettings(t *testing.T) {
 	t.Parallel()
-	const file = "edition: 1\ndatabase: {max_conns: 20}\nconsole: {oidc: {issuer: 'https://id.example.com'}}\n# 12345678901234567890\n"
+	const file = "edition: 2\ndatabase: {max_conns: 20}\nconsole: {oidc: {issuer: 'https://id.example.com'}}\n# 12345678901234567890\n"
 	m := chart(t, "--set-literal", "config="+file, "--set", "ingress.enabled=true,ingress.host=shop.example.com,secrets.env=all,secrets.toolsEnv=tools")
 	cfg := loadConfig(t, m, m.process(t, "leasehold-console"))
-	if cfg.Edition != 1 || cfg.Database.MaxConns != 20 || cfg.Console.UsersFile != "" || cfg.Console.PublicURL != "https://shop.example.com" {
-		t.Errorf("edition %d, %d connections, console %+v", cfg.Edition, cfg.Database.MaxConns, cfg.Console)
+	if cfg.Database.MaxConns != 20 || cfg.Console.UsersFile != "" || cfg.Console.PublicURL != "https://shop.example.com" {
+		t.Errorf("%d connections, console %+v", cfg.Database.MaxConns, cfg.Console)
 	}
 	if !slices.ContainsFunc(m.configMaps, func(c *corev1.ConfigMap) bool { return c.Data["config.yaml"] == file }) {
 		t.Error("the file has changed")

@@ -69,7 +69,7 @@ extraDeployments:
 		"dispatcher":           "audit dispatcher reconciler shared",
 		"extraDeployments.own": "guest own",
 		"console":              "console",
-		"migrate":              "drop-logins migrate",
+		"migrate":              "drop-logins migrate migrate-down",
 	} {
 		var replaced []string
 		for _, w := range chart(t, "-f", values, "--set", owner+".serviceAccount.annotations.identity=right").allPods() {

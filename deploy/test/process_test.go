@@ -108,15 +108,20 @@ func TestFileWitnessReplacesTheConfigMapInProduction(t *testing.T) {
 	}
 }
 
-// Existing installations apply the production overlays, so those keep edition 1.
-func TestOnlyTheChartTheDevOverlayAndTheComponentSelectEdition2(t *testing.T) {
+func TestEditionComponentChangesNothing(t *testing.T) {
 	t.Parallel()
-	eachDeployment(t, func(t *testing.T, _ *manifest, w workload, cfg *config.Config) {
-		want := strings.Contains(t.Name(), "/chart") || strings.Contains(t.Name(), "/dev") || strings.HasSuffix(t.Name(), "/base_with_edition-2")
-		if (cfg.Edition == 2) != want {
-			t.Errorf("%s has edition %d", w.name, cfg.Edition)
+	texts, err := rendered()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if texts["base with edition-2"] != texts["base"] {
+		t.Error("the component changes the base")
+	}
+	for name, text := range texts {
+		if strings.Contains(text, "LEASEHOLD_EDITION") {
+			t.Errorf("%s sets the edition", name)
 		}
-	})
+	}
 }
 
 func TestToolsHaveATemporaryFolderAndFailedJobsKeepTheirLog(t *testing.T) {

@@ -50,7 +50,7 @@ func TestPodsHaveOnlyTheAccessThatTheyNeed(t *testing.T) {
 					t.Errorf("%s mounts the Secret %s of another role", w.name, name)
 				}
 			}
-			want := loadConfig(t, m, w).Contract.WitnessConfigMap != ""
+			want := loadConfig(t, m, w).Contract.WitnessConfigMap != "" && w.role() != config.RoleMigrator
 			if token := w.pod.Spec.AutomountServiceAccountToken; token == nil || *token != want {
 				t.Errorf("%s: automountServiceAccountToken must be %v", w.name, want)
 			}

@@ -57,10 +57,18 @@ func (e *env) configPrint() *cobra.Command {
 }
 
 func (e *env) configValidate() *cobra.Command {
-	return &cobra.Command{
+	var offline bool
+	cmd := &cobra.Command{
 		Use: "validate", Short: "Validate the configuration and its tools, and report all errors", Example: `  leasehold config validate --config leasehold.yaml`,
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
+			if offline {
+				_, err := e.loadOffline("")
+				if err == nil {
+					e.say("configuration is valid, as far as can be told offline")
+				}
+				return err
+			}
 			cfg, err := e.load("")
 			if err != nil {
 				return err
@@ -77,6 +85,8 @@ func (e *env) configValidate() *cobra.Command {
 			return nil
 		},
 	}
+	cmd.Flags().BoolVar(&offline, "offline", false, "check only what needs no secret, network or app")
+	return cmd
 }
 
 // checkPlaceholders refuses imported tools that the user has not finished.

@@ -20,8 +20,10 @@ func (e *env) migrateCommand() *cobra.Command {
 }
 
 // migratorDSN returns the migrator's connection string, or else the general one.
-func (e *env) migratorDSN() (string, error) {
-	cfg, err := e.load(config.RoleMigrator)
+func (e *env) migratorDSN() (string, error) { return migratorDSNFrom(e.load) }
+
+func migratorDSNFrom(load func(config.Role) (*config.Config, error)) (string, error) {
+	cfg, err := load(config.RoleMigrator)
 	if err != nil {
 		return "", err
 	}
@@ -49,7 +51,8 @@ func (e *env) migrateUp() *cobra.Command {
 		Short: "Apply migrations, roles and functions",
 		Long: `Apply pending roles, migrations and functions. The command is safe to interrupt,
 to run concurrently and to run under load. A step that cannot lock its tables is
-retried for five minutes.
+retried for five minutes. Give it the processes' configuration: if "config
+validate --offline" would refuse that, nothing is changed.
 
 A database migrated by a newer release is left unchanged, even with --repair.
 The exit code is 4 if it no longer supports this release.
@@ -61,7 +64,7 @@ upgrade; changing them needs --repair.`,
 		Example: `  leasehold migrate up`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			dsn, err := e.migratorDSN()
+			dsn, err := migratorDSNFrom(e.loadOffline)
 			if err != nil {
 				return err
 			}

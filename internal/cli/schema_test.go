@@ -68,3 +68,27 @@ func TestServersExitOnceALaterReleaseShutsThemOut(t *testing.T) {
 		})
 	}
 }
+
+func TestServeDoesNotUpgradeWithAConfigurationThatARoleRefuses(t *testing.T) {
+	t.Parallel()
+	pgtest.UseFresh(t)
+	db := pgtest.New(t)
+	root := db.Conn(t, "superuser")
+	if _, err := root.Exec(t.Context(), "UPDATE leasehold.schema_digest SET protocol = protocol - 1, digest = 'earlier'"); err != nil {
+		t.Fatal(err)
+	}
+	ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer stop()
+	cmd := exec.CommandContext(ctx, filepath.Join(buildLeasehold(t), "leasehold"),
+		"serve", "--listen", "127.0.0.1:0", "--admin-listen", "127.0.0.1:0", "--set", "worker.workflows=missing")
+	cmd.Dir = t.TempDir()
+	cmd.Env = append(os.Environ(), "LEASEHOLD_DATABASE_DSN="+db.DSN("superuser"), "LEASEHOLD_SECRET=a-secret-of-more-than-thirty-two-characters")
+	said, _ := cmd.CombinedOutput() // the exit code is checked
+	var digest string
+	if err := root.QueryRow(ctx, "SELECT digest FROM leasehold.schema_digest").Scan(&digest); err != nil {
+		t.Fatal(err)
+	}
+	if code := cmd.ProcessState.ExitCode(); code != cli.ExitUsage || digest != "earlier" || !strings.Contains(string(said), `"missing"`) {
+		t.Errorf("exit code %d, digest %q, output:\n%s", code, digest, said)
+	}
+}

@@ -19,13 +19,17 @@ func (e *env) serveSetup(o *serveOptions) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "setup",
 		Short: "Migrate the database and create the logins, and then exit",
-		Long: `Do only what serve does before it starts its processes: wait for the database,
-install or upgrade the schema, and create the logins of LEASEHOLD_SECRET. It is
-safe to repeat and to interrupt. The Job of the Helm chart runs it.`,
+		Long: `Check the configuration as "config validate --offline" does, wait for the
+database, install or upgrade the schema, and create the logins of
+LEASEHOLD_SECRET. It is safe to repeat and to interrupt. The Job of the Helm
+chart runs it.`,
 		Example: `  leasehold serve setup`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return e.withInstallation(*o, func(s *installation) error {
+				if _, err := e.loadOffline(""); err != nil {
+					return err
+				}
 				if err := s.database.SetUp(cmd.Context(), slog.New(slog.NewTextHandler(e.Err, nil)), time.After(wait)); err != nil {
 					return err
 				}

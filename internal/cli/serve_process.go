@@ -179,8 +179,25 @@ func (r *replica) describeRoles(ctx context.Context) error {
 	return nil
 }
 
+// checkRoles has each role validate its own configuration, with the models and keys that only it reads.
+func (r *replica) checkRoles(ctx context.Context) error {
+	for _, child := range r.roles {
+		if child.Name == string(consoleRole) {
+			continue // prepare has checked its settings
+		}
+		cmd := child.Command(ctx)
+		cmd.Args = append(cmd.Args, "--check")
+		cmd.Stdout = nil
+		if err := cmd.Run(); err != nil {
+			return usageError{fmt.Errorf("the %s would not start (%w), so the database was not upgraded: its error is above", child.Name, err)}
+		}
+	}
+	return nil
+}
+
 // start returns once all children are up. The app is first, so that a release that cannot start takes no work.
 func (r *replica) start(ctx context.Context, group *supervisor.Group) (children []supervisor.Child, err error) {
+	r.database.BeforeUpgrade = r.checkRoles
 	if err := r.database.SetUp(ctx, r.log, nil); err != nil {
 		return nil, err
 	}

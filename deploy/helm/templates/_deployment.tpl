@@ -7,7 +7,7 @@ selectors have only that label and cannot change, so they would also select an e
 {{- define "leasehold.extraNames" -}}
 {{- $names := list }}
 {{- range $name, $entry := .Values.extraDeployments }}
-  {{- if has $name (list "worker" "dispatcher" "reconciler" "console" "migrate" "audit" "drop-logins" "config") }}
+  {{- if has $name (list "worker" "dispatcher" "reconciler" "console" "migrate" "migrate-down" "audit" "drop-logins" "config") }}
     {{- fail (printf "extraDeployments.%s: the chart already uses the name leasehold-%s" $name $name) }}
   {{- end }}
   {{- /* The longest name is that of the Service leasehold-NAME-metrics, which may have 63 characters. */}}

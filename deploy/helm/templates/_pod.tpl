@@ -108,9 +108,8 @@ database.dsn_file: /run/secrets/leasehold/database/dsn
 {{- end }}
 {{- if eq .role "migrate" }}
 secret_file: /run/secrets/leasehold/database/secret
-{{- else }}
-contract.witness_configmap: leasehold-witness
 {{- end }}
+contract.witness_configmap: leasehold-witness # the migrator does not read it, but validates settings that need one
 {{- if hasKey $secrets "callback-database" }}
 database.roles.callback.dsn_file: /run/secrets/leasehold/callback-database/dsn
 {{- end }}
@@ -123,7 +122,6 @@ data.{{ .key }}_file: /run/secrets/leasehold/keys/{{ .key }}
 
 {{/* The settings that the user may override. */}}
 {{- define "leasehold.defaults" -}}
-edition: "2"
 database.max_conns: "4" # twice the default replicas, as in a rollout, then fit 100 connections
 {{- if .Values.ingress.enabled }}
 console.public_url: https://{{ required "set ingress.host" .Values.ingress.host }}

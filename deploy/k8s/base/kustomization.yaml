@@ -13,6 +13,7 @@ labels:
 resources:
   - namespace.yaml
   - migrate.yaml
+  - migrate-down.yaml
   - worker.yaml
   - dispatcher.yaml
   - reconciler.yaml

@@ -5,7 +5,8 @@ metadata:
 automountServiceAccountToken: false
 ---
 # A Job's pod template is immutable, so the Job is named by a hash of its content. Another
-# image or login gives a new Job. New pods wait for the schema while the old ones keep running.
+# image or login gives a new Job, and so does another configuration with components/config-hash.
+# New pods wait for the schema.
 apiVersion: batch/v1
 kind: Job
 metadata:
@@ -46,6 +47,9 @@ spec:
           image: leasehold
           args: [migrate, up]
           env:
+            # The Job changes nothing if the new pods would refuse this file.
+            - name: LEASEHOLD_CONFIG
+              value: /etc/leasehold/config.yaml
             - name: LEASEHOLD_DATABASE_DSN_FILE
               value: /run/secrets/leasehold/database/dsn
           resources:
@@ -60,14 +64,20 @@ spec:
             capabilities:
               drop: [ALL]
           volumeMounts:
+            - name: config
+              mountPath: /etc/leasehold
+              readOnly: true
             - name: database
               mountPath: /run/secrets/leasehold/database
               readOnly: true
       volumes:
+        - name: config
+          configMap:
+            name: leasehold-config
         - name: database
           projected:
             defaultMode: 0440
             sources:
-              # This is the only login that can change the schema. No other process has it.
+              # This is the only login that can change the schema. Only the migration Jobs have it.
               - secret: {name: leasehold-migrator-database}
               - configMap: {name: leasehold-database-ca, optional: true}

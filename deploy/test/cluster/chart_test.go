@@ -17,6 +17,7 @@ func TestHelmGuide(t *testing.T) {
 		{"three commands reach an authenticated task", s.installChart},
 		{"configure a tool", s.configureChart},
 		{"upgrade and roll back", s.upgradeChart},
+		{"revert the migration", s.revertMigration},
 		{"change the secret", s.changeSecret},
 		{"each order was charged once", s.audit},
 		{"old pods outlast a bad configuration", s.breakConfiguration},
@@ -96,7 +97,7 @@ func (s *site) changeSecret() {
 
 func (s *site) breakConfiguration() {
 	s.run(`helm upgrade leasehold deploy/helm -n leasehold --reset-then-reuse-values --set-literal 'config=worker: {slotz: 3}'
-until grep -q slotz "$LOGS"/leasehold-console-*.log; do sleep 0.5; done
+until grep -q slotz "$LOGS"/leasehold-migrate-*.log; do sleep 0.5; done
 lh run list
 helm rollback leasehold -n leasehold --wait`)
 }

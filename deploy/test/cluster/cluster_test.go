@@ -45,6 +45,8 @@ func TestKustomizeGuide(t *testing.T) {
 		{"validate every overlay and component", s.validate},
 		{"development cluster", s.development},
 		{"install and first run", s.install},
+		{"change the configuration", s.changeConfiguration},
+		{"revert the migration", s.revertMigration},
 		{"scale to three replicas", s.scale},
 		{"rolling upgrade to a custom program", s.upgrade},
 		{"rotate credentials", s.rotateCredentials},
@@ -144,7 +146,7 @@ kubectl -n leasehold rollout status deployment leasehold-%[1]s --timeout 5m`, ro
 }
 
 func (s *site) install() {
-	s.follow("Choose the edition", "Push the images")
+	s.follow("Create your overlay", "Push the images")
 	cli, _, err := s.node.pull(s.run("echo $registry") + "/leasehold:v0.1.0")
 	if err != nil {
 		s.t.Fatal(err)
@@ -167,9 +169,6 @@ func (s *site) install() {
 		s.t.Fatal(err)
 	}
 	s.follow("Set up the database", "Add console and tool credentials", "Enable encryption and callbacks", "Connect a model", "Apply")
-	if edition := s.run("lh config print | grep edition"); !strings.Contains(edition, "2") {
-		s.t.Errorf("a new installation has %s", edition)
-	}
 	s.load = startLoad(s.t, s.node)
 	s.awaitProgress()
 
@@ -208,6 +207,23 @@ func (s *site) awaitReady() {
 		}
 		return err
 	})
+}
+
+// The finished migration Job still exists, and its template is immutable.
+func (s *site) changeConfiguration() {
+	s.edit(overlay+"/config.yaml", "slots: 50", "slots: 40")
+	s.run("kubectl apply -k site; kubectl -n leasehold rollout status deployment --timeout 25m")
+}
+
+// The release that the guide's commands deploy is the same one here, so its Job migrates the database again.
+func (s *site) revertMigration() {
+	const installed = "SELECT applied_at::text FROM leasehold.schema_digest"
+	before := s.db.query(installed)
+	s.follow("Return to the previous Leasehold release")
+	s.awaitProgress()
+	if s.db.query(installed) == before {
+		s.t.Error("the functions were not installed again")
+	}
 }
 
 func (s *site) scale() {

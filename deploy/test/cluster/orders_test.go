@@ -5,6 +5,7 @@ package cluster_test
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -86,7 +87,11 @@ func startLoad(t *testing.T, n *node) *load {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 		defer cancel()
-		p := slices.MinFunc(n.find("leasehold-console"), func(a, b *pod) int { return a.ip.Compare(b.ip) }) // the oldest
+		consoles := n.find("leasehold-console")
+		if len(consoles) == 0 {
+			return errors.New("no console is running")
+		}
+		p := slices.MinFunc(consoles, func(a, b *pod) int { return a.ip.Compare(b.ip) }) // the oldest
 		cmd := exec.CommandContext(ctx, "sh", n.root(p, p.Spec.Containers[0])+".sh", "/leasehold", "task", "create", "-f", "-", "--actor", "load")
 		cmd.Stdin = strings.NewReader(tasks.String())
 		if out, err := cmd.CombinedOutput(); err != nil {

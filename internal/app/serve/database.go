@@ -21,6 +21,9 @@ import (
 // lh_DATABASE_SECRET_ROLE, where DATABASE and SECRET are fingerprints. Logins belong to the whole server, so DATABASE
 // keeps installations apart. SECRET lets replicas with an old and a new secret run side by side.
 type Database struct {
+	// BeforeUpgrade, if set, is called before [Database.SetUp] migrates an earlier release's database. An error prevents that.
+	BeforeUpgrade func(context.Context) error
+
 	// Roles has the logins of the children, and never the owner's.
 	Roles config.DatabaseRoles
 

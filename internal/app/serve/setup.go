@@ -45,6 +45,9 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	if suffix, found := strings.CutPrefix(d.owner.User, facts.User+"."); found && d.derived != nil && d.suffix == "" {
 		return fmt.Errorf("this pooler needs a suffix after each login's name: add --set database.login_suffix=.%s, or put that key in the configuration", suffix)
 	}
+	if err := d.checkUpgrade(ctx); err != nil {
+		return err
+	}
 	// An ordinary start writes nothing, so that the console also comes up while the server cannot commit.
 	lacksLogins := d.derived != nil && d.checkLogins(ctx) != nil
 	if lacksLogins {
@@ -82,6 +85,18 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 		}
 	}
 	return d.checkLogins(ctx)
+}
+
+// checkUpgrade calls BeforeUpgrade if an earlier release has installed the database.
+func (d *Database) checkUpgrade(ctx context.Context) error {
+	if d.BeforeUpgrade == nil {
+		return nil
+	}
+	// A login that cannot read the version yet gets its privileges from the migration.
+	if state, err := migrations.Status(ctx, d.ownerDSN.Reveal()); err == nil && (state.Version == 0 || state.Current() || state.Newer()) {
+		return nil
+	}
+	return d.BeforeUpgrade(ctx)
 }
 
 // CheckNotTooOld returns migrations.ErrProgramOld if a newer release has shut this program out of the database. It

@@ -27,3 +27,11 @@ patches:
       - op: add
         path: /spec/jobTemplate/spec/template/spec/containers/0/env/-
         value: {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, value: leasehold-witness}
+  # The migration Job does not read the witness, but validates settings that need one.
+  - target:
+      kind: Job
+      name: leasehold-migrate.*
+    patch: |
+      - op: add
+        path: /spec/template/spec/containers/0/env/-
+        value: {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, value: leasehold-witness}

@@ -113,3 +113,16 @@ patches:
                 volumes:
                   - name: witness
                     persistentVolumeClaim: {claimName: leasehold-witness}
+  # The migration Job does not read the witness, but validates settings that need one.
+  - patch: |
+      apiVersion: batch/v1
+      kind: Job
+      metadata: {name: leasehold-migrate, namespace: leasehold}
+      spec:
+        template:
+          spec:
+            containers:
+              - name: migrate
+                env:
+                  - {name: LEASEHOLD_CONTRACT_WITNESS_CONFIGMAP, $patch: delete}
+                  - {name: LEASEHOLD_CONTRACT_WITNESS_FILE, value: /var/lib/leasehold/witness/beat.json}

@@ -11,7 +11,7 @@ resources:
   - payments.yaml
 
 components:
-  - ../../components/edition-2
+  - ../../components/config-hash
   - ../../components/roles
 
 images:

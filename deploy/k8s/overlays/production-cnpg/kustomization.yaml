@@ -8,6 +8,7 @@ resources:
   - ../../database/cnpg
 
 components:
+  - ../../components/config-hash
   - ../../components/roles
   # - ../../database/cnpg-backup # needs a bucket: see "Backups" in deploy/k8s/README.md
   - ../../components/version # applies to the images that the other components add

@@ -7,7 +7,7 @@ resources:
   - ../../base
 
 components:
-  # - ../../components/edition-2 # for a new installation: see docs/reference/editions.md
+  - ../../components/config-hash
   - ../../components/hpa
   - ../../components/monitoring
   - ../../components/witness-configmap
