@@ -15,8 +15,7 @@ const (
 	Protocol = 10
 	// MinProtocol is the oldest protocol version that a program may use to call the embedded functions.
 	//
-	// Invariant: it does not exceed the previous release's Protocol, because that release keeps
-	// running during a rolling upgrade.
+	// If it exceeds the previous release's Protocol, that release's processes stop working at the migration.
 	MinProtocol = 10
 )
 

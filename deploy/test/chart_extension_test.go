@@ -54,8 +54,8 @@ func (m *manifest) account(name string) (annotations map[string]string, created 
 func TestChartExtendsEveryPod(t *testing.T) {
 	t.Parallel()
 	pods := chart(t, "-f", "testdata/extended.yaml").allPods()
-	if len(pods) != 7 {
-		t.Fatalf("%d pods, want four Deployments and three Jobs", len(pods))
+	if len(pods) != 8 {
+		t.Fatalf("%d pods, want four Deployments and four Jobs", len(pods))
 	}
 	for _, w := range pods {
 		spec := w.pod.Spec

@@ -175,7 +175,7 @@ func TestNetworkPoliciesAllowOnlyRequiredConnections(t *testing.T) {
 			check(false, self, unrelated, 443)
 			check(false, self, private, 443)
 			check(w.callsTools(), self, internet, 443)
-			check(cfg.Contract.WitnessConfigMap != "", self, apiServer, 6443)
+			check(cfg.Contract.WitnessConfigMap != "" && w.role() != config.RoleMigrator, self, apiServer, 6443)
 			check(w.volume("models") != nil, self, admitted("leasehold-models"), 8000)
 			if cfg.Tracing.Endpoint != "" {
 				check(true, self, admitted("leasehold-traces"), 4318)
