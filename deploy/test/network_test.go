@@ -13,6 +13,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/leasehold/leasehold/internal/config"
 )
 
 // endpoint is one end of a connection: a pod, or an address outside the cluster.
