@@ -28,7 +28,7 @@ for _example in EXAMPLES:
 @pytest.fixture
 def env(leasehold_env: Env, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Env:
     monkeypatch.chdir(tmp_path)
-    Path("leasehold.yaml").write_text("edition: 2")
+    Path("leasehold.yaml").write_text("tools: []")  # the examples name this file
     leasehold_env.use(shop.app, "leasehold.yaml", speed=7200)
     for tool in vars(shop).values():
         if isinstance(tool, leasehold.Tool):

@@ -185,7 +185,7 @@ class Run:
             concurrency_key: Runs with the same key share a limit.
             concurrency_limit: How many of those may be active at once. The default is one.
             independent_undo: If this run fails or is cancelled, the child's inherited undos do not wait for those of
-                other children. This run's own undos come after them. It needs edition 2.
+                other children. This run's own undos come after them.
 
         Raises:
             ChildError: The child has failed or was cancelled.
