@@ -100,9 +100,9 @@ test-frameworks: ## Test Go and Python agent frameworks through faults (ONLY=reg
 	go test -tags suite,frameworks -count=1 -parallel 2 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/python
 
 .PHONY: compat
-compat: ## Check API, clients, stored data and a rolling upgrade against the releases (RELEASES=newest: only that one; ONLY, SKIP=regexp)
+compat: ## Check each release's stored data, and the upgrade from the previous one (ONLY=regexp; FIXTURE=0.10: store a new release's data)
 	@.ci/setup.sh clients
-	LEASEHOLD_TEST_RELEASES='$(RELEASES)' go test -tags compat -count=1 -vet=off -timeout 90m -v -run '$(ONLY)' -skip '$(SKIP)' ./test/compat
+	go test -tags compat -count=1 -vet=off -timeout 30m -v ./test/compat $(if $(FIXTURE),-run '^TestMakeFixture$$' -fixture '$(FIXTURE)',-run '$(ONLY)')
 
 .PHONY: accept
 accept: ## Run the acceptance experiments and print a report
