@@ -6,7 +6,6 @@ import (
 	"context"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -76,11 +75,11 @@ var (
 	restriction = regexp.MustCompile(`(?m)^\\(un)?restrict .*\n`)
 )
 
-// dump returns the SQL that creates the roles and the content of the database.
-func (d database) dump() string {
+// dump returns the SQL that creates the roles and the content of the database. The flags are those of pg_dump.
+func (d database) dump(flags ...string) string {
 	d.t.Helper()
 	roles := groupStatement.FindAllString(d.client("pg_dumpall", "--roles-only"), -1)
-	return strings.Join(slices.Concat(roles, []string{restriction.ReplaceAllString(d.client("pg_dump"), "")}), "")
+	return strings.Join(roles, "") + restriction.ReplaceAllString(d.client("pg_dump", flags...), "")
 }
 
 // adoptServerSQL makes the gate take this server for the one that wrote the data. Otherwise the gate closes, as after

@@ -25,8 +25,9 @@ func TestFleetUnderLoadIsUpgradedAndRolledBack(t *testing.T) {
 	f.checkRefusedConfigurationChangesNothing()
 	f.awaitProgress(30)
 
-	// The old dispatcher gets the responses of its calls only after the migration.
 	f.command(current, "operator", "config", "validate").Must(t)
+	f.command(current, "auditor", "run", "check", "--workflow", "order").Must(t)
+	// The old dispatcher gets the responses of its calls only after the migration.
 	respond := f.holdResponses()
 	f.command(current, "superuser", "migrate", "up").Must(t)
 	respond()
@@ -42,6 +43,7 @@ func TestFleetUnderLoadIsUpgradedAndRolledBack(t *testing.T) {
 	}
 	f.awaitProgress(30)
 
+	f.config = f.File(readFile(t, f.config) + "edition: 2\n")
 	// The new dispatcher gets the responses of its calls while it drains.
 	respond = f.holdResponses()
 	for _, p := range upgraded {
@@ -85,8 +87,7 @@ func (f *fleet) finishWaiting(tasks ...string) {
 func (f *fleet) checkRefusedConfigurationChangesNothing() {
 	f.t.Helper()
 	installed := func() string {
-		schema := f.db.client("pg_dumpall", "--schema-only") // it has the roles too
-		return restriction.ReplaceAllString(schema, "") + f.db.psql("--command", "TABLE leasehold.schema_version", "--command", "TABLE leasehold.schema_digest")
+		return f.db.dump("--schema-only") + f.db.psql("--command", "TABLE leasehold.schema_version", "--command", "TABLE leasehold.schema_digest")
 	}
 	before := installed()
 	environ := append(f.db.as("superuser"),

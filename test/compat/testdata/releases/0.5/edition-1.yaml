@@ -504,7 +504,8 @@
     proceed misfit
     held <misfit:call> rule
     unsent misfit/call
-    leasehold operation amend <misfit:call> --request `{"task": "misfit/amended", "amount": 1}` --reason test
+    write amended.json {"task": "misfit/amended", "amount": 1}
+    leasehold operation amend <misfit:call> --request amended.json --reason test
   outcomes: {misfit: succeeded "sent"}
   effects: [misfit/amended]
 
