@@ -14,7 +14,8 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-// fleetSettings name only the edition, addresses, tokens, tools and a model. All else has its default.
+// fleetSettings name only addresses, tokens, tools and a model. All else has its default. The edition gives the
+// baseline's programs the same defaults as ours.
 const fleetSettings = `
 edition: 2
 http: {listen: "127.0.0.1:0"}

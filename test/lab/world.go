@@ -165,7 +165,7 @@ func (w *World) configFile(only []string, ownTools string) string {
 	}
 	section, err := yaml.Marshal(struct {
 		Tools  []toolEntry
-		Models []map[string]string `yaml:",omitempty"` // released programs reject the key
+		Models []map[string]string `yaml:",omitempty"`
 	}{slices.Concat(list, own), w.models})
 	if err != nil {
 		w.T.Fatal(err)

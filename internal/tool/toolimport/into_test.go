@@ -14,13 +14,13 @@ func TestAddToKeepsTheFilesLayout(t *testing.T) {
 	// A file without a result is refused.
 	for before, want := range map[string]string{
 		"":                                  section,
-		"edition: 2":                        "edition: 2\n" + section,
+		"x: 1":                              "x: 1\n" + section,
 		"tools:\n":                          section,
 		"tools: []\nx: 1\n":                 section + "x: 1\n",
 		"tools:\n- name: a\n\n# x\nx: 1\n":  "tools:\n- name: a\n- name: b\n\n# x\nx: 1\n",
 		"\ufefftools:\r\n    - name: a\r\n": "\ufefftools:\r\n    - name: a\r\n    - name: b\r\n",
 		"tools: [{name: a}]\n":              "",
-		`{"edition": 2}`:                    "",
+		`{"x": 1}`:                          "",
 		section:                             "",
 	} {
 		file := write(t, before)

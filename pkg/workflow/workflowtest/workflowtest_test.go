@@ -249,3 +249,14 @@ func TestRetryOfACompensatedRunIsRefused(t *testing.T) {
 		t.Errorf("%v with calls %s", err, env.Calls())
 	}
 }
+
+func TestOnlyEdition2IsAccepted(t *testing.T) {
+	t.Parallel()
+	for edition, want := range map[int]string{1: "CHANGELOG.md", 2: ""} {
+		fails(t, want, func(tb testing.TB) {
+			env := workflowtest.New(tb)
+			env.Edition = edition
+			_, _ = workflowtest.Run(env, workflow.Define("wf", func(context.Context, *workflow.Run, int) (int, error) { return 1, nil }), 0)
+		})
+	}
+}

@@ -199,7 +199,7 @@ func (j *activeJob) actOnTask(verb, task string) bool {
 // unclearSteps returns the flags that repeat every step which a dry run calls unclear.
 func (j *activeJob) unclearSteps(task string) []string {
 	var plan store.RetryPlan
-	_ = json.Unmarshal([]byte(j.command("task retry", task, "--dry-run").Out), &plan) // a released program has no dry run
+	_ = json.Unmarshal([]byte(j.command("task retry", task, "--dry-run").Out), &plan) // a refused dry run prints no plan
 	flags := []string{"--step="}
 	for _, s := range plan.Steps {
 		if s.Unclear && s.Action != "keep_failure" {

@@ -2,7 +2,6 @@ package script
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -19,25 +18,8 @@ type Visit struct {
 	Step, Run string
 }
 
-// NewRetrying returns the workflow under [RetryingName]. In an earlier release it has no option.
-func NewRetrying() workflow.Workflow {
-	type withOption interface {
-		RetryInsteadOfUndo() workflow.Definition[Input, Receipts]
-	}
-	plain := define(RetryingName, TimedName)
-	if w, ok := plain.(withOption); ok {
-		return w.RetryInsteadOfUndo()
-	}
-	return plain
-}
-
-// childOptions sets the field through JSON, because an earlier release does not have it.
-func (s Step) childOptions() (options workflow.ChildOptions) {
-	if s.Independent {
-		_ = json.Unmarshal([]byte(`{"IndependentUndo": true}`), &options) // the text is valid
-	}
-	return options
-}
+// NewRetrying returns the workflow under [RetryingName].
+func NewRetrying() workflow.Workflow { return define(RetryingName, TimedName).RetryInsteadOfUndo() }
 
 func (e execution) read(ctx context.Context, s Step) error {
 	_, err := workflow.Do(ctx, e.run, workflow.StepID(s.ID), func(ctx context.Context) (bool, error) {

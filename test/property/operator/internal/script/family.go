@@ -15,28 +15,9 @@ import (
 // fromParent is the name of a parent's signals. Those of a child have its step id as their name.
 const fromParent = "parent"
 
-// familySignal has the methods that an earlier release lacks.
-type familySignal interface {
-	SendToParent(ctx context.Context, run *workflow.Run, id workflow.StepID, data int) error
-	SendToChild(ctx context.Context, run *workflow.Run, id, child workflow.StepID, data int) error
-}
-
-// receiver is the part of a signal that every release has.
-type receiver interface {
-	Receive(ctx context.Context, run *workflow.Run, id workflow.StepID) (int, error)
-}
-
-// sender returns nil in an earlier release.
-func sender(name string) familySignal {
-	s, _ := receiver(workflow.Signal[int](name)).(familySignal)
-	return s
-}
-
-func (s Step) talks() bool { return s.Talks && sender(fromParent) != nil }
-
 func (e execution) tellChild(ctx context.Context, s Step) error {
-	for n := 1; s.talks() && n <= 2; n++ {
-		if err := sender(fromParent).SendToChild(ctx, e.run, workflow.StepID(fmt.Sprint(s.ID, ".tell", n)), workflow.StepID(s.ID), n); err != nil {
+	for n := 1; s.Talks && n <= 2; n++ {
+		if err := workflow.Signal[int](fromParent).SendToChild(ctx, e.run, workflow.StepID(fmt.Sprint(s.ID, ".tell", n)), workflow.StepID(s.ID), n); err != nil {
 			return err
 		}
 	}
@@ -65,7 +46,7 @@ func (e execution) echo(ctx context.Context, name string, id workflow.StepID) (i
 	if err != nil {
 		return 0, err
 	}
-	return n, sender(name).SendToParent(ctx, e.run, id+".echo", n)
+	return n, workflow.Signal[int](name).SendToParent(ctx, e.run, id+".echo", n)
 }
 
 // hearRest adds the buffered signals of a name to heard, and reports the child's step unless they are then 1 and 2.

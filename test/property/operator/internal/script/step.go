@@ -1,5 +1,4 @@
-// Package script is a Go workflow that executes generated steps, and reports what it is told about
-// them. It names only released API, so it also builds in the source tree of an earlier release.
+// Package script is a Go workflow that executes generated steps, and reports what it is told about them.
 package script
 
 // Kinds of [Step]. A call has none.

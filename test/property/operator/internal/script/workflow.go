@@ -49,7 +49,7 @@ func (s Step) stepID() workflow.StepID {
 // New returns the workflow.
 func New() workflow.Workflow { return define(Name, Name) }
 
-func define(name, childName string) workflow.Workflow {
+func define(name, childName string) workflow.Definition[Input, Receipts] {
 	return workflow.Define(name, func(ctx context.Context, run *workflow.Run, in Input) (Receipts, error) {
 		e := execution{run, in.ReportURL, map[string]Receipt{}, childName, map[string]bool{}}
 		if in.Talks != "" {
@@ -157,10 +157,10 @@ func (e execution) send(ctx context.Context, s Step) (Receipt, error) {
 
 func (e execution) start(ctx context.Context, s Step) (workflow.Future[Receipts], error) {
 	in := Input{ReportURL: e.reportURL, Steps: s.Steps}
-	if s.talks() {
+	if s.Talks {
 		in.Talks = s.ID
 	}
-	child := workflow.Child[Input, Receipts](e.childName).StartWith(ctx, e.run, workflow.StepID(s.ID), in, s.childOptions())
+	child := workflow.Child[Input, Receipts](e.childName).StartWith(ctx, e.run, workflow.StepID(s.ID), in, workflow.ChildOptions{IndependentUndo: s.Independent})
 	return child, e.tellChild(ctx, s)
 }
 
@@ -170,7 +170,7 @@ func (e execution) child(ctx context.Context, s Step) error {
 		return err
 	}
 	result, err := child.Get(ctx)
-	if err == nil && s.talks() {
+	if err == nil && s.Talks {
 		err = e.hearRest(ctx, s.ID, s.ID, nil)
 	}
 	_, failed := errors.AsType[*workflow.ChildError](err)
