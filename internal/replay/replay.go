@@ -55,7 +55,8 @@ var (
 	errWait  = &workflow.Stopped{Cause: dryrun.ErrWait}
 )
 
-// ReadOnly has the methods of a workflow.Backend that write or wait. It stops the execution at its first new step or wait. A sleep ends at once.
+// ReadOnly has the methods of a workflow.Backend that write or wait. It stops the execution at its first new step or
+// wait. A sleep ends at once.
 type ReadOnly struct {
 	// Adopts lets the replay of a task retry continue when the retry adopts a child task of the earlier run. An
 	// adoption writes a journal entry, and without Adopts that write would stop the replay like any new step.

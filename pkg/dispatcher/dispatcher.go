@@ -37,8 +37,7 @@ type Dispatcher struct {
 	backlogged atomic.Bool
 }
 
-// New validates cfg against the tools and returns a dispatcher. It logs a warning if st lacks
-// [ToolFinder] or [BottleneckReporter]. A missing ToolFinder is an error if reg has a pattern.
+// New validates cfg against the tools and returns a dispatcher.
 func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hooks) (*Dispatcher, error) {
 	if err := cfg.Validate(reg); err != nil {
 		return nil, err

@@ -21,6 +21,5 @@
 //   - Each tick of a schedule creates at most one task.
 //
 // It does not guarantee that every operation is resolved without an operator. It elects no leader:
-// any number of reconcilers share the work. It never writes a run's steps or result. It fires
-// schedules only if its store is a [ScheduleStore].
+// any number of reconcilers share the work. It never writes a run's steps or result.
 package reconciler

@@ -38,9 +38,7 @@ type Reconciler struct {
 	recovery *recovery
 }
 
-// New validates cfg against the tools and returns a reconciler. It logs a warning if st lacks
-// [ScheduleStore], [ToolFinder] or [FleetLimiter]. A missing FleetLimiter is an error if a tool has
-// fleet limits, and a missing ToolFinder if reg has a pattern.
+// New validates cfg against the tools and returns a reconciler.
 func New(cfg Config, st Store, reg *tools.Registry, log *slog.Logger, hooks Hooks) (*Reconciler, error) {
 	if err := cfg.Validate(reg); err != nil {
 		return nil, err

@@ -176,3 +176,9 @@ func scanRun(row pgx.CollectableRow) (r runRow, err error) {
 	decode(&r.Result, &r.Failure, &r.Checkpoint, &r.LastError)
 	return r, err
 }
+
+// GetRuns reads runs without their documents, newest first. It skips ids that do not exist.
+func (s *Store) GetRuns(ctx context.Context, ids []protocol.RunID) ([]RunView, error) {
+	runs, _, err := s.readRuns(ctx, retried("read runs", dbquery.NamedRunsSQL, dbquery.Summary, mapSlice(ids, protocol.RunID.String)).byKey())
+	return runs, err
+}

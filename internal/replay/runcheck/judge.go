@@ -27,8 +27,6 @@ func newFinding(verdict Verdict, reason string) finding {
 	return finding{verdict: verdict, Mismatch: protocol.Mismatch{Reason: reason}}
 }
 
-func (f finding) hasSameSteps(other finding) bool { return slices.Equal(f.behind, other.behind) }
-
 const (
 	reasonFails     = "the code fails before the end of the journal"
 	endOfWorkflow   = "the end of the workflow"
