@@ -32,7 +32,7 @@ type MisfitError struct {
 
 func (e *MisfitError) Error() string { return e.Problem }
 
-// FieldHistory lists the other forms in which an earlier release may have written a field of a request. That release may have
+// FieldHistory lists the other forms in which an earlier version of the app may have written a field of a request. It may have
 // omitted the field, if its value is Default. It may also have named the field by one of Aliases.
 type FieldHistory struct {
 	// Path is like "/items/*/price". The star stands for each item of an array, or each member of a dict.

@@ -50,7 +50,7 @@ func (a appRequester) close() {
 
 func (a appRequester) reply(ctx context.Context, r request, value raw, err error) error {
 	e, h := a.execution, r.head()
-	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value, Warning: h.warning, Pauses: !h.Alone && (err != nil || e.app.Overlaps)}
+	reply := replyOrder{Ref: h.Ref, ID: h.ID, Value: value, Warning: h.warning, Pauses: !h.Alone}
 	e.failedModel = 0
 	if _, isModel := r.(*modelRequest); isModel && err != nil {
 		e.failedModel = h.Ref

@@ -32,9 +32,9 @@ func (e *execution) callForModel(root, ctx context.Context, r *callRequest) (raw
 			return nil, err
 		}
 	}
-	if errors.Is(outcome, context.DeadlineExceeded) && e.app.Overlaps && r.scope == "" {
-		// Besides telling the model of the timeout, raise it in the workflow. Older releases only told the model.
-		// Patched returns false for a call that such a release journaled, so its run replays unchanged.
+	if errors.Is(outcome, context.DeadlineExceeded) && r.scope == "" {
+		// Besides telling the model of the timeout, raise it in the workflow. In older journals, only the model was told.
+		// Patched returns false for those calls, so their runs replay unchanged.
 		raises, err := e.run.Patched(root, string(r.ID)+"/timeout")
 		if err != nil {
 			return nil, err

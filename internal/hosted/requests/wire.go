@@ -12,9 +12,8 @@ import (
 // Each line on a connection is one JSON object. The worker sends Hello, and the app replies with Welcome. After that
 // the worker sends the types of orders.go, and the app those of messages.go. The worker closes the connection.
 //
-// The app's types are in clients/python/src/leasehold/_app/wire.py. In a rolling deploy, the worker and the Python
-// package can be of different releases. So both sides ignore JSON members that they do not know, and a member must keep
-// its name and meaning.
+// The app's types are in clients/python/src/leasehold/_app/wire.py. A change that the other side would
+// misread must raise the protocol's version on both sides. The app then refuses a worker of another version.
 
 type raw = json.RawMessage
 
@@ -37,11 +36,6 @@ type Hello struct {
 	Protocol int    `json:"protocol"`
 	Token    string `json:"token"`
 	Workflow string `json:"workflow"`
-	// ReadsRoom allows a roomMessage, which an older worker would take for an invalid request.
-	ReadsRoom bool `json:"reads_room"`
-	// Ops lists the messages that the worker knows. Workers of 0.8 omit it. An unknown request would get an error, which the
-	// workflow could catch or fail with, so the app blocks the run instead of sending one.
-	Ops []string `json:"ops"`
 }
 
 // Welcome is the app's response to Hello.
@@ -51,10 +45,7 @@ type Welcome struct {
 	Result  hosting.Type `json:"result"`
 	// Replay asks for a replay after every new step. The pytest fixture sets it.
 	Replay bool `json:"replay"`
-	// Overlaps says that the app sends a withdrawMessage when the code cancels a request. Only then may the worker run local
-	// steps concurrently. An older Python package omits it.
-	Overlaps bool `json:"overlaps"`
-	// Room is how many parked executions the app has memory and descriptors for. An older package omits it.
+	// Room is how many parked executions the app has memory and descriptors for.
 	Room int64 `json:"room"`
 	// RetryInsteadOfUndo is the workflow's option of that name.
 	RetryInsteadOfUndo bool `json:"retry_instead_of_undo"`

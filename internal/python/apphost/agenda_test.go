@@ -16,7 +16,7 @@ func asksToPay(ref int, name string) string {
 // If the journal had both replies before both calls, a replay could give each agent the other's result.
 func TestReplyWaitsForAnotherAgentsEqualCall(t *testing.T) {
 	s := setup(t)
-	app := s.overlapping().play(asksToPay(1, "ann")).play(`
+	app := s.pausing().play(asksToPay(1, "ann")).play(`
 		< {"op":"reply","ref":1}
 		< {"op":"react"}`).play(asksToPay(2, "bob")).play(`
 		> {"op":"result"}
@@ -40,7 +40,7 @@ func TestReplyWaitsForAnotherAgentsEqualCall(t *testing.T) {
 // The retry's reply is journaled at once, and might ask for an equal call.
 func TestFailedRequestWaitsForAnotherAgentsCallOfItsTool(t *testing.T) {
 	s := setup(t)
-	app := s.overlapping().play(asksToPay(1, "ann")).play(`
+	app := s.pausing().play(asksToPay(1, "ann")).play(`
 		< {"op":"reply","ref":1}
 		< {"op":"react"}`).play(strings.Replace(asksToPay(2, "bob"), "Hi", "Outage", 1)).play(`
 		> {"op":"result"}

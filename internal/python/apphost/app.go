@@ -73,7 +73,7 @@ func (w appWorkflow) connect(ctx context.Context) (*connection, requests.Welcome
 	}
 	conn := newConnection(socket)
 	keep := context.AfterFunc(ctx, conn.Close)
-	response, err := conn.greet(requests.Hello{Protocol: protocolVersion, Token: token, Workflow: w.Name(), ReadsRoom: true, Ops: requests.Ops()})
+	response, err := conn.greet(requests.Hello{Protocol: protocolVersion, Token: token, Workflow: w.Name()})
 	switch {
 	case !keep() || err != nil:
 		err = errors.New("does not respond as a server of workflows")

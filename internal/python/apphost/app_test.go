@@ -13,7 +13,7 @@ import (
 func TestHandshakeStartsTheWorkflow(t *testing.T) {
 	s := setup(t)
 	s.accept().play(`
-		< {"protocol":1,"token":"secret","workflow":"order"}
+		< {"protocol":2,"token":"secret","workflow":"order"}
 		> {"input":{"name":"Order","fields":["n"],"required":true},"result":{"name":"int"},"replay":false}
 		< {"op":"start","task_id":"order-1","value":{"n":1}}
 		> {"op":"return","value":12345678901234567890}
@@ -56,7 +56,7 @@ func TestUnreadableTokenParksTheRun(t *testing.T) {
 func TestWelcomeCanAskForAReplayAfterEachNewStep(t *testing.T) {
 	s := setup(t)
 	const begin = `
-		< {"protocol":1}
+		< {"protocol":2}
 		> {"replay":true}
 		< {"op":"start"}
 		> {"op":"now","ref":1,"id":"a"}`
@@ -117,7 +117,7 @@ func TestLostConnectionAbandonsTheLease(t *testing.T) {
 func TestOversizedMessageBlocksTheRun(t *testing.T) {
 	s := setup(t)
 	app := s.execution()
-	app.socket.SetDeadline(time.Now().Add(waitLimit))
+	app.socket.SetWriteDeadline(time.Now().Add(waitLimit))
 	// The write may fail, because the worker stops reading at its limit.
 	app.socket.Write([]byte(`{"op":"return","value":"` + strings.Repeat("x", protocol.MaxValueBytes+1<<20)))
 	s.awaitBlocked("exceeds the limit of 65 MiB. Pass a reference")

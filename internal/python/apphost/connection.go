@@ -11,7 +11,8 @@ import (
 	"github.com/leasehold/leasehold/internal/hosted/requests"
 )
 
-const protocolVersion = 1
+// protocolVersion must equal wire.PROTOCOL of the Python package. Otherwise the app refuses the worker, and runs park.
+const protocolVersion = 2
 
 // connection implements requests.Connection.
 type connection struct {

@@ -17,7 +17,7 @@ func TestLateResultDoesNotAnswerTheNextAttempt(t *testing.T) {
 
 func TestPauseOfAnOverlappingRetryIsNotRepeatedWhenItsStepIsReached(t *testing.T) {
 	s := setup(t)
-	s.overlapping().play(`
+	s.execution().play(`
 		> {"op":"do","ref":1,"id":"a","group":"a","retry":{"attempts":2,"backoff_ms":50}}
 		< {"op":"execute","attempt":0}
 		> {"op":"result","ref":1,"raised":{"type":"OSError"}}

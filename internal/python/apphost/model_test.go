@@ -24,7 +24,7 @@ func TestRepeatedModelRequestStartsAReplay(t *testing.T) {
 
 func TestRestartReplaysOnceAndThenBlocksTheRun(t *testing.T) {
 	const restart = `
-		> {"op":"restart","ref":1,"unread":true,"misuse":{"reason":"the client hangs up"}}
+		> {"op":"restart","ref":1,"misuse":{"reason":"the client hangs up"}}
 		< closed`
 	s := setup(t)
 	s.execution().play(turn(1)).play(restart)
@@ -66,11 +66,11 @@ func TestRestartCommitsOnlyTheModelRequest(t *testing.T) {
 	s := setup(t)
 	// The function keeps the worker busy until the three messages behind it have arrived.
 	s.execution().play(`
-		> {"op":"do","ref":10,"id":"a"}
+		> {"op":"do","ref":10,"id":"a","alone":true}
 		< {"op":"execute","ref":10}
 		> {"op":"call","ref":11,"id":"fallback","name":"pay","value":{}}
 	`).play(turnRequest(1, false)).play(`
-		> {"op":"restart","ref":1,"unread":true}
+		> {"op":"restart","ref":1}
 		> {"op":"result","ref":10}
 		< {"op":"reply","ref":10}
 		< {"op":"reply","ref":1,"value":"~Hello"}

@@ -6,15 +6,6 @@ import (
 	"testing"
 )
 
-// overlapping is execution for an app whose local steps may overlap.
-func (s *scene) overlapping() *peer {
-	s.t.Helper()
-	return s.accept().play(`
-		< {"protocol":1}
-		> {"overlaps":true}
-		< {"op":"start"}`)
-}
-
 // reacts is the script of a pause in which the code does nothing.
 const reacts = `
 	< {"op":"react"}
@@ -27,7 +18,7 @@ func askModel(ref int) string {
 
 func TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause(t *testing.T) {
 	s := setup(t)
-	s.overlapping().play(`
+	s.pausing().play(`
 		> {"op":"do","ref":1,"id":"guard"}
 		< {"op":"execute","ref":1}
 	`).play(askModel(2)).play(`
@@ -48,7 +39,7 @@ func TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause(t *testing.T) {
 func TestReplyThatCallsAToolFollowsTheStepsBesideIt(t *testing.T) {
 	s := setup(t)
 	offersPay := strings.Replace(askModel(2), `"body":{`, `"functions":{"pay":"pay"},"body":{"tools":[{"type":"function","function":{"name":"pay"}}],`, 1)
-	app := s.overlapping().play(`
+	app := s.pausing().play(`
 		> {"op":"do","ref":1,"id":"guard"}
 		< {"op":"execute","ref":1}
 	`).play(offersPay)
@@ -63,7 +54,7 @@ func TestReplyThatCallsAToolFollowsTheStepsBesideIt(t *testing.T) {
 
 func TestOverlappingStepsReplayInOrderOfCompletion(t *testing.T) {
 	s := setup(t)
-	s.overlapping().play(`
+	s.pausing().play(`
 		> {"op":"do","ref":1,"id":"a","group":"a"}
 		< {"op":"execute","ref":1}
 		> {"op":"do","ref":2,"id":"b","group":"a"}
@@ -73,7 +64,7 @@ func TestOverlappingStepsReplayInOrderOfCompletion(t *testing.T) {
 		< {"op":"react"}
 		> {"op":"result","ref":1,"value":"A"}
 		> {"op":"shutdown"}`)
-	s.overlapping().play(`
+	s.pausing().play(`
 		> {"op":"do","ref":1,"id":"a","group":"a"}
 		> {"op":"do","ref":2,"id":"b","group":"a"}
 		< {"op":"reply","ref":2,"value":"B"}` + reacts + `
@@ -82,7 +73,7 @@ func TestOverlappingStepsReplayInOrderOfCompletion(t *testing.T) {
 
 func TestWithdrawnFunctionIsStoppedAndNotJournaled(t *testing.T) {
 	s := setup(t)
-	s.overlapping().play(`
+	s.pausing().play(`
 		> {"op":"do","ref":1,"id":"a"}
 		< {"op":"execute","ref":1}
 		> {"op":"withdraw","ref":1}
@@ -99,7 +90,7 @@ func TestWithdrawnFunctionIsStoppedAndNotJournaled(t *testing.T) {
 func TestMoreModelRequestsThanMayOverlapAreAllServed(t *testing.T) {
 	const requests = 40
 	s := setup(t)
-	app := s.overlapping()
+	app := s.pausing()
 	for ref := range requests {
 		app.play(askModel(ref + 1))
 	}
@@ -107,7 +98,7 @@ func TestMoreModelRequestsThanMayOverlapAreAllServed(t *testing.T) {
 	s.awaitRun(`{"status":"succeeded"}`)
 }
 
-func TestTimeoutThatAnOlderReleaseHasPassedDoesNotRaise(t *testing.T) {
+func TestTimeoutThatAnOlderJournalHasPassedDoesNotRaise(t *testing.T) {
 	const timesOut = `
 		> {"op":"timeout","ref":1,"id":"limit-%d","ms":50,"alone":true}
 		< {"op":"reply","ref":1}
@@ -117,8 +108,15 @@ func TestTimeoutThatAnOlderReleaseHasPassedDoesNotRaise(t *testing.T) {
 		< {"op":"reply","ref":3}`
 	const shutdown = `> {"op":"shutdown"}`
 	s := setup(t)
-	s.execution().play(fmt.Sprintf(timesOut, 1, "null")).play(shutdown)
+	// Like a model's call in an older journal, a plain call leaves no patch marker after its timeout.
+	s.execution().play(`
+		> {"op":"timeout","ref":1,"id":"limit-1","ms":50,"alone":true}
+		< {"op":"reply","ref":1}
+		> {"op":"call","ref":2,"name":"pay","value":{},"approval":true,"timeout":"limit-1","alone":true}
+		< {"op":"reply","ref":2,"error":{"kind":"timeout"}}
+		> {"op":"now","ref":3,"id":"after-1","alone":true}
+		< {"op":"reply","ref":3}`).play(shutdown)
 	for range 2 {
-		s.overlapping().play(fmt.Sprintf(timesOut, 1, "null")).play(fmt.Sprintf(timesOut, 2, `{"kind":"timeout"}`)).play(shutdown)
+		s.pausing().play(fmt.Sprintf(timesOut, 1, "null")).play(fmt.Sprintf(timesOut, 2, `{"kind":"timeout"}`)).play(shutdown)
 	}
 }

@@ -2,11 +2,11 @@ package apphost_test
 
 import (
 	"bufio"
+	"cmp"
+	"context"
 	"encoding/json"
-	"errors"
 	"io"
 	"net"
-	"os"
 	"reflect"
 	"regexp"
 	"strings"
@@ -18,26 +18,61 @@ import (
 type peer struct {
 	scene  *scene
 	socket net.Conn
-	lines  *bufio.Reader
+	// lines has the worker's messages. It is closed when the connection ends.
+	lines chan string
 }
 
-// accept waits for the worker's next connection.
+// accept waits for the worker's next connection. The peer ends each pause at once, as if its code did nothing in it.
 func (s *scene) accept() *peer {
+	s.t.Helper()
+	return s.newPeer(true)
+}
+
+func (s *scene) newPeer(endsPauses bool) *peer {
 	s.t.Helper()
 	s.listener.SetDeadline(time.Now().Add(waitLimit))
 	socket, err := s.listener.Accept()
 	must(s.t, err)
 	s.t.Cleanup(func() { socket.Close() })
-	return &peer{s, socket, bufio.NewReader(socket)}
+	p := &peer{s, socket, make(chan string, 100)}
+	go p.read(s.t.Context(), endsPauses)
+	return p
 }
+
+func (p *peer) read(ctx context.Context, endsPauses bool) {
+	defer close(p.lines)
+	for reader := bufio.NewReader(p.socket); ; {
+		line, err := reader.ReadString('\n')
+		if line == "" && err != nil {
+			return
+		}
+		if endsPauses && strings.HasPrefix(line, `{"op":"react"`) {
+			io.WriteString(p.socket, `{"op":"result","ref":0}`+"\n") // the next read reports a broken connection
+			continue
+		}
+		select {
+		case p.lines <- line:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+const handshake = `
+	< {"protocol":2}
+	> {}
+	< {"op":"start"}`
 
 // execution accepts the worker's next connection, and plays it up to the start of the workflow.
 func (s *scene) execution() *peer {
 	s.t.Helper()
-	return s.accept().play(`
-		< {"protocol":1}
-		> {}
-		< {"op":"start"}`)
+	return s.accept().play(handshake)
+}
+
+// pausing is execution for a script that receives and ends the pauses itself.
+func (s *scene) pausing() *peer {
+	s.t.Helper()
+	return s.newPeer(false).play(handshake)
 }
 
 // replay announces a shutdown, and returns the execution that follows.
@@ -62,7 +97,7 @@ func (p *peer) play(script string) *peer {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(script), "\n") // t.Helper has no effect in a loop over an iterator
 	for _, line := range lines {
-		p.socket.SetDeadline(time.Now().Add(waitLimit))
+		p.socket.SetWriteDeadline(time.Now().Add(waitLimit))
 		direction, text, _ := strings.Cut(strings.TrimSpace(line), " ")
 		switch direction {
 		case ">":
@@ -80,12 +115,17 @@ func (p *peer) play(script string) *peer {
 func (p *peer) expect(pattern string) {
 	t := p.scene.t
 	t.Helper()
-	line, err := p.lines.ReadString('\n')
-	if pattern == "closed" && line == "" && !errors.Is(err, os.ErrDeadlineExceeded) {
+	var line string
+	select {
+	case line = <-p.lines:
+	case <-time.After(waitLimit):
+		t.Fatalf("received nothing, want %s", pattern)
+	}
+	if pattern == "closed" && line == "" {
 		return
 	}
-	if pattern == "closed" || err != nil {
-		t.Fatalf("received %q (%v), want %s", line, err, pattern)
+	if pattern == "closed" || line == "" {
+		t.Fatalf("received %q, want %s", cmp.Or(line, "closed"), pattern)
 	}
 	want := parse(t, pattern).(map[string]any)
 	if _, ok := want["error"]; !ok {

@@ -19,7 +19,7 @@ func TestReplayServesRecordedStepsInOrderAndThenNewOnes(t *testing.T) {
 
 func TestOverlappingCallIsNotMadeIfTheWorkflowRaisesAnError(t *testing.T) {
 	s := setup(t)
-	s.execution().play(`
+	s.pausing().play(`
 		> {"op":"do","ref":1,"id":"guard"}
 		> {"op":"call","ref":2,"id":"a","name":"pay","value":{}}
 		< {"op":"execute","ref":1}
@@ -37,7 +37,7 @@ func TestNoFutureIsAwaitedAfterTheWorkflowHasRaised(t *testing.T) {
 	setup(t).execution().play(`
 		> {"op":"sleep","ref":1,"id":"timer","ms":3600000,"start":true}
 		< {"op":"reply","ref":1}
-		> {"op":"do","ref":2,"id":"a"}
+		> {"op":"do","ref":2,"id":"a","alone":true}
 		< {"op":"execute","ref":2}
 		> {"op":"get","ref":3,"id":"timer"}
 		> {"op":"join","ref":4,"futures":["timer"]}

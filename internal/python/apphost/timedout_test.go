@@ -119,7 +119,7 @@ func TestTimedOutCallMayBeRepeated(t *testing.T) {
 	}
 }
 
-// A released worker may have sent the repeat. Here for_model lets it through.
+// An older journal may have the repeat. Here for_model lets it through.
 func TestRecordedRepeatOfATimedOutCallReplays(t *testing.T) {
 	s := setup(t)
 	app, _ := s.giveUpOnSentCall(getTimesOut)

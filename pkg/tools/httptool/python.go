@@ -23,15 +23,12 @@ const (
 	presetPython    = "python"
 	outcomeHeader   = "Leasehold-Outcome"
 	signatureHeader = "Leasehold-Signature"
-	// tracebackHeader asks the app to add a traceback to the body of an error.
-	tracebackHeader = "Leasehold-Traceback"
 	// perTenantHeader says that the function has read its tenant.
 	perTenantHeader = "Leasehold-Per-Tenant"
 	// remoteIDHeader has the service's id for a job, percent-encoded. The app sends this header, possibly empty, when the
 	// function reports that the job is in progress. Later requests for the operation send the id back in the same header.
 	remoteIDHeader = "Leasehold-Remote-Id"
-	// busyHeader has the number of seconds that a call must wait because its resource is busy. Retry-After is not used,
-	// because a sender of an earlier release would then pause the whole tool.
+	// busyHeader has the number of seconds that a call must wait because its resource is busy.
 	busyHeader = "Leasehold-Busy-For"
 )
 
@@ -103,7 +100,6 @@ func (s *spec) addPythonHeaders(hreq sendonce.Request, req tools.Request) {
 	if !s.python {
 		return
 	}
-	hreq.Header.Set(tracebackHeader, "1")
 	if req.Signature != "" { // with it, an app of another release refuses what it would misread
 		hreq.Header.Set(signatureHeader, req.Signature)
 	}

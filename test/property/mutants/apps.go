@@ -27,7 +27,7 @@ func apps() []mutant {
 		},
 		{
 			"app: pause", "a call goes before the code has read a verdict",
-			[]edit{{file: "internal/hosted/requests/app.go", old: `(err != nil || e.app.Overlaps)`, new: `err != nil`}},
+			[]edit{{file: "internal/hosted/requests/app.go", old: `Pauses: !h.Alone`, new: `Pauses: !h.Alone && err != nil`}},
 			test{"./internal/python/apphost", "TestCallWaitsForAnEarlierStepAndCanBeWithdrawnInThePause"},
 		},
 		{
@@ -43,7 +43,7 @@ func apps() []mutant {
 		{
 			"app: old timeout", "a replay raises a timeout that the run has passed",
 			[]edit{{file: "internal/hosted/requests/model_call.go", old: `if raises {`, new: `if raises || true {`}},
-			test{"./internal/python/apphost", "TestTimeoutThatAnOlderReleaseHasPassedDoesNotRaise"},
+			test{"./internal/python/apphost", "TestTimeoutThatAnOlderJournalHasPassedDoesNotRaise"},
 		},
 		{
 			"app: failed read", "a release undoes a run whose read has failed only in the recovery",

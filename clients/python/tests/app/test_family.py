@@ -1,7 +1,6 @@
 """Signals between a parent and its children, and run.try_signal."""
 
 import asyncio
-import contextlib
 import dataclasses
 from collections.abc import Awaitable, Callable
 
@@ -11,7 +10,6 @@ from shared import app, pay, run_of, sent, until
 from test_deploys import Item, NewItem, deploy, nothing, started
 
 from leasehold import Received, Run
-from leasehold._app import wire
 from leasehold.testing import Env, Task
 
 Code = Callable[[Run], Awaitable[object]]
@@ -161,19 +159,3 @@ def test_signal_to_a_child_that_another_task_awaits_is_refused(env: Env) -> None
     task = started(env, nothing)
     deploy(env, task, after=lambda run: asyncio.gather(run.child("c", listens), run.signal_child("s", "c", "item")))
     assert "Start the child with run.start" in blocked(task)
-
-
-@pytest.mark.parametrize("step", [sends(1), lambda run: run.try_signal("try", "n")])
-def test_older_worker_blocks_the_run_until_its_upgrade(env: Env, step: Code, monkeypatch: pytest.MonkeyPatch) -> None:
-    async def swallows(run: Run) -> None:
-        with contextlib.suppress(Exception):
-            await step(run)
-
-    decode = wire.decode_hello
-    monkeypatch.setattr(wire, "decode_hello", lambda line: {**(decode(line) or {}), "ops": None})
-    task = started(env, lambda run: pay("ann"))
-    deploy(env, task, after=swallows)
-    assert "needs a newer worker" in blocked(task)
-    monkeypatch.undo()
-    until(lambda: run_of(task)["status"] == "succeeded")
-    assert sent(env) == ["pay ann"]

@@ -85,7 +85,7 @@ def test_running_call_is_not_absent_and_outlasts_a_shutdown(tmp_path: Path) -> N
     [
         ({"token": None}, 0, "the token is wrong"),
         ({"token": TOKEN[::-1], "workflow": "other"}, 0, "the token is wrong"),
-        ({"protocol": 0}, 0, "has protocol 1"),
+        ({"protocol": 1}, 0, "has protocol 2"),
         ({"workflow": "other"}, 0, "no workflow other"),
         ({"token": "x" * 5000}, 0, "exceeds the limit of 4096"),
         ({}, 66 << 20, "exceeds the limit"),
@@ -96,7 +96,7 @@ def test_workflow_port_says_why_it_refuses(
     workflows: Server, hello: dict[str, object], size: int, refusal: str
 ) -> None:
     with socket.create_connection(workflows.address, 60) as connection, connection.makefile() as lines:
-        line = json.dumps({"protocol": 1, "token": TOKEN, "workflow": "idle"} | hello)
+        line = json.dumps({"protocol": 2, "token": TOKEN, "workflow": "idle"} | hello)
         connection.sendall(f"{line}\n{'x' * size}\n".encode())
         assert refusal in json.loads(lines.readlines()[-1])["refused"]
 

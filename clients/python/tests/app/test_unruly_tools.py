@@ -115,7 +115,6 @@ def test_plain_def_stays_in_progress_past_its_limit(tools: Unruly) -> None:
 def test_work_that_outlives_an_error_is_reported(tools: Unruly, work: str, lookup: str) -> None:
     with contextlib.closing(tools.send("leave", work)) as call:
         response = call.getresponse()
-        assert "Leasehold-Leftovers" in response.headers
         assert b"ValueError: no such customer" in response.read()
     assert outcome(tools.send("leave/lookup", work)) == lookup
     tools.release(work)

@@ -17,7 +17,7 @@ from .loops import Mailbox
 from .outcomes import Outcomes
 from .values import Codec
 
-# These are in seconds. Senders of older releases hang up after 15, whatever limit they send.
+# These are in seconds. A call that cannot start for this long is refused, and is sent again.
 _MAX_WAIT = 10
 # A cancelled function gets this long to end. The sender waits two seconds beyond the limit.
 _UNWIND = 1

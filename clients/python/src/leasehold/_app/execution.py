@@ -45,8 +45,6 @@ class Execution:
         self.loop = loop
         self.speed = speed
         """A test divides the durations of waits by it."""
-        self.unknown_ops: frozenset[str] = frozenset()
-        """The requests that the worker is too old for."""
         self.tasks: set[asyncio.Task[Any]] = set()
         """The other tasks that the workflow's code has created."""
         self.unawaited: dict[Origin, None] = {}
@@ -128,7 +126,7 @@ class Execution:
         if not self._over:
             self._over = True
             ref = next((ref for ref, entry in self._open.items() if entry.request.origin is origin), 0)
-            self._send({"op": "restart", "ref": ref, "unread": True, "misuse": origin.mismatch(reason)})
+            self._send({"op": "restart", "ref": ref, "misuse": origin.mismatch(reason)})
 
     def hang_up(self, origin: Origin, client: ModelClient) -> None:
         """Handle a client that has closed its connection before its reply.
@@ -264,8 +262,6 @@ class Execution:
         origin = request.origin
         self.admit(origin)
         self._check_past(self.dropped)
-        if request.message["op"] in self.unknown_ops:
-            self.refuse(origin, f"run.{request.message['op']} needs a newer worker. Upgrade the workers")
         if request.message["op"] == "signal_child" and not self.model_runs_steps:
             self._check_not_awaited(origin, request.message["child"])
         # Unless a model runs steps, a request that idles is the only open one.
@@ -330,13 +326,12 @@ class Execution:
 
     async def _execute(self, order: wire.Execute, request: Request) -> None:
         ref = order["ref"]
-        attempt = order.get("attempt", 0)
+        attempt = order["attempt"]
         _inside.set(request.origin)
-        if "attempt" in order:  # an older worker would take progress for an invalid request
-            throttle = Throttle(
-                self.loop, lambda text: self._send({"op": "progress", "ref": ref, "attempt": attempt, "text": text})
-            )
-            reporter.set(throttle.add)
+        throttle = Throttle(
+            self.loop, lambda text: self._send({"op": "progress", "ref": ref, "attempt": attempt, "text": text})
+        )
+        reporter.set(throttle.add)
         what = f"the result of {request.origin.what}"
         try:
             assert request.function

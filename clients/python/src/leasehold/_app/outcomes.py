@@ -69,8 +69,6 @@ class Outcomes:
     lookup: bool
     operation: str
     limit: float
-    wants_traceback: bool
-    """The caller takes the traceback out of the body. An older one would pass it on to a workflow or a model."""
 
     @property
     def _subject(self) -> str:
@@ -102,7 +100,6 @@ class Outcomes:
             return response
         if isinstance(error, errors.BusyError):
             response = fail(423, "not_executed", errors.text_of(error))
-            # With Retry-After, a sender of release 0.7 would pause the tool.
             response.headers["Leasehold-Busy-For"] = str(math.ceil(error.retry_after))
             return response
         if isinstance(error, errors.NotExecutedError):
@@ -141,10 +138,8 @@ class Outcomes:
         event = f"{self._subject} {event}"
         below = f"\n{stack}".rstrip()
         _log.warning("%s. Its outcome is unknown. See `leasehold operation show %s`%s", event, self.operation, below)
-        response = fail(500, "unknown", evidence or event, stack if self.wants_traceback else "")
+        response = fail(500, "unknown", evidence or event, stack)
         response.headers["Leasehold-Ended"] = ended
-        # Without this, a sender of release 0.6 assumes that the function's work has ended with it.
-        response.headers["Leasehold-Leftovers"] = "1"
         return response
 
 

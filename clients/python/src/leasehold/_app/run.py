@@ -449,8 +449,7 @@ class Run:
             futures = [await steps.start(item) for item in items]
             message = wire.Join(op="join", id=id, futures=[future.id for future in futures], until_failure=True)
             end = await self._wait(origin, message, futures)
-            if not isinstance(end, dict):
-                self._execution.refuse(origin, "run.all_or_error needs a worker of release 0.8 or later")
+            assert isinstance(end, dict)
             failed = [future for future in futures if future.id == end["winner"]]
             try:
                 return [await future for future in failed or futures]

@@ -90,7 +90,7 @@ class ToolServer:
         if not operation or not limit.isdecimal():
             return fail(403, "not_executed", "the tool's entry needs `preset: python` and its headers")
         call = Call(operation, headers.get("traceparent"), urllib.parse.unquote(headers.get("leasehold-remote-id", "")))
-        outcomes = Outcomes(name, lookup, operation, int(limit) / 1000, "leasehold-traceback" in headers)
+        outcomes = Outcomes(name, lookup, operation, int(limit) / 1000)
         try:
             async with asyncio.timeout(outcomes.limit):
                 body = await _read(request)

@@ -11,10 +11,8 @@ from typing import Literal, NotRequired, TypedDict, cast
 
 from . import exact
 
-PROTOCOL = 1
+PROTOCOL = 2
 MAX_MESSAGE = 65 << 20
-LATER_OPS = frozenset({"try_signal", "signal_parent", "signal_child"})
-"""The requests that a worker knows only if its Hello lists them."""
 
 
 # Parts of messages
@@ -117,15 +115,12 @@ class Hello(TypedDict):
     protocol: object
     token: object
     workflow: object
-    reads_room: object
-    ops: object
 
 
 class Welcome(TypedDict):
     input: ValueType
     result: ValueType
     replay: bool
-    overlaps: bool
     room: int
     retry_instead_of_undo: bool
 
@@ -160,7 +155,7 @@ class Reply(TypedDict):
 class Execute(TypedDict):
     op: Literal["execute"]
     ref: int
-    attempt: NotRequired[int]
+    attempt: int
 
 
 class Stop(TypedDict):
@@ -359,14 +354,12 @@ class Continue(TypedDict):
 class Raise(TypedDict):
     op: Literal["raise"]
     raised: Raised
-    unread: NotRequired[bool]
 
 
 class Restart(TypedDict):
     op: Literal["restart"]
     ref: int
     misuse: Mismatch
-    unread: Literal[True]
 
 
 class Withdraw(TypedDict):
@@ -421,19 +414,7 @@ def decode_hello(line: bytearray) -> Hello | None:
     members = _decode(line)
     if members is None:
         return None
-    return Hello(
-        protocol=members.get("protocol"),
-        token=members.get("token"),
-        workflow=members.get("workflow"),
-        reads_room=members.get("reads_room"),
-        ops=members.get("ops"),
-    )
-
-
-def unknown_ops(hello: Hello) -> frozenset[str]:
-    """Return the requests that the worker is too old for."""
-    known = hello["ops"] if isinstance(hello["ops"], list) else []
-    return frozenset(op for op in LATER_OPS if op not in known)
+    return Hello(protocol=members.get("protocol"), token=members.get("token"), workflow=members.get("workflow"))
 
 
 def decode_order(line: bytearray) -> Order | None:

@@ -169,9 +169,9 @@ class _Connection(SharedBufferProtocol):
             return
         self._timer.cancel()
         loops = server.loops
-        send = self._write_with_room if hello["reads_room"] else self._write
-        self._execution = Execution(loops.code.loop, lambda line: loops.network.put(lambda: send(line)), server.speed)
-        self._execution.unknown_ops = wire.unknown_ops(hello)
+        self._execution = Execution(
+            loops.code.loop, lambda line: loops.network.put(lambda: self._write_with_room(line)), server.speed
+        )
         server.connections[self._execution] = self
         server.room.update(len(server.connections))
         self._room_changes = server.room.changes
@@ -179,7 +179,6 @@ class _Connection(SharedBufferProtocol):
             input=self._workflow.input.type,
             result=self._workflow.result.type,
             replay=server.replay,
-            overlaps=True,
             room=server.room.executions,
             retry_instead_of_undo=self._workflow.retry_instead_of_undo,
         )
