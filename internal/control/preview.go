@@ -102,7 +102,7 @@ func (s *Service) PreviewOperation(ctx context.Context, op store.OperationView) 
 	p.CheckSchema(t, op.Request)
 	differs, err := s.rules.MappingDiffers(ctx, op.Tool, t.Mapping([]tools.Factory{httptool.Factory()}))
 	if differs {
-		p.Problems = append(p.Problems, "a dispatcher has other settings for this tool or does not report them, and may send something else")
+		p.Problems = append(p.Problems, "a dispatcher has other settings for this tool, and may send something else")
 	}
 	return p, err
 }

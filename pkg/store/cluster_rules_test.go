@@ -294,19 +294,6 @@ func TestInputIsHiddenByItsToolsAndPlainFields(t *testing.T) {
 	}
 }
 
-func TestDoctorNamesAProgramThatReportsNoRules(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	for _, version := range []string{"old", "new"} {
-		b.reconciler = b.open("reconciler", func(c *store.Config) { c.AppName = "leasehold reconciler " + version })
-	}
-	b.reportTools("new", nil)
-	found, err := b.databaseFindings(store.DoctorOptions{Quick: true, Grace: time.Millisecond})
-	if err != nil || len(found) != 1 || found[0].Code != "rules-unreported" || found[0].Total != 1 || found[0].Rows[0].Subject != "leasehold reconciler old" {
-		t.Errorf("%+v, %v", found, err)
-	}
-}
-
 func TestUnexecutedCallNeedsAnOperatorAfterANewApproval(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -118,7 +118,7 @@ func violations() map[string][]violation {
 func TestEveryCheckHasAPlantedViolation(t *testing.T) {
 	t.Parallel()
 	planted := map[string]bool{"vacuum-horizon-held": true} // in doctor_horizon_test.go, because it needs a private server
-	for _, code := range []string{"rules-differ", "rules-unreported", "intents-changed", "input-unencrypted"} {
+	for _, code := range []string{"rules-differ", "intents-changed", "input-unencrypted"} {
 		planted[code] = true // in cluster_rules_test.go, because reports cause them
 	}
 	for _, list := range violations() {

@@ -115,9 +115,7 @@ func DismissReports[T any](ctx context.Context, pool *pgxpool.Pool, process, too
 	})
 }
 
-const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_mappings(@tool)) OR @own <> '' AND EXISTS (
-  SELECT FROM leasehold.fleet_sessions() s WHERE s.role = 'dispatcher' AND leasehold.session_component(s.program) = 'dispatcher'
-    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p))`
+const mappingDiffersSQL = `SELECT @own <> ANY (leasehold.reported_mappings(@tool))`
 
 // MappingDiffers reports whether a dispatcher may build the tool's requests with other settings than own.
 func MappingDiffers(ctx context.Context, pool *pgxpool.Pool, tool, own string) (bool, error) {

@@ -47,7 +47,7 @@ func (e MisfitError) IsOfOtherSignature(callers string) bool {
 }
 
 // MappingDiffers reports whether a dispatcher may build the tool's requests with other settings than the caller. own is
-// the caller's [Tool.Mapping]. A dispatcher whose release reports no mapping counts as different.
+// the caller's [Tool.Mapping].
 func (d *Database) MappingDiffers(ctx context.Context, tool, own string) (bool, error) {
 	return dbquery.MappingDiffers(ctx, d.pool, tool, own)
 }

@@ -2,8 +2,8 @@
 // The database combines the reports and enforces the result, so that a process with an older
 // configuration cannot weaken a guard.
 //
-// Programs of the earliest releases report nothing, and neither does a role that is started without package app. Every
-// database call of this package can be repeated after a lost response.
+// A role that is started without package app reports nothing. Every database call of this package can be repeated
+// after a lost response.
 package rules
 
 import (

@@ -22,12 +22,6 @@ const intentsChangedSQL = `
     HAVING max(p.expires_at) <= now() AND EXISTS (SELECT FROM leasehold.process_reports l WHERE l.expires_at > now())) c(what, at)
   WHERE c.at + (t.rules ->> 'once_within_ms')::bigint * interval '1 millisecond' > now()`
 
-const rulesUnreportedSQL = `
-  SELECT DISTINCT s.program, 'is connected as a ' || s.role || ', and reports no rules' FROM leasehold.fleet_sessions() s
-  WHERE s.role IN ('worker','dispatcher','reconciler') AND leasehold.session_component(s.program) IN ('worker','dispatcher','reconciler')
-    AND coalesce(s.last_active > now() - interval '1 min', true) AND s.since < now() - $2
-    AND s.program NOT IN (SELECT p.program FROM leasehold.process_reports p)`
-
 // This check finds task inputs with a plain value in a field that must be encrypted. It reads only the 1,000 newest runs. That
 // is enough to show whether an application still submits tasks without applying the data policy.
 const inputUnencryptedSQL = `
@@ -51,13 +45,6 @@ func ruleChecks() []Check {
 			Meaning: "A call from before the change does not stop its repeat.",
 			Action:  "Give a renamed tool `formerly`. Otherwise keep callers from repeating earlier calls until the window ends.",
 			sql:     intentsChangedSQL,
-		},
-		{
-			Code: "rules-unreported", Group: Ledger, Severity: Info,
-			Title:   "a process of an older release reports no rules",
-			Meaning: "The rules in force bind its calls and purges, but it uses its own data policy, key and addresses.",
-			Action:  "Finish the upgrade before you change a tool's settings.",
-			sql:     rulesUnreportedSQL,
 		},
 		{
 			Code: "input-unencrypted", Group: Ledger, Severity: Warning,
