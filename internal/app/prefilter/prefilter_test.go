@@ -12,7 +12,10 @@ import (
 
 func TestNewRejectsAnInvalidURLWithoutPrintingIt(t *testing.T) {
 	t.Parallel()
-	for _, url := range []string{"http://host", "redis://:secret@host:port", "", "secret", "unix://", "redis://h/secret", "redis://h?secret=1", "redis://h?db=-1", "rediss://h?skip_verify=secret"} {
+	for _, url := range []string{
+		"http://host", "redis://:secret@host:port", "", "secret", "unix://", "redis://h/secret",
+		"redis://h?secret=1", "redis://h?pool_size=3", "redis://h?db=-1", "rediss://h?skip_verify=secret",
+	} {
 		_, err := prefilter.New(prefilter.Config{URL: url})
 		if err == nil || strings.Contains(err.Error(), "secret") || !strings.Contains(err.Error(), "worker.prefilter.url") {
 			t.Errorf("%q: %v", url, err)

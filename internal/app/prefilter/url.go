@@ -14,13 +14,6 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// ignoredOptions are the tuning options of go-redis. Earlier releases accepted them in the URL, so they are not refused.
-const ignoredOptions = `protocol max_retries min_retry_backoff max_retry_backoff dial_timeout dialer_retries
-	dialer_retry_timeout read_timeout write_timeout context_timeout_enabled read_buffer_size write_buffer_size
-	disable_identity identity_suffix pool_fifo pool_size pool_timeout min_idle_conns max_idle_conns max_active_conns
-	max_concurrent_dials pipeline_pool_size pipeline_min_idle_conns pipeline_read_buffer_size pipeline_write_buffer_size
-	conn_max_idle_time idle_timeout conn_max_lifetime max_conn_age conn_max_lifetime_jitter conn_max_lifetime_reap_interval`
-
 // server is a parsed Redis URL. Redigo's URL parser is not used, because it supports neither Unix sockets nor query
 // parameters, and reads a lone user name as a password.
 type server struct {
@@ -58,7 +51,7 @@ func parseURL(text string) (server, error) {
 			if err != nil {
 				return server{}, errors.New(name + " must be true or false")
 			}
-		case !slices.Contains(strings.Fields(ignoredOptions), name):
+		default:
 			return server{}, errors.New("has an unknown option; use db, client_name, skip_verify or auth_empty_password")
 		}
 	}

@@ -29,15 +29,15 @@ func TestURLForms(t *testing.T) {
 
 	// Each URL maps to what Redis must list for its connection, or to "" if it must not connect.
 	for url, want := range map[string]string{
-		"redis://" + r.addr:                                       "db=0 user=default",
-		"redis://app:p%40ss@" + r.addr + "/3/":                    "db=3 user=app",
-		"redis://app:wrong@" + r.addr:                             "",
-		"redis://app@" + r.addr:                                   "user=default",
-		"redis://open@" + r.addr + "?auth_empty_password=1":       "user=open",
-		"redis://" + r.addr + "/1?db=2&client_name=w&pool_size=3": "db=2 name=w",
-		"unix://app:p%40ss@" + socket + "?db=4":                   "db=4 user=app flags=U",
-		"rediss://" + secure + "/5?skip_verify=true":              "db=5 laddr=" + secure,
-		"rediss://" + secure:                                      "",
+		"redis://" + r.addr:                                 "db=0 user=default",
+		"redis://app:p%40ss@" + r.addr + "/3/":              "db=3 user=app",
+		"redis://app:wrong@" + r.addr:                       "",
+		"redis://app@" + r.addr:                             "user=default",
+		"redis://open@" + r.addr + "?auth_empty_password=1": "user=open",
+		"redis://" + r.addr + "/1?db=2&client_name=w":       "db=2 name=w",
+		"unix://app:p%40ss@" + socket + "?db=4":             "db=4 user=app flags=U",
+		"rediss://" + secure + "/5?skip_verify=true":        "db=5 laddr=" + secure,
+		"rediss://" + secure:                                "",
 	} {
 		r.command("CLIENT KILL TYPE normal")
 		f, _ := filter(t, url, func(c *prefilter.Config) { c.WhenUnavailable = prefilter.Wait })

@@ -22,9 +22,6 @@ func ParseTenantFiles(path string) (*TenantFiles, error) {
 	if !found {
 		return nil, nil
 	}
-	if _, err := os.Lstat(path); err == nil {
-		return nil, nil // earlier releases read a file of this very name
-	}
 	// With "key-${tenant}" in one tool and "key-live-${tenant}" in another, tenant "live-acme" would get a key of "acme".
 	whole := strings.HasSuffix(folder, "/") && (below == "" || below[0] == '/')
 	if !whole || strings.Contains(below, tenantPlaceholder) {
