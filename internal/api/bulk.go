@@ -32,13 +32,6 @@ type bulkContinuation struct {
 	RepeatEffects bool `json:"repeat_effects,omitempty" doc:"also continue the runs whose blocked_detail has repeats"`
 }
 
-// continuedRun is the result for one blocked run. It has its own Outcome, because adding "continued" to
-// the outcomes of [store.BulkItem] would surprise clients of earlier releases.
-type continuedRun struct {
-	store.BulkItem
-	Outcome string `json:"outcome" enum:"continued,skipped,matched"`
-}
-
 const bulkDescription = "One call handles one batch, newest first. Repeat it with the cursor until next is absent. At least one filter is required."
 
 func (a *API) bulkRoutes() {
@@ -57,13 +50,9 @@ func (a *API) bulkRoutes() {
 	register(a, access.Operator, huma.Operation{
 		OperationID: "bulk-continue", Method: http.MethodPost, Path: "/bulk/continue", Tags: []string{"runs"},
 		Summary: "Let the blocked runs that match a filter continue", Description: bulkDescription + " A dry run shows what each run would send and skip.",
-	}, func(ctx context.Context, in *struct{ Body bulkContinuation }) (*body[list[continuedRun]], error) {
+	}, func(ctx context.Context, in *struct{ Body bulkContinuation }) (*body[list[store.BulkItem]], error) {
 		batch, err := a.bulk(ctx, store.BulkRequest{Action: store.BulkContinue, RepeatEffects: in.Body.RepeatEffects}, in.Body.BulkRequest)
-		page := control.Page[continuedRun]{Next: batch.Next}
-		for _, item := range batch.Items {
-			page.Items = append(page.Items, continuedRun{item, item.Outcome})
-		}
-		return paged(page, err)
+		return paged(control.Page[store.BulkItem]{Items: batch.Items, Next: batch.Next}, err)
 	})
 }
 

@@ -102,7 +102,7 @@ func (a *API) taskCancelRoutes() {
 	) (*body[store.CancelPlan], error) {
 		return answer(a.Control.PlanCancel(ctx, protocol.TaskID(in.ID), in.KeepEffects))
 	})
-	// This is a route of its own, and not a field of cancel-task. An older server would not know the field, and submitters may call that route.
+	// This is a route of its own, and not a field of cancel-task, because submitters may call that route.
 	register(a, access.Operator, huma.Operation{
 		OperationID: "cancel-task-keeping-effects", Method: http.MethodPost, Path: "/tasks/{id}/cancel-keeping-effects",
 		Summary: "Cancel a task's active run, and give up its undos", Tags: []string{"tasks"}, Errors: []int{http.StatusNotFound},

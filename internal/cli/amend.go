@@ -23,13 +23,11 @@ func (e *env) operationAmend() *cobra.Command {
 creates the next effect version with the new request. The run waits for the new
 operation, which needs its own approval if the old one did. Operations that have
 been sent cannot be amended, except a call of a function tool of which no attempt
-was executed.
-
-A configured database takes precedence over LEASEHOLD_SERVER, but not --server.`,
+was executed.`,
 		Example: `  leasehold operation show default/0190…/charge/1 -o json | jq '.request | .amount = 1200' > charge.json
   leasehold operation amend default/0190…/charge/1 --request charge.json --reason "amount was in cents"`,
 		Args: exactArgs("OPERATION"),
-		RunE: e.withDatabaseFirst(func(ctx context.Context, l ledger, args []string) error {
+		RunE: e.withLedger(func(ctx context.Context, l ledger, args []string) error {
 			a.OperationID, a.Actor = protocol.OperationID(args[0]), e.by()
 			if file == "" {
 				return usageError{errors.New("--request must be given: a file with the new request, or - for standard input")}

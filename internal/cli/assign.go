@@ -43,7 +43,7 @@ operator can still decide it.`,
 			}
 			text := "assigned to " + to
 			if nobody {
-				text = e.label("unassigned", "assigned to nobody")
+				text = "unassigned"
 			}
 			return e.print(map[string]any{"operation_id": o.OperationID, "assigned_to": to}, nil, [][]string{{args[0], text}})
 		}),
@@ -89,7 +89,7 @@ Metrics, alerts and reconciliation continue. "leasehold operation list
 				return err
 			}
 			return e.print(map[string]any{"operation_id": o.OperationID, "snoozed_until": back}, nil,
-				[][]string{{args[0], e.label("snoozed until ", "put off until ") + stamp(back)}})
+				[][]string{{args[0], "snoozed until " + stamp(back)}})
 		}),
 	}
 	cmd.Flags().DurationVar(&z.For, "for", 0, "duration, at most 7d")

@@ -162,18 +162,18 @@ func (e *env) printFailoverState(s failoverState) error {
 		gate += ", drained"
 	}
 	if c.Difference != "" {
-		gate = e.label("closed automatically", "closed by itself")
+		gate = "closed automatically"
 	}
 	pairs := []pair{
 		{"gate", gate},
-		{e.label("reason", "because"), s.Broken},
+		{"reason", s.Broken},
 		{"incarnation", strconv.FormatInt(int64(c.Incarnation), 10)},
 		{"durability", string(c.Durability)},
 		{"server", serverText(c.Live)},
-		{e.label("expected", "known"), serverText(c.Known)},
-		{e.label("WAL position", "log"), c.LSN},
+		{"expected", serverText(c.Known)},
+		{"WAL position", c.LSN},
 		{"replayed", c.Replayed},
-		{e.label("heartbeat", "beat"), fmt.Sprintf("%d at %s", c.Beat.Number, c.Beat.LSN)},
+		{"heartbeat", fmt.Sprintf("%d at %s", c.Beat.Number, c.Beat.LSN)},
 	}
 	if s.Water == nil {
 		pairs = append(pairs, pair{"witness", "none (contract.witness_file)"})
@@ -182,7 +182,7 @@ func (e *env) printFailoverState(s failoverState) error {
 			s.Water.Incarnation, s.Water.Number, s.Water.LSN, s.Water.TopEpoch, stamp(s.Water.At))})
 	}
 	if s.Loss != nil {
-		pairs = append(pairs, pair{e.label("data loss", "lost"), s.Loss.Verdict + ": " + s.Loss.Why})
+		pairs = append(pairs, pair{"data loss", s.Loss.Verdict + ": " + s.Loss.Why})
 		if s.Loss.Verdict == contract.LossCertain {
 			pairs = append(pairs, pair{"missing", fmt.Sprintf("%d heartbeats, %d bytes of WAL", s.Loss.Beats, s.Loss.Bytes)})
 		}
@@ -190,7 +190,7 @@ func (e *env) printFailoverState(s failoverState) error {
 	n := s.Counts
 	pairs = append(pairs,
 		pair{"sending", strconv.FormatInt(n.Sending, 10)},
-		pair{e.label("unknown", "in doubt"), strconv.FormatInt(n.Unknown, 10)},
+		pair{"unknown", strconv.FormatInt(n.Unknown, 10)},
 		pair{"held", fmt.Sprintf("%d operations, and new operations of %d tasks", n.Held, n.Tasks)},
 		pair{"orphans", fmt.Sprintf("%d operations with evidence but no ledger row (leasehold doctor)", n.Orphans)})
 	return e.printPairs(s, pairs)
@@ -261,7 +261,7 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 		e.say("the gate is closed and all writes have finished; WAL position %s", c.LSN)
 		e.say("for a move or a major upgrade, keep the number of the last heartbeat: %d", c.Beat.Number)
 		defer e.sayNextStep(ctx, st)
-		return e.printPairs(c, []pair{{"gate", "closed, drained"}, {e.label("WAL position", "log"), c.LSN}, {e.label("heartbeat", "beat"), strconv.FormatInt(c.Beat.Number, 10)}})
+		return e.printPairs(c, []pair{{"gate", "closed, drained"}, {"WAL position", c.LSN}, {"heartbeat", strconv.FormatInt(c.Beat.Number, 10)}})
 	})
 	cmd.Flags().DurationVar(&wait, "wait", 30*time.Second, "how long to wait for writes in progress")
 	return cmd

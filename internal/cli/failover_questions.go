@@ -196,8 +196,8 @@ func (e *env) printRecoveryState(ctx context.Context, st *control.Service, state
 	}
 	e.explainAnswers(state.Questions)
 	if state.Pending > 0 {
-		e.say("%d call(s) or task(s) are still catching up, so more questions may follow. They need workers and reconcilers "+
-			"of this release, and each tool's max_request and settle times must pass. A lookup that fails is tried five times", state.Pending)
+		e.say("%d call(s) or task(s) are still catching up, so more questions may follow. They need workers and reconcilers, "+
+			"and each tool's max_request and settle times must pass. A lookup that fails is tried five times", state.Pending)
 	}
 	if len(state.Behind) > 0 {
 		e.say("%d task(s) cannot catch up yet. For the first one's reason: %s", len(state.Behind), e.commandLine("run show "+string(state.Behind[0])))

@@ -144,25 +144,6 @@ func (e *env) withService(f func(ctx context.Context, l ledger, args []string) e
 	return e.withStore(func(ctx context.Context, st *store.Store, args []string) error { return f(ctx, e.service(st), args) })
 }
 
-// withDatabaseFirst is withLedger for a command that ignored config.ServerVariable in earlier releases. For
-// compatibility, the command still ignores that variable if a database is configured. --server always applies.
-func (e *env) withDatabaseFirst(f func(ctx context.Context, l ledger, args []string) error) func(*cobra.Command, []string) error {
-	return func(cmd *cobra.Command, args []string) error {
-		if e.server == "" && e.remote() != "" && e.hasDatabase() {
-			return e.withService(f)(cmd, args)
-		}
-		return e.withLedger(f)(cmd, args)
-	}
-}
-
-func (e *env) hasDatabase() bool {
-	cfg, err := e.load(config.RoleOperator)
-	if err == nil {
-		_, err = cfg.Database.ResolveDSN(config.RoleOperator)
-	}
-	return err == nil
-}
-
 func (e *env) dialServer() (*client.Client, error) {
 	token := os.Getenv(tokenVariable)
 	if e.tokenFile != "" {

@@ -40,7 +40,7 @@ first if it can.`,
 				return err
 			}
 			return e.print(map[string]any{"operation_id": id, "authorized": true, "accept_duplicate": duplicate}, nil,
-				[][]string{{args[0], e.label("resend authorized", "is sent again as soon as it may be")}})
+				[][]string{{args[0], "resend authorized"}})
 		}),
 	}
 	cmd.Flags().BoolVar(&duplicate, "accept-duplicate", false, "accept that the effect may happen twice")
@@ -112,14 +112,14 @@ One call covers up to ` + strconv.Itoa(store.MaxQueried) + ` operations.`,
 			if err != nil {
 				return err
 			}
-			rows := [][]string{{fmt.Sprint(got.Brought), e.label("scheduled", "are asked about now")}}
+			rows := [][]string{{fmt.Sprint(got.Brought), "scheduled"}}
 			for _, r := range []struct {
 				n    int64
 				text string
 			}{
-				{got.InHand, e.label("already being reconciled", "a reconciler has in hand")},
-				{got.NotInDoubt, e.label("not unknown", "are not in doubt")},
-				{got.CannotBeAsked, e.label("have a tool without a query", "cannot be asked about: their tool has no query")},
+				{got.InHand, "already being reconciled"},
+				{got.NotInDoubt, "not unknown"},
+				{got.CannotBeAsked, "have a tool without a query"},
 				{got.Left, "are left: run this again"},
 			} {
 				if r.n > 0 {

@@ -63,13 +63,13 @@ func (e *env) table() bool {
 	return e.output == "table" || e.output == "" && tty
 }
 
-// label returns table for table output, and tsv otherwise. TSV keeps the values that earlier releases
-// printed, because scripts may match them.
-func (e *env) label(table, tsv string) string {
+// label returns the description of a stored value for a table, and otherwise the value itself. Scripts match such
+// values, for example a status or a class, against those of JSON and of filters.
+func (e *env) label(description, stored string) string {
 	if e.table() {
-		return table
+		return description
 	}
-	return tsv
+	return stored
 }
 
 // printLine writes text as exactly one line.

@@ -155,7 +155,7 @@ func (e *env) printCancelPlan(ctx context.Context, l ledger, task protocol.TaskI
 }
 
 // cancel calls send, which cancels the task, and prints what that does. A plan that cannot be read does not prevent the
-// cancellation: a submitter may not read it, and an older server does not have it.
+// cancellation, because a submitter may not read it.
 func (e *env) cancel(ctx context.Context, l ledger, task protocol.TaskID, keepEffects bool, send func() (protocol.RunID, error)) error {
 	plan, planErr := l.PlanCancel(ctx, task, keepEffects)
 	id, err := send()
@@ -197,21 +197,17 @@ func isForbidden(err error) bool {
 
 // cancelRunOrTask cancels the run with the given id, or else the active run of the task with that id.
 func cancelRunOrTask(ctx context.Context, l ledger, id string, by store.Actor) (protocol.RunID, error) {
-	run, malformed := protocol.ParseRunID(id)
-	if malformed == nil {
+	if run, malformed := protocol.ParseRunID(id); malformed == nil {
 		// A task id may be a UUID too.
 		if err := l.CancelRun(ctx, run, by); !errors.Is(err, protocol.ErrNotFound) {
 			return run, err
 		}
 	}
 	run, err := l.CancelTask(ctx, protocol.TaskID(id), by)
-	switch {
-	case !errors.Is(err, protocol.ErrNotFound):
-		return run, err
-	case malformed != nil: // earlier releases exit with code 2 here, and scripts may rely on that
-		return run, usageError{fmt.Errorf("%q is neither a run id nor an existing task", id)}
+	if errors.Is(err, protocol.ErrNotFound) {
+		err = fmt.Errorf("run or task %q: %w", id, protocol.ErrNotFound)
 	}
-	return run, fmt.Errorf("run or task %q: %w", id, protocol.ErrNotFound)
+	return run, err
 }
 
 func describeEffect(e protocol.Effect) string {

@@ -39,15 +39,8 @@ func findRun(ctx context.Context, l runFinder, id string) (run store.RunView, by
 	return run, true, err
 }
 
-// resolveRun is findRun for the commands that took only run ids in earlier releases. It keeps their exit codes. An unknown UUID is
-// returned without an error, so that the command reports it as before. Other unknown text is a usage error.
+// resolveRun returns the id of the run that findRun finds.
 func resolveRun(ctx context.Context, l runFinder, id string) (protocol.RunID, error) {
 	run, _, err := findRun(ctx, l, id)
-	if !errors.Is(err, protocol.ErrNotFound) {
-		return run.RunID, err
-	}
-	if parsed, malformed := protocol.ParseRunID(id); malformed == nil {
-		return parsed, nil
-	}
-	return protocol.RunID{}, usageError{err}
+	return run.RunID, err
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -67,7 +66,7 @@ func (w *runWatch) readFrame(ctx context.Context) error {
 	for range 2 { // the first page may show that the window has moved
 		after := w.window()
 		page, err := w.st.RunSteps(ctx, w.id, store.StepQuery{After: after, Limit: frameSteps})
-		if err != nil && !errors.Is(err, protocol.ErrNotFound) { // an older server has no steps
+		if err != nil {
 			return err
 		}
 		w.steps = page

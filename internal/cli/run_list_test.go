@@ -101,7 +101,7 @@ func TestCausesThatNeedTimeOrAnIncompleteFleet(t *testing.T) {
 			t.Errorf("%s: cause %+v, want %q: %s", task, got, kind, summary)
 		}
 	}
-	// The scene's worker holds a lease and does not report, like one of an earlier release.
+	// The scene's worker holds a lease and does not report, like one that is draining.
 	s.Plan("mail", tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1}, `{}`)
 	report := store.WorkerReport{ID: uuid.New(), Name: "new", Workflows: []string{"known"}, Queues: []string{"default"}}
 	if err := s.Worker.ReportWorker(ctx, report, time.Hour); err != nil {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -23,7 +22,7 @@ type runDetail struct {
 	Terms      []store.LeaseTerm     `json:"lease_terms"`
 	Journal    []journalEntry        `json:"journal"`
 	Operations []store.OperationView `json:"operations"`
-	// Family is nil with an older server.
+	// Family is nil if the steps are filtered.
 	Family *store.TaskEffects `json:"task_effects,omitempty"`
 }
 
@@ -72,10 +71,7 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 	filtered := q != store.StepQuery{}
 	history = history || e.output == "json" || !e.table() && !filtered
 	if e.output != "tsv" || filtered {
-		d.Steps, err = readSteps(ctx, l, d.RunID, q)
-		if errors.Is(err, protocol.ErrNotFound) && !filtered {
-			d.Steps, history = nil, true // an older server has no steps
-		} else if err != nil {
+		if d.Steps, err = readSteps(ctx, l, d.RunID, q); err != nil {
 			return err
 		}
 	}
@@ -85,11 +81,11 @@ func (e *env) showRun(ctx context.Context, l ledger, id string, q store.StepQuer
 		}
 	}
 	if e.output != "tsv" && !filtered {
-		if effects, err := l.TaskEffects(ctx, d.TaskID); err == nil {
-			d.Family = &effects
-		} else if !errors.Is(err, protocol.ErrNotFound) {
+		effects, err := l.TaskEffects(ctx, d.TaskID)
+		if err != nil {
 			return err
 		}
+		d.Family = &effects
 	}
 	if e.output == "json" {
 		return e.printJSON(d)
@@ -160,10 +156,6 @@ func (d *runDetail) summary(history, explain bool) []pair {
 	if d.BlockedDetail != nil && explain {
 		traceback = d.BlockedDetail.Traceback
 	}
-	compensation := "compensation"
-	if !explain { // TSV keeps the key that earlier releases printed
-		compensation = "compensated by"
-	}
 	standing := make([]string, len(d.StandingEffects))
 	for i, effect := range d.StandingEffects {
 		standing[i] = describeEffect(effect) + " is not compensated"
@@ -185,7 +177,7 @@ func (d *runDetail) summary(history, explain bool) []pair {
 		{"continues", runOf(d.ContinuedFrom)},
 		{"continued as", runOf(d.ContinuedAs)},
 		{"compensates", runOf(d.Compensates)},
-		{compensation, runOf(d.CompensatedBy)},
+		{"compensation", runOf(d.CompensatedBy)},
 		{"owner", owner},
 		{"created", stamp(d.CreatedAt)},
 		{"finished", stampOf(d.FinishedAt)},

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
-	"net/http/httptest"
 	"strings"
 	"testing"
 	"time"
@@ -146,19 +144,4 @@ func TestStepsWithARetryPolicyHaveOneRow(t *testing.T) {
 	if draft, page := steps[0], steps[2]; draft.Attempts != 3 || page.Error != busy.Error() || page.NextRetryAt.Sub(page.StartedAt) < time.Hour {
 		t.Errorf("draft = %+v, page.1 = %+v", draft, page)
 	}
-}
-
-func TestRunShowWorksWithAServerWithoutSteps(t *testing.T) {
-	t.Parallel()
-	s := serve(t)
-	s.Plan("mail", unsafeTool, `{}`)
-	mux := http.NewServeMux()
-	mux.Handle("/api/v1/runs/{id}/steps", http.NotFoundHandler())
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		_, response := s.request(r.URL.RequestURI(), "")
-		_, _ = w.Write([]byte(response))
-	})
-	older := httptest.NewServer(mux)
-	defer older.Close()
-	s.expect("remote-cli", "run show task-1 -o table --server "+older.URL, 200, "epoch 1", "step-0")
 }

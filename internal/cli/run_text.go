@@ -12,7 +12,7 @@ import (
 )
 
 // followText streams the events of a run's task, starting after the run's revision. stop ends the stream and waits for its goroutine.
-// An error ends the stream silently, because live text is optional and an older server does not offer it.
+// An error ends the stream silently, because live text is optional.
 func followText(ctx context.Context, l ledger, run store.RunView) (_ <-chan store.TaskEvent, stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	events, done := make(chan store.TaskEvent), make(chan struct{})

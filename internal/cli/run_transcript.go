@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -26,9 +25,6 @@ func (w *runWatch) newSteps(ctx context.Context, run store.RunView, entries []st
 		return nil, nil
 	}
 	steps, err := readSteps(ctx, w.st, w.id, store.StepQuery{After: w.lastStep})
-	if errors.Is(err, protocol.ErrNotFound) { // an older server has no steps
-		return nil, nil
-	}
 	return slices.DeleteFunc(steps, func(st store.StepView) bool { return !committed[st.StepID] || st.Kind != "do" && !isInTranscript(st) }), err
 }
 

@@ -43,7 +43,6 @@ Workflows and tools get your other variables. See docs/operations/production.md.
 	}
 	cmd.PersistentFlags().StringVar(&o.app, "app", "", "a Python module and its leasehold.App, such as shop:app (default: LEASEHOLD_APP)")
 	cmd.PersistentFlags().StringSliceVar(&o.toolsOnly, "tools-only-env", nil, "names of variables that the workflows do not get (default: LEASEHOLD_TOOLS_ONLY_ENV)")
-	cmd.PersistentFlags().StringSlice("workflow-env", nil, "deprecated and ignored: the workflows get all your variables")
 	cmd.Flags().StringVar(&o.listen, "listen", "", "address of the console and the API (default: console.listen)")
 	cmd.Flags().StringVar(&o.adminListen, "admin-listen", "", "address of /livez, /readyz and /metrics (default: http.listen, else "+defaultAdminListen+")")
 	cmd.AddCommand(e.serveCredentials(), e.serveExec(&o), e.serveSetup(&o), e.serveSecrets(&o), e.serveDropLogins(&o))

@@ -46,9 +46,9 @@ func TestAmendWorksThroughTheServer(t *testing.T) {
 	amend(`{`, 2, "--server", s.url)
 	amend(`{"n":2}`, 0, "--server", s.url, "--config", s.config)
 	t.Setenv("LEASEHOLD_SERVER", s.url)
-	amend(`{"n":3}`, 0, "--config", s.config, "--actor", "local")
+	amend(`{"n":3}`, 0, "--config", s.config)
 	amend(`{"n":9007199254740993}`, 0)
-	if got := s.Text(`SELECT string_agg(actor, ' ' ORDER BY created_at) FROM leasehold.audit_log WHERE action = 'amend'`); got != "otto local otto" {
+	if got := s.Text(`SELECT string_agg(actor, ' ' ORDER BY created_at) FROM leasehold.audit_log WHERE action = 'amend'`); got != "otto otto otto" {
 		t.Errorf("amended by %s", got)
 	}
 	if got := s.Text(`SELECT request_body ->> 'n' FROM leasehold.tool_operations WHERE operation_id = $1`, id); got != "9007199254740993" {

@@ -163,7 +163,10 @@ func (e *env) warnOfRestarts(r store.RetryTask, plan store.RetryPlan) {
 }
 
 func (e *env) retryTask(ctx context.Context, l ledger, r store.RetryTask) error {
-	plan, _ := l.PlanRetry(ctx, r) // an older server has no dry run
+	plan, err := l.PlanRetry(ctx, r)
+	if err != nil {
+		return err
+	}
 	e.listRisks(r, plan)
 	before, readErr := l.GetTask(ctx, r.TaskID)
 	run, err := l.RetryTask(ctx, r)

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -139,13 +138,10 @@ func readTop(ctx context.Context, st ledger) (v topView, err error) {
 	if v.Inbox, err = st.BrowseInbox(ctx, false); err != nil {
 		return v, err
 	}
-	// An older server has neither of these.
-	if v.InboxCount, err = st.CountInbox(ctx); errors.Is(err, protocol.ErrNotFound) {
-		v.InboxCount = len(v.Inbox)
-	} else if err != nil {
+	if v.InboxCount, err = st.CountInbox(ctx); err != nil {
 		return v, err
 	}
-	if v.Stuck, err = st.StuckRuns(ctx, store.StuckQuery{Limit: 1}); err != nil && !errors.Is(err, protocol.ErrNotFound) {
+	if v.Stuck, err = st.StuckRuns(ctx, store.StuckQuery{Limit: 1}); err != nil {
 		return v, err
 	}
 	if v.Workers, err = st.WorkerLoads(ctx); err != nil {

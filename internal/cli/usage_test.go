@@ -88,10 +88,10 @@ func TestCommandsAcceptATaskForARun(t *testing.T) {
 	s.expect("cli", "run export "+taskOf(run), 200, run)
 	s.expect("cli", "archive show "+taskOf(run), 200, run)
 
-	const absent = "01a22fc4-1dcf-706b-967d-6e75ee0e4e1d"
-	for command, status := range map[string]int{"operation list --run ": 200, "run continue --reason test ": 404, "run export ": 404, "archive show ": 404} {
-		s.expect("cli", command+"absent", 422, `run or task "absent"`)
-		s.expect("cli", command+absent, status)
+	for _, command := range []string{"operation list --run ", "run continue --reason test ", "run export ", "archive show "} {
+		for _, id := range []string{"absent", "01a22fc4-1dcf-706b-967d-6e75ee0e4e1d"} {
+			s.expect("cli", command+id, 404, `run or task "`+id+`"`)
+		}
 	}
 }
 

@@ -13,11 +13,10 @@ const (
 
 // The variables of `leasehold serve`. Other commands in the same shell ignore them.
 const (
-	SecretVariable      = EnvPrefix + "SECRET"
-	SecretFileVariable  = EnvPrefix + "SECRET_FILE"
-	AppVariable         = EnvPrefix + "APP"
-	ToolsOnlyVariable   = EnvPrefix + "TOOLS_ONLY_ENV"
-	workflowEnvVariable = EnvPrefix + "WORKFLOW_ENV" // accepted, without effect
+	SecretVariable     = EnvPrefix + "SECRET"
+	SecretFileVariable = EnvPrefix + "SECRET_FILE"
+	AppVariable        = EnvPrefix + "APP"
+	ToolsOnlyVariable  = EnvPrefix + "TOOLS_ONLY_ENV"
 )
 
 const (
@@ -52,7 +51,7 @@ func readEnv(vars map[string]string, o Options, known map[string]leaf, named []s
 	}
 	allowed := map[string]bool{
 		configVariable: true, ServerVariable: true, TokenVariable: true,
-		SecretVariable: true, SecretFileVariable: true, AppVariable: true, ToolsOnlyVariable: true, workflowEnvVariable: true, LocalToolsVariable: true,
+		SecretVariable: true, SecretFileVariable: true, AppVariable: true, ToolsOnlyVariable: true, LocalToolsVariable: true,
 	}
 	for _, name := range append(named, o.AllowEnv...) {
 		allowed[name] = true

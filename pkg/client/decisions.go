@@ -39,11 +39,9 @@ func (c *Client) AuthorizeResend(
 
 // SettleOperation marks an effect as undone, or gives up its undo. See [store.Store.SettleOperation].
 func (c *Client) SettleOperation(ctx context.Context, s store.Settlement) error {
-	body := map[string]any{"reason": s.Actor.Reason, "revision": s.Revision, "compensated_by": s.CompensatedBy, "external": s.External}
-	if s.GiveUp { // an older server refuses the member
-		body["give_up"] = true
-	}
-	return c.act(ctx, body, "operations", string(s.OperationID), "settle")
+	return c.act(ctx, map[string]any{
+		"reason": s.Actor.Reason, "revision": s.Revision, "compensated_by": s.CompensatedBy, "external": s.External, "give_up": s.GiveUp,
+	}, "operations", string(s.OperationID), "settle")
 }
 
 // ApproveOperation allows an operation that awaits approval to be sent.

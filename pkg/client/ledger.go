@@ -112,7 +112,7 @@ func (c *Client) RetryTask(ctx context.Context, r store.RetryTask) (protocol.Run
 		Reason        string            `json:"reason"`
 		Fresh         bool              `json:"fresh"`
 		RepeatEffects bool              `json:"repeat_effects"`
-		KeepSignals   bool              `json:"keep_signals,omitempty"` // an older server refuses the member
+		KeepSignals   bool              `json:"keep_signals"`
 		Steps         []protocol.StepID `json:"steps,omitzero"`
 	}{r.Actor.Reason, r.Fresh, r.RepeatEffects, r.KeepSignals, nil}
 	if r.Steps != nil {

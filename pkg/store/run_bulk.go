@@ -46,7 +46,7 @@ type BulkItem struct {
 	Workflow  string          `json:"workflow"`
 	CreatedAt time.Time       `json:"created_at"`
 	// Outcome is cancelled, retried, continued, skipped or, in a dry run, matched.
-	Outcome string `json:"outcome" enum:"cancelled,retried,skipped,matched"`
+	Outcome string `json:"outcome" enum:"cancelled,retried,continued,skipped,matched"`
 	// Error says why the run was skipped.
 	Error string `json:"error,omitempty"`
 	// NewRunID is the run that a retry started.

@@ -31,7 +31,7 @@ type TaskResult struct {
 
 	// Cause is set while a live task, or a descendant that it waits for, is held up.
 	Cause CauseKind `json:"cause,omitempty"`
-	// FailureCode is set for a failed task, unless it is purged or a worker of an earlier release has failed it.
+	// FailureCode is set for a failed task, unless it is purged or its failure was stored without a code.
 	FailureCode FailureCode `json:"failure_code,omitempty"`
 	// FailedStep is the step of the call that has failed the task.
 	FailedStep protocol.StepID `json:"failed_step,omitempty"`

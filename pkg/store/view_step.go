@@ -35,7 +35,7 @@ type StepView struct {
 	StepID protocol.StepID `json:"step_id,omitempty"`
 	// Kind is do, call, sleep, signal, child, select, continue_as_new or attempt. One step of the kind attempt stands
 	// for consecutive executions of the workflow that each returned an error. The kinds continue_as_new and attempt
-	// have no StepID. A signal step that an older release recorded may have no StepID until the signal is received.
+	// have no StepID. In older journals, a signal step may have no StepID until the signal is received.
 	Kind string `json:"kind" enum:"do,call,sleep,signal,child,select,continue_as_new,attempt"`
 	// Target is the tool of a call, the name of a signal or the workflow of a child.
 	Target string     `json:"target,omitempty"`

@@ -30,7 +30,7 @@ func TestServeReplicasSurviveADeployANewSecretAndKills(t *testing.T) {
 
 	s.secret = rand.Text() + rand.Text()
 	s.app = "served_next:app"
-	s.environ = append(s.environ, "GREETING=hello", "LEASEHOLD_WORKFLOW_ENV=GREETING")
+	s.environ = append(s.environ, "GREETING=hello")
 	s.expectRefusal(s.command("drop-logins"), 4, "in use")
 	s.expectRefusal(s.command("exec", "run", "list"), 1, "LEASEHOLD_SECRET")
 	var (
