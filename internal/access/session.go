@@ -40,8 +40,6 @@ func markOf(u User) string {
 }
 
 // mark returns a fingerprint of the tenant settings, or "" if there are none. Sessions end when the fingerprint changes.
-// A release that predates tenant limits accepts only sessions marked "". That release thus refuses a user who is limited to
-// tenants, instead of giving the user access to all tenants.
 func (p *provider) mark() string {
 	if p.cfg.TenantClaim == "" {
 		return ""

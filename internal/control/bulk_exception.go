@@ -50,7 +50,7 @@ func (b *BulkDecision) checkRoutine(ctx context.Context, d Decider, o store.Oper
 
 // checkUnamended refuses bulk approval of a call whose request may ignore an operator's amendment of an earlier call.
 // It refuses every call of an undo run, of a run with an amended call, and of a resuming retry whose family may have an
-// amendment. checkRoutine's test for a "hold" event is not enough, because older releases wrote no such event for these
+// amendment. checkRoutine's test for a "hold" event is not enough, because older journals have no such event for these
 // calls.
 func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 	// A workflow can also undo a call in its own run.
@@ -63,7 +63,7 @@ func checkUnamended(ctx context.Context, d Decider, run store.RunView) error {
 		return err
 	}
 	amended := slices.ContainsFunc(slices.Concat(cancelled, failed), func(o store.OperationView) bool { return o.Amended > 0 })
-	// The API of an older release does not say whether the family has an amendment.
+	// FamilyAmended is nil for a run that has ended, so an amendment cannot be ruled out.
 	resumesAmended := run.ResumedFrom != nil && (run.FamilyAmended == nil || *run.FamilyAmended)
 	if amended || resumesAmended || run.Compensates != nil {
 		return fmt.Errorf("%w: its request may lack an earlier amendment: decide it by id", protocol.ErrNotAllowed)

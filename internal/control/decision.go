@@ -14,7 +14,7 @@ import (
 // CheckResolution validates a decision. A decision that an operation succeeded should give the effect's id at the remote service,
 // or set noRemoteID to state that the effect has no id.
 //
-// Omitting both is only a warning, because CLIs and API clients of earlier releases omit both.
+// Omitting both is only a warning, because the decision is valid without an id.
 func CheckResolution(d store.Decision, noRemoteID bool) (warning, err error) {
 	warning = require(d.Status != protocol.OperationSucceeded || d.RemoteID != "" || noRemoteID,
 		"remote_id", "is missing: give the effect's id at the remote service, or state that it has none")

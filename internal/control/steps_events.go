@@ -57,7 +57,7 @@ func (b *stepBuilder) addSelect(e store.JournalEntry, winner protocol.StepID, se
 	}
 }
 
-// signalStep starts or restarts the step that waits for the signal name, and returns it. Older releases journaled the
+// signalStep starts or restarts the step that waits for the signal name, and returns it. Older journals have the
 // id of a waiting step only if it asked a question, so id may be empty until the signal is received.
 func (b *stepBuilder) signalStep(e store.JournalEntry, name string, id protocol.StepID) *step {
 	st := b.byID[id]

@@ -15,25 +15,25 @@ type failedStep struct {
 	err stepError
 }
 
-var releasedBackoffID = regexp.MustCompile(`^(.+)/(\d+)/backoff$`)
+var backoffID = regexp.MustCompile(`^(.+)/(\d+)/backoff$`)
 
-// releasedRetry infers from the id of a backoff sleep which failed steps run again after it. Workers
-// of earlier releases did not journal that.
-func releasedRetry(sleep protocol.StepID, failed []failedStep) (retry stepRetry) {
-	m := releasedBackoffID.FindStringSubmatch(string(sleep))
+// inferRetry infers from the id of a backoff sleep which failed steps run again after it. Older
+// journals do not say that.
+func inferRetry(sleep protocol.StepID, failed []failedStep) (retry stepRetry) {
+	m := backoffID.FindStringSubmatch(string(sleep))
 	if m == nil {
 		return retry
 	}
 	retry.Attempt, _ = strconv.Atoi(m[2]) // digits
 	for _, f := range failed {
-		if strings.HasPrefix(string(f.id)+".", m[1]+".") && !isReleasedFailure(f.err) {
+		if strings.HasPrefix(string(f.id)+".", m[1]+".") && !hasFailureType(f.err) {
 			retry.Steps = append(retry.Steps, f.id)
 		}
 	}
 	return retry
 }
 
-// isReleasedFailure reports whether a released worker's error was marked with workflow.Fail.
-func isReleasedFailure(e stepError) bool {
-	return strings.HasSuffix(e.Type, "/pkg/workflow.failure") || slices.ContainsFunc(e.Causes, isReleasedFailure)
+// hasFailureType reports whether an error in an older journal was marked with workflow.Fail.
+func hasFailureType(e stepError) bool {
+	return strings.HasSuffix(e.Type, "/pkg/workflow.failure") || slices.ContainsFunc(e.Causes, hasFailureType)
 }

@@ -14,7 +14,7 @@ type stepError struct {
 	Causes        []stepError
 }
 
-// stepSleep is a journaled sleep. Backoff is nil if a released worker wrote it.
+// stepSleep is a journaled sleep. Backoff is nil in older journals.
 type stepSleep struct {
 	MS      int64
 	Backoff *bool
@@ -48,7 +48,7 @@ func (b *stepBuilder) beginLocal(e store.JournalEntry, start time.Time) *step {
 func (b *stepBuilder) addBackoff(id protocol.StepID, sleep stepSleep, until time.Time) (found bool) {
 	retry := sleep.Retry
 	if sleep.Backoff == nil {
-		retry = releasedRetry(id, b.failed)
+		retry = inferRetry(id, b.failed)
 	}
 	b.failed = nil
 	for _, id := range retry.Steps {

@@ -50,8 +50,8 @@ func NewTool(t config.Tool, c tools.Capabilities) Tool {
 	return tool
 }
 
-// DescribeRecovery returns Tool.Recovery for display. It replaces "person", which the JSON keeps for
-// compatibility, with "manual review".
+// DescribeRecovery returns Tool.Recovery for display. It replaces "person", the value in JSON and TSV,
+// with "manual review".
 func DescribeRecovery(recovery string) string {
 	return strings.ReplaceAll(recovery, string(tools.ActionPerson), "manual review")
 }

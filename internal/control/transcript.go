@@ -143,7 +143,7 @@ func newTurn(number int, reply agent.Reply, private bool) *store.TurnView {
 	return turn
 }
 
-// reasoning returns a reply's reasoning. Earlier releases stored it only in the member in which an
+// reasoning returns a reply's reasoning. Older journals have it only in the member in which an
 // OpenAI-compatible server returned it.
 func reasoning(reply agent.Reply) string {
 	if reply.Reasoning != "" {

@@ -59,7 +59,7 @@ func Holds() []Hold {
 		}},
 		{Reason: HoldUnwanted, SurvivesAmendment: true, Cause: Cause{
 			Kind: "limit", Summary: "is stopped by an interrupt or an earlier failed write",
-			Advice: "A worker of this release withdraws it. Check that one runs.",
+			Advice: "A worker withdraws it. Check that one runs.",
 		}},
 		{Reason: HoldLookup, Cause: Cause{
 			Kind: "limit", Delayed: true, Summary: "waits until its service would show a send from before the restore or failover",
@@ -71,7 +71,7 @@ func Holds() []Hold {
 	}
 }
 
-// HoldOf returns the properties of a stored hold, or the zero Hold for "". Workers of protocol 8 or older store any name that a
+// HoldOf returns the properties of a stored hold, or the zero Hold for "". Older rows have any name that a
 // workflow has given, and each such name means [HoldApproval].
 func HoldOf(stored string) Hold {
 	if stored == "" {

@@ -44,8 +44,9 @@ func (s *Store) WithdrawWorker(ctx context.Context, id uuid.UUID) error {
 type LiveWorkers struct {
 	// Reports has at most 1,000 entries, ordered by name.
 	Reports []WorkerReport `json:"reports"`
-	// Incomplete is set if workers may be running that Reports lacks, such as those of an older release, which send no reports.
-	// A workflow or queue that is missing from Reports may then still have a worker.
+	// Incomplete is set if workers may be running that Reports lacks, because the list is full, or because a worker is
+	// starting or draining, or its reports have failed. A workflow or queue that is missing from Reports may then still have
+	// a worker.
 	Incomplete bool `json:"incomplete"`
 }
 

@@ -52,7 +52,7 @@ func cureOfRejection(d *protocol.MismatchDetail) string {
 		"Deploy a request that fits the tool, and raise the version of call %q. Runs in which that call has succeeded keep its result.", d.Rejected)
 }
 
-// IfContinued says what `run continue` would do to a blocked run. detail may be nil, as after a block by an older worker.
+// IfContinued says what `run continue` would do to a blocked run. detail may be nil, because older rows lack it.
 func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
 	d := cmp.Or(detail, &protocol.MismatchDetail{})
 	skips := make([]string, len(d.Skips))

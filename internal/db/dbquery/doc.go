@@ -1,4 +1,4 @@
-// Package dbquery has the SQL statements that are not part of the released API of package store, with one file for each
+// Package dbquery has the SQL statements that are not part of the exported API of package store, with one file for each
 // subject. None of it is public API. Package store runs the exported SQL constants, and scans their rows into its
 // own types.
 //

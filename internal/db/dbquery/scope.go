@@ -21,7 +21,7 @@ type ScopeView struct {
 	// CreatedAt is when the task was created.
 	CreatedAt time.Time
 	// Creator is the actor who created the task. A child or an undo inherits the Creator of the task that caused it. Creator never
-	// changes, and is empty for a task from a release that did not record it.
+	// changes, and is empty in older rows.
 	Creator string
 	// Questions are the signals that answer the run's open questions.
 	Questions []string

@@ -21,7 +21,7 @@ func IsNew(c store.Contract, highWater store.Beat) bool {
 }
 
 // WitnessIsAhead returns a warning if the gate sees no difference, and yet the witness has later heartbeats than the database.
-// Otherwise it returns "". Work goes on, because earlier releases let a new database run under an old witness. Read highWater before c.
+// Otherwise it returns "". Work goes on, because the database may be a new one under an old witness. Read highWater before c.
 func WitnessIsAhead(c store.Contract, highWater store.Beat) string {
 	if c.Beat.Number == 0 || c.Difference != "" || c.Standby || highWater.Incarnation != c.Incarnation || highWater.Number <= c.Beat.Number {
 		return ""

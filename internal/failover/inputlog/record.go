@@ -1,7 +1,7 @@
 // Package inputlog compares the console's log with a database that has lost commits. It finds the inputs that an operator must
 // repeat, those that must never be repeated, and the tasks that are lost.
 //
-// An input has survived if the database has it under its stored time, which the log has as accepted_at. Lines of release 0.8
+// An input has survived if the database has it under its stored time, which the log has as accepted_at. Lines of older logs
 // lack that time. They are matched by their key or their subject, and are reported as uncertain if that fails.
 //
 // The package only reads. It knows nothing of what bypasses the console, or of lines that the log has dropped.
@@ -17,7 +17,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// The messages of the console's lines. They differ because operators of 0.8 repeat every line with the first.
+// The messages of the console's lines.
 const (
 	InputMessage = "input accepted"
 	TaskMessage  = "task submitted"

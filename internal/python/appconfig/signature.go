@@ -10,7 +10,7 @@ import (
 
 // EntryDiffers reports whether an entry's input_schema was generated from a signature other than the function's current
 // one. It compares the signature digests in inputSchema and t.InputSchema. Both results are false if either schema has
-// no digest, as when it is handwritten or comes from an older release.
+// no digest, as when it is handwritten or is in an older entry.
 func (t Tool) EntryDiffers(inputSchema json.RawMessage) (differs, known bool) {
 	own := schemas.Signature(t.InputSchema)
 	printed := schemas.Signature(inputSchema)

@@ -1,5 +1,4 @@
-// Package intentkey reads a tool's intent_key: one JSON Pointer, or several as in "/charge, /amount". Such a list is
-// also a valid single pointer, so released programs accept it in an operation's stored capabilities. The SQL function
+// Package intentkey reads a tool's intent_key: one JSON Pointer, or several as in "/charge, /amount". The SQL function
 // value_at_pointer splits the list in the same way.
 package intentkey
 

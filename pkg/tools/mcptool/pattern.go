@@ -36,8 +36,8 @@ func (a *adapter) remoteName(req tools.Request) string {
 }
 
 // withImages adds the member "$images" to doc, a tool's result, so that an agent's model sees the images in content. It
-// skips images that doc already contains. Only tools served by a pattern get this member, because the result format of
-// other tools must stay compatible with earlier releases.
+// skips images that doc already contains. Only tools served by a pattern get this member, because workflows decode the
+// results of other tools into their own types.
 func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
 	images := slices.DeleteFunc(slices.Clone(content), func(c mcp.Content) bool {
 		image, ok := c.(*mcp.ImageContent)

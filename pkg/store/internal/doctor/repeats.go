@@ -61,7 +61,7 @@ func repeatChecks() []Check {
 			Code: "repeat-overdue", Group: Ledger, Severity: Warning,
 			Title:   "a repeat is still waiting, although the earlier operation has ended",
 			Meaning: "No worker has decided it within the grace period, or the earlier operation's compensation has not finished.",
-			Action:  "Check that workers of this release are running. Then check the compensation of the earlier operation's run.",
+			Action:  "Check that workers are running. Then check the compensation of the earlier operation's run.",
 			sql:     repeatOverdueSQL,
 		},
 	}

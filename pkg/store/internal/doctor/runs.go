@@ -101,7 +101,7 @@ const callUnsentSQL = `
   CROSS JOIN LATERAL leasehold.unsent_calls(r.run_id) u`
 
 // This check finds runs whose replay skipped a call that had already had an effect. Workers record that in a journal note.
-// Workers of protocol 1 did not, so the last part of the query searches the operations from before the upgrade. It looks for a
+// The oldest journals lack that note, so the last part of the query searches the operations of those runs. It looks for a
 // replay that called a tool a second time: with a new effect version, under a new step id, or after a task retry.
 const skippedEffectSQL = `
   SELECT j.run_id::text, 'ended without reaching ' || (j.payload #>> '{note,skipped}')
