@@ -121,14 +121,21 @@ func TestUnsafeUseOfTenantIsRefused(t *testing.T) {
 	}
 }
 
-func TestLiteralTenantPlaceholderKeepsItsMeaning(t *testing.T) {
+func TestEscapedTenantPlaceholderIsSentAsText(t *testing.T) {
 	t.Parallel()
-	folder := folderWith(t, map[string]string{"${tenant}": "shared"})
 	r := serve(t, says(http.StatusTooManyRequests, `{}`))
-	made := tool(t, yamlf(`{url: %q, headers: [{name: K, value_file: "%s/${tenant}"}, {name: K, value: "$${tenant}"}]}`, r.URL, folder))
+	made := tool(t, yamlf(`{url: %q, headers: [{name: K, value: "$${tenant}"}]}`, r.URL))
 	o := call(t, made, requestOf("acme"))
 	mustBe(t, o, tools.NotExecuted)
-	if got := strings.Join(r.seen()[0].Header["K"], " "); got != "shared ${tenant}" || o.PauseByTenant {
+	if got := strings.Join(r.seen()[0].Header["K"], " "); got != "${tenant}" || o.PauseByTenant {
 		t.Errorf("sent %q; PauseByTenant is %t", got, o.PauseByTenant)
 	}
+}
+
+func TestFileNamedLikeThePlaceholderIsNoSharedSecret(t *testing.T) {
+	t.Parallel()
+	folder := folderWith(t, map[string]string{"${tenant}": "shared"})
+	r := serve(t, says(http.StatusOK, `{}`))
+	made := tool(t, yamlf(`{url: %q, headers: [{name: K, value_file: "%s/${tenant}"}]}`, r.URL, folder))
+	mustBe(t, call(t, made, requestOf("acme")), tools.NotSent)
 }
