@@ -14,7 +14,7 @@ func TestNotifyEntriesGetDefaultsAndAreChecked(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got, err := c.EffectiveNotify(); err != nil || !strings.Contains(got, "events: [approval, question, review, blocked, failed]") || c.Notify[0].Queue != "default" {
+	if got, err := c.EffectiveNotify(); err != nil || !strings.Contains(got, "events: [approval, question, review, blocked, failed, stuck]") || c.Notify[0].Queue != "default" {
 		t.Errorf("printed %q, %v", got, err)
 	}
 	for notify, says := range map[string]string{
