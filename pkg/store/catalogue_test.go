@@ -84,7 +84,6 @@ var withoutLease = map[string]string{
 	"hidden_tasks":              "as tasks_with_hidden_fields",
 	"input_is_hidden":           "compares its arguments with the rules",
 	"unencrypted_field":         "compares its arguments with the rules",
-	"names_tool":                "reads no table",
 	"reported_mappings":         "reads the rules",
 	"sender_rules":              "reads the rules",
 	"rules_in_force":            "reads the rules",

@@ -7,16 +7,16 @@ const runCandidates = `unnest($1::text[], $2::int[]) t(status, most) CROSS JOIN 
       WHERE x.status = t.status AND x.created_at >= coalesce(now() - $3::bigint * interval '1 millisecond', '-infinity')
       ORDER BY x.created_at DESC LIMIT t.most) x`
 
-// CountRunsSQL counts the matching runs of each status, and reports whether the scan reached its limit.
-const CountRunsSQL = `SELECT t.status, count(*) FILTER (
+// countRunsSQL counts the matching runs of each status, and reports whether the scan reached its limit.
+const countRunsSQL = `SELECT t.status, count(*) FILTER (
       WHERE ($4::text[] IS NULL OR x.tenant_id = ANY ($4))
         AND ($5::jsonb IS NULL OR (SELECT k.labels FROM leasehold.agent_tasks k WHERE k.task_id = x.task_id) @> $5)
         AND ` + runMatches + ` AND NOT ($9::boolean AND ` + isChild + `) AND (NOT $10::boolean OR ` + isRoot + `)), count(*) = t.most
   FROM ` + runCandidates + ` GROUP BY t.status, t.most`
 
-// CountOperationsSQL is CountRunsSQL for the operations of tool $1 and the tenants $2. Each branch of the union matches
+// countOperationsSQL is countRunsSQL for the operations of tool $1 and the tenants $2. Each branch of the union matches
 // a partial index. It reads at most $3 open operations from each branch, and $4 operations of each final status.
-const CountOperationsSQL = `SELECT o.status, count(*) FILTER (WHERE ` + operationMatches + `), count(*) >= min(o.most) FROM (
+const countOperationsSQL = `SELECT o.status, count(*) FILTER (WHERE ` + operationMatches + `), count(*) >= min(o.most) FROM (
     (` + countedOperations + ` x.status = 'prepared' AND x.hold IS NULL AND x.approved_until IS NULL LIMIT $3) UNION ALL
     (` + countedOperations + ` x.status = 'prepared' AND (x.hold IS NOT NULL OR x.approved_until IS NOT NULL) LIMIT $3) UNION ALL
     (` + countedOperations + ` x.status = 'dispatching' LIMIT $3) UNION ALL
@@ -28,8 +28,8 @@ const CountOperationsSQL = `SELECT o.status, count(*) FILTER (WHERE ` + operatio
       ORDER BY x.created_at DESC LIMIT $4) f) o
   GROUP BY o.status`
 
-// CountRunOperationsSQL counts the live and archived operations of run $3.
-const CountRunOperationsSQL = `SELECT o.status, count(*), false FROM (SELECT x.* FROM ` + allOperations + ` WHERE x.run_id = $3) o
+// countRunOperationsSQL counts the live and archived operations of run $3.
+const countRunOperationsSQL = `SELECT o.status, count(*), false FROM (SELECT x.* FROM ` + allOperations + ` WHERE x.run_id = $3) o
   WHERE ` + operationMatches + ` GROUP BY o.status`
 
 const (
@@ -38,13 +38,13 @@ const (
 	operationMatches = `($1 = '' OR o.tool_name = $1) AND ($2::text[] IS NULL OR split_part(o.operation_id, '/', 1) = ANY ($2))`
 )
 
-// WorkflowsSQL summarises by workflow the runs of the tenants $1. It reads at most $2 runs of each
+// workflowsSQL summarises by workflow the runs of the tenants $1. It reads at most $2 runs of each
 // live status, and the newest $3 finished runs that are at most $4 milliseconds old. The finished
 // statuses share that limit, because a limit for each would distort the failure rate.
 //
 // The last two columns say whether a live status reached $2, and the creation time at which $3 cut off the finished runs.
 // If no run matches, the query returns one row with an empty workflow name, so that those columns are still present.
-const WorkflowsSQL = `WITH live AS MATERIALIZED (
+const workflowsSQL = `WITH live AS MATERIALIZED (
     SELECT r.* FROM unnest(ARRAY['pending','running']) t(status) CROSS JOIN LATERAL (
       ` + summarisedRuns + ` t.status ORDER BY x.created_at DESC LIMIT $2) r),
   finished AS MATERIALIZED (

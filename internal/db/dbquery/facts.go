@@ -12,11 +12,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-// NamedRunFactsSQL reads the facts of the runs $2.
-const NamedRunFactsSQL = `SELECT leasehold.run_facts($2, false, $1)`
+// namedRunFactsSQL reads the facts of the runs $1.
+const namedRunFactsSQL = `SELECT leasehold.run_facts($1, false)`
 
-// LiveRunFactsSQL reads the facts of live runs of the tenants $2, workflow $3 and queue $4.
-const LiveRunFactsSQL = `SELECT leasehold.run_facts(s.runs, s.partial, $1) FROM leasehold.sample_live_runs($2, $3, $4) s`
+// liveRunFactsSQL reads the facts of live runs of the tenants $1, workflow $2 and queue $3.
+const liveRunFactsSQL = `SELECT leasehold.run_facts(s.runs, s.partial) FROM leasehold.sample_live_runs($1, $2, $3) s`
 
 // NamedRunsSQL reads the runs $2.
 const NamedRunsSQL = `WITH page AS (SELECT unnest($2::uuid[]) AS run_id)` + noEdge + readRuns
@@ -178,13 +178,13 @@ type OperationFacts struct {
 
 // NamedRunFacts returns the facts of runs, and of the live descendants that they wait for, in no order.
 func NamedRunFacts(ctx context.Context, pool *pgxpool.Pool, runs []protocol.RunID) ([]RunFacts, error) {
-	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read the facts of runs", NamedRunFactsSQL, nil, mapSlice(runs, protocol.RunID.String))), scanFacts)
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read the facts of runs", namedRunFactsSQL, mapSlice(runs, protocol.RunID.String))), scanFacts)
 }
 
 // LiveRunFacts is [NamedRunFacts] for the live runs that match the tenants, workflow and queue.
 // With 1,000 or more of them, it reads a selection and sets Partial.
 func LiveRunFacts(ctx context.Context, pool *pgxpool.Pool, tenants []string, workflow, queue string) ([]RunFacts, error) {
-	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read the facts of live runs", LiveRunFactsSQL, nil, tenants, workflow, queue)), scanFacts)
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read the facts of live runs", liveRunFactsSQL, tenants, workflow, queue)), scanFacts)
 }
 
 func scanFacts(row pgx.CollectableRow) (RunFacts, error) {

@@ -31,5 +31,5 @@ func Search(ctx context.Context, pool *pgxpool.Pool, text string) ([]Hit, error)
 	if u, err := uuid.Parse(text); err == nil {
 		id = &u
 	}
-	return dbcall.Query(ctx, pool, dbcall.Retried("search", SearchSQL, text, id), pgx.RowToStructByPos[Hit])
+	return dbcall.Query(ctx, pool, dbcall.Retried("search", searchSQL, text, id), pgx.RowToStructByPos[Hit])
 }

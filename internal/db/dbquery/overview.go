@@ -31,8 +31,8 @@ const OverviewSQL = `SELECT clock_timestamp(),
       WHERE y.run_id = h.run_id AND y.epoch = h.epoch OFFSET 0) j ON true
   ) l`
 
-// ThroughputSQL counts the runs and takeovers of each minute of the last hour.
-const ThroughputSQL = `WITH hour AS (SELECT date_trunc('minute', now()) - interval '59 min' AS at),
+// throughputSQL counts the runs and takeovers of each minute of the last hour.
+const throughputSQL = `WITH hour AS (SELECT date_trunc('minute', now()) - interval '59 min' AS at),
   recent AS MATERIALIZED (
     SELECT r.run_id, r.status, r.created_at FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
@@ -67,8 +67,8 @@ const WorkerLoadsSQL = `SELECT coalesce(nullif(j.worker, ''), 'unnamed'), count(
     WHERE y.run_id = h.run_id AND y.epoch = h.epoch OFFSET 0) j
   GROUP BY 1 ORDER BY 1`
 
-// ToolActivitySQL counts the operations of recent runs by tool.
-const ToolActivitySQL = `WITH recent AS MATERIALIZED (
+// toolActivitySQL counts the operations of recent runs by tool.
+const toolActivitySQL = `WITH recent AS MATERIALIZED (
     SELECT s.run_id FROM unnest(ARRAY['pending','running','succeeded','failed','cancelled']) t(status)
     CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x WHERE x.status = t.status
@@ -98,7 +98,7 @@ type Minute struct {
 // Throughput returns the counts for each of the last 60 minutes, oldest first. It counts at most 10,000 runs of each
 // status, and the takeovers of the newest 2,000 runs.
 func Throughput(ctx context.Context, pool *pgxpool.Pool) ([]Minute, error) {
-	return dbcall.Query(ctx, pool, dbcall.Retried("read the throughput", ThroughputSQL), pgx.RowToStructByPos[Minute])
+	return dbcall.Query(ctx, pool, dbcall.Retried("read the throughput", throughputSQL), pgx.RowToStructByPos[Minute])
 }
 
 // ToolActivity counts a tool's operations in recent runs by status.
@@ -109,5 +109,5 @@ type ToolActivity struct {
 
 // ReadToolActivity counts the operations of the newest 500 runs, by tool.
 func ReadToolActivity(ctx context.Context, pool *pgxpool.Pool) ([]ToolActivity, error) {
-	return dbcall.Query(ctx, pool, dbcall.Retried("count operations of tools", ToolActivitySQL), pgx.RowToStructByPos[ToolActivity])
+	return dbcall.Query(ctx, pool, dbcall.Retried("count operations of tools", toolActivitySQL), pgx.RowToStructByPos[ToolActivity])
 }

@@ -30,7 +30,7 @@ type record = struct {
 // and without outputs. It adds entries of the kinds "operation" and "lease", and ends with one of
 // the kind "now", which has the database's time. The payloads are not a stable format.
 func StepRecords[R ~record](ctx context.Context, pool *pgxpool.Pool, id protocol.RunID) ([]R, error) {
-	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read steps", StepRecordsSQL, uuid.UUID(id))),
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read steps", stepRecordsSQL, uuid.UUID(id))),
 		func(row pgx.CollectableRow) (R, error) {
 			var e record
 			err := row.Scan((*uuid.UUID)(&e.RunID), (*int64)(&e.Revision), &e.Kind, (*string)(&e.StepID), (*[]byte)(&e.Payload), &e.CreatedAt)
@@ -60,7 +60,7 @@ type StepOutput struct {
 
 // StepOutputs returns one output for each source. It omits values over maxBytes.
 func StepOutputs(ctx context.Context, pool *pgxpool.Pool, sources []StepSource, maxBytes int) ([]StepOutput, error) {
-	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read step outputs", StepOutputsSQL,
+	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read step outputs", stepOutputsSQL,
 		mapSlice(sources, func(s StepSource) string { return s.RunID.String() }),
 		mapSlice(sources, func(s StepSource) int64 { return int64(s.Revision) }),
 		mapSlice(sources, func(s StepSource) string { return string(s.OperationID) }),

@@ -1,7 +1,7 @@
 package dbquery
 
-// SearchSQL finds runs, tasks and operations by id.
-const SearchSQL = `SELECT 'run', r.run_id::text, 'run id or trace id' FROM leasehold.agent_runs r WHERE r.run_id = $2
+// searchSQL finds runs, tasks and operations by id.
+const searchSQL = `SELECT 'run', r.run_id::text, 'run id or trace id' FROM leasehold.agent_runs r WHERE r.run_id = $2
   UNION ALL
   SELECT 'run', r.run_id::text, 'run id, archived' FROM leasehold.archived_runs r WHERE r.run_id = $2
   UNION ALL

@@ -49,16 +49,16 @@ func CountRuns(ctx context.Context, pool *pgxpool.Pool, q RunFilter, tenants []s
 	}
 	statuses := []string{"pending", "running", "succeeded", "failed", "cancelled"}
 	limits := []int{MaxCounted, MaxCounted, maxFinishedCounted, maxFinishedCounted, maxFinishedCounted}
-	return dbcall.Query(ctx, pool, inOrder(dbcall.Retried("count runs", CountRunsSQL,
+	return dbcall.Query(ctx, pool, inOrder(dbcall.Retried("count runs", countRunsSQL,
 		statuses, limits, since, tenants, labels, q.Workflow, q.Queue, q.Tenant, q.NoChildren, q.Roots)), pgx.RowToStructByPos[StatusCount])
 }
 
 // CountOperations is [CountRuns] for operations. The tool and the run are optional filters.
 // The counts of a run are exact, and include archived operations.
 func CountOperations(ctx context.Context, pool *pgxpool.Pool, tool string, run protocol.RunID, tenants []string) ([]StatusCount, error) {
-	c := dbcall.Retried("count operations", CountOperationsSQL, tool, tenants, MaxCounted, maxFinishedCounted)
+	c := dbcall.Retried("count operations", countOperationsSQL, tool, tenants, MaxCounted, maxFinishedCounted)
 	if !run.IsZero() {
-		c = dbcall.Retried("count operations", CountRunOperationsSQL, tool, tenants, uuid.UUID(run))
+		c = dbcall.Retried("count operations", countRunOperationsSQL, tool, tenants, uuid.UUID(run))
 	}
 	return dbcall.Query(ctx, pool, inOrder(c), pgx.RowToStructByPos[StatusCount])
 }
@@ -88,7 +88,7 @@ type WorkflowSummary struct {
 // Nil tenants select all tenants.
 func Workflows(ctx context.Context, pool *pgxpool.Pool, window time.Duration, tenants []string) (WorkflowSummary, error) {
 	var sum WorkflowSummary
-	c := dbcall.Retried("summarise workflows", WorkflowsSQL, tenants, MaxCounted, ScanLimit, window.Milliseconds())
+	c := dbcall.Retried("summarise workflows", workflowsSQL, tenants, MaxCounted, ScanLimit, window.Milliseconds())
 	rows, err := dbcall.Query(ctx, pool, inOrder(c), func(row pgx.CollectableRow) (w WorkflowStats, err error) {
 		var median, p95 zeronull.Int8
 		err = row.Scan(&w.Workflow, &w.Pending, &w.Running, &w.Succeeded, &w.Failed, &w.Cancelled,

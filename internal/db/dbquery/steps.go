@@ -1,11 +1,11 @@
 package dbquery
 
-// StepRecordsSQL reads the journal and the operations of a run and of the runs that it resumes,
+// stepRecordsSQL reads the journal and the operations of a run and of the runs that it resumes,
 // without their outputs. One statement gives them one snapshot.
 //
 // Operations that one journal entry has registered share that entry's timestamp. The query sorts them by the length of the step id
 // and then by the id, so that step-2 comes before step-10.
-const StepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
+const stepRecordsSQL = `WITH RECURSIVE line(run_id, depth) AS (
     SELECT $1::uuid, 0
     UNION ALL
     SELECT r.resumed_from, l.depth + 1 FROM line l CROSS JOIN LATERAL (
@@ -53,10 +53,10 @@ const stepOperation = `x.operation_id, x.step_id, x.tool_name AS tool, x.status,
     CASE WHEN x.capabilities ? 'once_within_ms' THEN leasehold.repeated_operation(x.operation_id) END AS repeats,
     CASE WHEN x.hold IS NOT NULL THEN leasehold.holds_of(x.operation_id) END AS holds`
 
-// StepOutputsSQL reads the output of each given journal entry or operation, in the given order. An output over $4 bytes is omitted.
+// stepOutputsSQL reads the output of each given journal entry or operation, in the given order. An output over $4 bytes is omitted.
 // If an operation has hidden fields, the query also returns its request, so that the caller can mask their values in the response.
 // That request counts towards $4. The compressed copy of a model's reply is left out, because it cannot be masked.
-const StepOutputsSQL = `SELECT CASE WHEN s.fits THEN coalesce(o.result, j.output) END,
+const stepOutputsSQL = `SELECT CASE WHEN s.fits THEN coalesce(o.result, j.output) END,
     NOT s.fits AND coalesce(o.result, j.output) IS NOT NULL,
     o.hidden, CASE WHEN s.fits AND o.hidden IS NOT NULL THEN o.request_body END,
     coalesce(e.basis, ''), CASE WHEN s.fits OR o.hidden IS NULL THEN e.evidence END

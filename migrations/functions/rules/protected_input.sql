@@ -4,7 +4,7 @@
 -- or in an agent's "tools". For the built-in workflow 'plan', it does not search inside the steps' requests, where such
 -- a key is only data.
 CREATE OR REPLACE FUNCTION leasehold.names_tool(p_workflow text, p_input jsonb, p_tools text[]) RETURNS boolean
-LANGUAGE plpgsql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN (p_tools <> '{}') IS TRUE AND EXISTS (
     SELECT FROM unnest(CASE p_workflow WHEN 'plan' THEN '{$.steps[*].tool,$.steps[*].compensate.tool}'::jsonpath[]
@@ -12,7 +12,6 @@ BEGIN
       jsonb_array_elements_text(jsonb_path_query_array(p_input, p.path)) AS n(tool), unnest(p_tools) AS t(tool)
     WHERE n.tool IN (t.tool, tool_pattern(t.tool)) OR tool_pattern(n.tool) = t.tool);
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.names_tool TO leasehold_operator, leasehold_auditor;
 
 -- is_plain reports whether a plan has an unencrypted value for a field of a request. It follows references to the input.
 CREATE OR REPLACE FUNCTION leasehold.is_plain(p_plan jsonb, p_request jsonb, p_field text) RETURNS boolean

@@ -62,10 +62,8 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT x.run_id, bool_or(x.parent IS NULL), max(x.parent::text) FROM (SELECT * FROM walk LIMIT 10000) x GROUP BY 1
 $$;
 
--- run_facts returns a dbquery.RunFacts for each of p_runs and for each live descendant that they wait for. 'names_tool'
--- says whether the run's input mentions one of p_tools. An input may be large, so that is checked only for a run that
--- has an error or an open question.
-CREATE OR REPLACE FUNCTION leasehold.run_facts(p_runs uuid[], p_partial boolean, p_tools text[]) RETURNS SETOF jsonb
+-- run_facts returns a dbquery.RunFacts for each of p_runs and for each live descendant that they wait for.
+CREATE OR REPLACE FUNCTION leasehold.run_facts(p_runs uuid[], p_partial boolean) RETURNS SETOF jsonb
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
@@ -101,8 +99,6 @@ BEGIN
     'attempt_error', CASE WHEN e.kind = 'retry' THEN e.payload END, 'step_error', j.step_error, 'model_error', j.model_error,
     'failing_since', CASE WHEN e.kind = 'retry' OR coalesce(j.step_error, j.model_error) IS NOT NULL THEN failing_since(f.run_id, r.workflow) END,
     'model', CASE WHEN r.workflow = 'agent' AND (q.run_id IS NOT NULL OR j.model_error IS NOT NULL) THEN left(r.input ->> 'model', 200) END,
-    'names_tool', CASE WHEN r.status = 'failed' OR e.kind = 'retry' OR coalesce(j.step_error, j.model_error, w.questions) IS NOT NULL
-                       THEN names_tool(r.workflow, r.input, p_tools) END,
     'operations', o.facts,
     'undo_waits_for', (SELECT jsonb_build_object('operation_id', x.operation_id, 'tool', x.tool_name) FROM tool_operations x WHERE x.operation_id = u.calls[1]),
     'creators', (SELECT string_to_array(t.creators, chr(10)) FROM agent_tasks t WHERE o.facts IS NOT NULL AND t.task_id = r.task_id))
@@ -138,6 +134,6 @@ LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg
            FROM unnest('{question,blocked,blocked_detail,failure,attempt_error,step_error,model_error}'::text[]) AS d(name)))),
          to_jsonb(live_workers()),
          (SELECT count(*) FROM notified_events n WHERE n.refusals > 0 AND coalesce(n.retry_at, n.created_at) > now() - interval '2 minutes')
-  FROM sample_live_runs(NULL, '', '') s, run_facts(s.runs, s.partial, NULL) AS f(body)
+  FROM sample_live_runs(NULL, '', '') s, run_facts(s.runs, s.partial) AS f(body)
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.survey_runs TO leasehold_reconciler;
