@@ -18,7 +18,7 @@ var (
 	// ErrInUse means that a Leasehold process is connected to the database.
 	ErrInUse error = conflictError("stop Leasehold's processes first, and close a pooler's connections for them")
 	// ErrWouldLoseWork means that the previous release would lose or misread stored work.
-	ErrWouldLoseWork error = conflictError("finish or cancel this work first, because the previous release would lose or misread it")
+	ErrWouldLoseWork error = conflictError("let this work finish first, because the previous release would lose or misread it")
 )
 
 // Reversal says what [Down] did.
