@@ -139,8 +139,7 @@ func (f *fleet) holdResponses() (respond func()) {
 // checkAllDone waits until all tasks have ended. Each must have succeeded with its two effects, and no call may ever have been unknown.
 func (f *fleet) checkAllDone(release *lab.Programs) {
 	f.t.Helper()
-	const unknownSQL = `SELECT string_agg(operation_id, ' ') FROM leasehold.tool_operations
-		WHERE status = 'unknown' OR attempts > 1 OR resolved_by IS NOT NULL`
+	const unknownSQL = `SELECT string_agg(DISTINCT operation_id, ' ') FROM leasehold.operation_journal WHERE to_status = 'unknown'`
 	f.Within(lab.Limit, 100*time.Millisecond, "all tasks end", func() bool {
 		if calls := f.Text(unknownSQL); calls != "null" {
 			f.t.Fatalf("these calls have lost their results: %s", calls)

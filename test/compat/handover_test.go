@@ -49,8 +49,9 @@ func TestFleetUnderLoadIsUpgradedAndRolledBack(t *testing.T) {
 	for _, p := range upgraded {
 		p.Terminate()
 	}
+	awaitExit(t, upgraded[0]) // the worker
 	respond()
-	stop(t, upgraded...)
+	awaitExit(t, upgraded[1:]...)
 	stopLoad() // nothing can be submitted between the next two commands
 	f.command(current, "superuser", "migrate", "down").Must(t)
 	f.command(previous, "superuser", "migrate", "up").Must(t)

@@ -82,6 +82,14 @@ func stop(t *testing.T, processes ...*lab.Process) {
 	t.Helper()
 	for _, p := range processes {
 		p.Terminate()
+		awaitExit(t, p)
+	}
+}
+
+// awaitExit waits until processes have drained.
+func awaitExit(t *testing.T, processes ...*lab.Process) {
+	t.Helper()
+	for _, p := range processes {
 		if code := p.Wait(); code != 0 {
 			t.Errorf("%s exited with %d", p.Name, code)
 		}
