@@ -25,7 +25,7 @@ var current = &lab.Programs{Extra: []string{shopFolder + "/shop", fleetFolder, "
 
 func TestMain(m *testing.M) {
 	// Much of each test is waiting, so run more of them than there are cores. -parallel overrides this.
-	if err := flag.Set("test.parallel", "4"); err != nil {
+	if err := flag.Set("test.parallel", "6"); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

@@ -124,10 +124,15 @@ func (s *site) stop() {
 	clear(s.processes)
 }
 
-// poll is Until with fewer queries, which leaves the CPU to the other tests.
+// skipUndoPausesSQL wakes the compensations that poll for a call or a child. Their pause grows with their age, to ten minutes.
+const skipUndoPausesSQL = `UPDATE leasehold.run_queue SET available_at = now() + interval '1 s'
+	WHERE workflow = 'compensation' AND available_at > now() + interval '10 s'`
+
+// poll is Until with fewer queries, which leaves the CPU to the other tests. Its limit is longer, because a new
+// reconciler watches the clock for up to two minutes before it resends a resumable call.
 func (s *site) poll(what string, met func() bool) {
 	s.t.Helper()
-	s.Within(lab.Limit, 50*time.Millisecond, what, met)
+	s.Within(2*lab.Limit, 100*time.Millisecond, what, met)
 }
 
 // await waits until a query returns a row.
@@ -139,7 +144,10 @@ func (s *site) await(query string, args ...any) {
 // awaitIdle waits until all runs have ended.
 func (s *site) awaitIdle() {
 	s.t.Helper()
-	s.await(`SELECT WHERE NOT EXISTS (SELECT FROM leasehold.agent_runs WHERE finished_at IS NULL)`)
+	s.poll("all runs end", func() bool {
+		s.Exec(skipUndoPausesSQL)
+		return s.Number(unfinishedSQL) == 0
+	})
 }
 
 // exportFolder is where the archive is exported to, and runsFile is the output of `run export`. Both are in the site's folder.

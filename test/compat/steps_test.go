@@ -179,6 +179,7 @@ func (s *site) checkOutcome(task, want string) {
 	s.t.Helper()
 	var got string
 	s.poll(task+" ends", func() bool {
+		s.Exec(skipUndoPausesSQL)
 		got = s.Text(`SELECT (SELECT CASE WHEN r.finished_at IS NOT NULL THEN concat_ws(' ', r.status, r.result, r.failure)
 			WHEN r.revision > $2 THEN 'blocked ' || (j.payload->>'blocked') END`+activeRunSQL+`)`, task, s.blocked[task])
 		return got != "null"
