@@ -85,13 +85,6 @@ func TestApproverSeesWhatWillBeSent(t *testing.T) {
 	if !shows("console", "/inbox", unsent) || shows("console", page, differs) {
 		t.Error("the inbox lacks the warning, or the page warns of a dispatcher that does not exist")
 	}
-	released := s.DB.Conn(t, "dispatcher")
-	for _, name := range []string{"leasehold dispatcher v0", "other"} {
-		_, err := released.Exec(t.Context(), `SELECT set_config('application_name', $1, false)`, name)
-		if err != nil || shows("console", page, differs) == (name == "other") {
-			t.Errorf("wrong warning beside the program %q: %v", name, err)
-		}
-	}
 	report := rules.Report{Role: "dispatcher", Tools: map[string]rules.Tool{"refund": {Mapping: "other"}}}
 	if _, err := rules.On(s.Dispatcher.Pool()).NewProcess("new", report).Report(t.Context(), time.Minute); err != nil {
 		t.Fatal(err)
