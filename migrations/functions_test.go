@@ -143,14 +143,14 @@ func TestUpResetsTheGroupsGrantsAndKeepsThoseOfUsers(t *testing.T) {
 	up(t, files(map[string]string{
 		"functions/b.sql": private + function("submit_task(a int) RETURNS int", "SELECT 1") + "GRANT EXECUTE ON FUNCTION leasehold.f TO leasehold_worker;\n",
 	}), dsn)
-	mustExec(t, conn, "CREATE ROLE shop; GRANT EXECUTE ON FUNCTION leasehold.f, leasehold.submit_task TO shop")
+	mustExec(t, conn, "CREATE ROLE grantee; GRANT EXECUTE ON FUNCTION leasehold.f, leasehold.submit_task TO grantee")
 	up(t, files(map[string]string{"functions/b.sql": private + function("submit_task(a int, b int DEFAULT 0) RETURNS int", "SELECT 1")}), dsn)
 	const may = "SELECT has_function_privilege($1::text, $2::text, 'EXECUTE')"
 	if query[bool](t, conn, may, "leasehold_worker", "leasehold.f()") {
 		t.Error("the worker keeps a grant that the release lacks")
 	}
 	for _, f := range []string{"leasehold.f()", "leasehold.submit_task(int, int)"} {
-		if !query[bool](t, conn, may, "shop", f) {
+		if !query[bool](t, conn, may, "grantee", f) {
 			t.Errorf("the user's grant on %s is lost", f)
 		}
 	}

@@ -106,6 +106,9 @@ func TestWholeServerFollowsChangesOfItsList(t *testing.T) {
 	if _, added := d.Tools["fs.new"]; err != nil || len(d.Tools) != 2 || !added || !d.Tools["fs.read"].ReadOnly || d.Tools["fs.new"].ReadOnly {
 		t.Errorf("%+v, %v", d, err)
 	}
+	// The tenant's session has a list of its own, which an unlisted name refreshes.
+	req.Tool = "fs.other"
+	expect(t, a.Call(within(t), req), tools.Rejected)
 	req.Tool = "fs.write"
 	if o := a.Call(within(t), req); o.Kind != tools.Rejected || o.Detail != `not sent: the server has no tool "write"` {
 		t.Errorf("%s (%s)", o.Kind, o.Detail)
