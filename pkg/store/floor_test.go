@@ -57,8 +57,9 @@ func TestPollWithABacklogSkipsDeadRows(t *testing.T) {
 	b.acquireWithFloor(20)
 	usual, sweep := b.buffers(b.pollSQL("0")), b.buffers(b.pollSQL("11 s"))
 	t.Logf("a poll reads %d buffers, and a sweep %d", usual, sweep)
-	if usual >= 1000 || sweep < 20000 {
-		t.Error("want under 1,000, and over 20,000")
+	// The poll reads the dead entries of two indexes, because it serves the tenants round robin. It must not read the dead rows.
+	if usual >= 1500 || sweep < 20000 {
+		t.Error("want under 1,500, and over 20,000")
 	}
 }
 

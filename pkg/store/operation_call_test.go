@@ -25,7 +25,11 @@ func TestCallWithAnAuthorizedResendIsNotReportedAsCancelled(t *testing.T) {
 		t.Errorf("the caller can still withdraw it: %+v, %v", view, err)
 	}
 	b.cancel(h.lease.RunID)
+	if view, err := dbquery.ReadCall(b.ctx, b.operator.Pool(), call); err != nil || view.Status != "cancelled" {
+		t.Errorf("after the cancellation, which ends the authorization: %+v, %v", view, err)
+	}
+	b.noError(b.operator.AuthorizeResend(b.ctx, op.ID, b.shown(op.ID).Revision, false, ann))
 	if view, err := dbquery.ReadCall(b.ctx, b.operator.Pool(), call); err != nil || view.Status != "pending" {
-		t.Errorf("after the cancellation: %+v, %v", view, err)
+		t.Errorf("after a new authorization: %+v, %v", view, err)
 	}
 }

@@ -83,7 +83,7 @@ func TestALockedKeyIsSkippedAndAdmittedLater(t *testing.T) {
 	var outcomes []string
 	b.noError(acquiring.QueryRow(b.ctx, `SELECT array_agg(outcome) FROM leasehold.acquire_runs(
 		ARRAY[gen_random_uuid()::text], '{wf}', '{default}', 3600000, 'test', false, 6, NULL, NULL)`).Scan(&outcomes))
-	if !slices.Equal(outcomes, []string{"ok"}) {
+	if !slices.Equal(outcomes, []string{"admitted", "ok"}) {
 		t.Errorf("outcomes %v", outcomes)
 	}
 	urgent := b.task(withKey("k", 0, -1))

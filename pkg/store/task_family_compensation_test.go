@@ -96,7 +96,8 @@ func TestFailedRunUndoesInheritedCallsAndReportsTheOthers(t *testing.T) {
 	h.must(store.WriteFail, nil)
 	b.wantUndoing(h, deeper, own, archived, earlier)
 	b.wantStanding(h, earlierPlain, archivedPlain, running)
-	if got := b.originals(b.compensation(h)); !slices.Equal(got, slices.Repeat([]string{"succeeded"}, 4)) {
+	// The undos wait until the live child's are done.
+	if got := b.originals(b.compensation(h)); !slices.Equal(got, slices.Repeat([]string{"unknown"}, 4)) {
 		t.Errorf("the originals are %q", got)
 	}
 	b.relay()

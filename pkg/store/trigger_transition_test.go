@@ -65,7 +65,7 @@ func setupAllStates(t *testing.T) *bundle {
 		`INSERT INTO leasehold.lost_history VALUES (true, 5, now(), now(), '{}', true)`,
 		`INSERT INTO leasehold.lost_ticks VALUES ('x', now(), now(), '[]', '[]')`,
 		`INSERT INTO leasehold.lost_effects VALUES ('x', 'x', '', gen_random_uuid(), gen_random_uuid(), NULL, NULL, NULL, 5, 'ann', 'x', 'x')`,
-		`INSERT INTO leasehold.process_reports VALUES (gen_random_uuid(), 'x', 'worker', 'x', 1, now(), now())`,
+		`INSERT INTO leasehold.process_reports VALUES (gen_random_uuid(), 'x', 'worker', 'x', now(), now())`,
 		`INSERT INTO leasehold.reported_schemas VALUES ('x', '{}')`,
 		`INSERT INTO leasehold.rule_reports SELECT 'x', process_id, '{}' FROM leasehold.process_reports`,
 		`INSERT INTO leasehold.encrypted_fields VALUES ('x', '{/x}')`,
