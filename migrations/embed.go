@@ -5,6 +5,7 @@
 //   - Any number of processes may call [Up] at once, and any of them may be killed at any time.
 //     Each versioned migration is applied once, the other processes finish, and no lock remains.
 //   - A failed statement rolls back its transaction. To recover, fix the cause and call Up again.
+//   - If Up fails in a release that raises [MinProtocol], the previous release still works.
 //   - On a current database, Up makes a few reads and takes no lock, so every pod may call it at
 //     start-up.
 //   - Up does not change a database that is newer than this program, so older functions never

@@ -158,7 +158,11 @@ func (r run) all(ctx context.Context) (Report, error) {
 	if err := r.roles(ctx); err != nil {
 		return report, err
 	}
-	if report.Applied, err = r.schema(ctx); err != nil {
+	target, last := r.want.target(), r.want.handoverFile(before)
+	if last != nil {
+		target--
+	}
+	if report.Applied, err = r.schema(ctx, target); err != nil {
 		return report, err
 	}
 	after, err := statusOn(ctx, r.conn, r.want)
@@ -166,13 +170,17 @@ func (r run) all(ctx context.Context) (Report, error) {
 		return report, err
 	}
 	report.To = after.Version
-	if after.FunctionsCurrent && !r.opts.Repair {
+	if after.FunctionsCurrent && last == nil && !r.opts.Repair {
 		return report, nil
 	}
-	if err := r.functions(ctx, after.Version); err != nil {
+	began := time.Now()
+	if err := r.functions(ctx, last); err != nil {
 		return report, err
 	}
-	report.Functions = true
+	report.To, report.Functions = r.want.target(), true
+	if last != nil {
+		report.Applied = append(report.Applied, Applied{Version: last.number, Name: last.name, Took: time.Since(began)})
+	}
 	return report, nil
 }
 
@@ -197,8 +205,8 @@ func (r run) roles(ctx context.Context) error {
 	})
 }
 
-// schema applies the versioned migrations. Each commits together with its row in the version table.
-func (r run) schema(ctx context.Context) (_ []Applied, err error) {
+// schema applies the versioned migrations up to target. Each commits together with its row in the version table.
+func (r run) schema(ctx context.Context, target int64) (_ []Applied, err error) {
 	db, err := openSessions(r.dsn, owner)
 	if err != nil {
 		return nil, err
@@ -223,7 +231,7 @@ func (r run) schema(ctx context.Context) (_ []Applied, err error) {
 	}
 	var results []*goose.MigrationResult
 	err = r.retryOnContention(ctx, func() error {
-		done, err := provider.Up(ctx)
+		done, err := provider.UpTo(ctx, target)
 		if partial, ok := errors.AsType[*goose.PartialError](err); ok {
 			// goose's message gives only the version number, so name the file.
 			done, err = partial.Applied, fmt.Errorf("run schema/%s: %w", partial.Failed.Source.Path, partial.Err)
@@ -253,18 +261,23 @@ const grantVersionsSQL = `-- name: GrantVersions
 GRANT SELECT ON leasehold.schema_version TO PUBLIC`
 
 // functions installs all functions and their digest in one transaction, so callers see either the
-// old set or the new one.
-func (r run) functions(ctx context.Context, schemaVersion int64) error {
+// old set or the new one. The transaction begins with the schema file last, unless that is nil.
+func (r run) functions(ctx context.Context, last *version) error {
 	return r.transaction(ctx, func(conn *pgx.Conn) error {
 		if err := asOwner(ctx, conn); err != nil {
 			return err
+		}
+		if last != nil {
+			if err := last.apply(ctx, conn); err != nil {
+				return err
+			}
 		}
 		// Every program reads the two version tables for its readiness check. USAGE on the schema
 		// limits the grant to Leasehold's roles.
 		if _, err := conn.Exec(ctx, grantVersionsSQL); err != nil {
 			return fmt.Errorf("grant on the version table: %w", err)
 		}
-		if _, err := conn.Exec(ctx, saveDigestSQL, r.want.digest, schemaVersion, r.want.protocol, r.want.minimum); err != nil {
+		if _, err := conn.Exec(ctx, saveDigestSQL, r.want.digest, r.want.target(), r.want.protocol, r.want.minimum); err != nil {
 			return fmt.Errorf("save digest of functions: %w", err)
 		}
 		return installFunctions(ctx, conn, r.want)
