@@ -37,7 +37,7 @@ func TestCancelAcceptsATask(t *testing.T) {
 		s.expect(via, "run cancel --reason test "+first.String(), 409)
 		s.expect(via, "run cancel --reason test sleeper", 200, s.activeRun("sleeper")+"\tcancelled")
 		s.expect(via, "run cancel --reason test sleeper", 409, "cancelled")
-		s.expect(via, "run cancel --reason test absent", 422, `"absent" is neither`)
+		s.expect(via, "run cancel --reason test absent", 404, `"absent": not found`)
 
 		const uuid = "01a22fc4-1dcf-706b-967d-6e75ee0e4e1d"
 		s.expect(via, "task create -f "+s.file("task.yaml", "{task_id: "+uuid+", workflow: other}"), 200)

@@ -23,7 +23,7 @@ func TestBlockedRunIsListedAndContinued(t *testing.T) {
 		{"export " + run, `{"format":1,"run_id":"` + run, 0},
 		{"export --workflow order", `"task_id":"blocked-order"`, 0},
 		{"export", "either run or task ids, or --workflow", 2},
-		{"export 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d", "or archived", 3},
+		{"export 01a22fc4-1dcf-706b-967d-6e75ee0e4e1d", "not found", 3},
 		{"continue " + run, "--reason must be given", 2},
 		{"continue " + run + " --dry-run", `past Call "charge" to pay`, 0},
 		{"continue " + run + " --reason checked", "the run continues", 0},

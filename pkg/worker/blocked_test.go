@@ -79,8 +79,11 @@ func TestOtherPathAfterAReplayedErrorBlocks(t *testing.T) {
 		}
 		return pay(ctx, r, "quoted")
 	}).workflow()
+	knowsError := workflow.WithOptions(wf, workflow.Options{Errors: []error{errNoQuote}})
+	s.deploy(knowsError)
+	s.shows("sleeping")
 	s.deploy(wf)
-	s.shows("blocked: the code took another path")
-	s.deploy(workflow.WithOptions(wf, workflow.Options{Errors: []error{errNoQuote}}))
+	s.shows("blocked: a recorded call was skipped")
+	s.deploy(knowsError)
 	s.ends(protocol.RunSucceeded, "list")
 }

@@ -77,10 +77,7 @@ func TestTimeoutFiresWhileParkedAndReplays(t *testing.T) {
 	}).workflow()
 	s.deploy(wf)
 	s.shows("timed out")
-	if err := s.operator.ApproveOperation(t.Context(), s.approval()); err != nil {
-		t.Fatal(err)
-	}
-	s.ends(protocol.RunSucceeded, "a", "fallback")
+	s.ends(protocol.RunSucceeded, "fallback") // the timeout has cancelled the unsent call
 }
 
 func (s *shop) approval() store.Approval {
@@ -248,11 +245,11 @@ func TestUsingAnOversizedResultIsAnError(t *testing.T) {
 	const big = `{"limit":262144,"oversized":true}` // the tool echoes it
 	input := `{"steps":[{"id":"a","tool":"echo","request":` + big + `},{"id":"b","tool":"echo","request":{"$ref":"steps.a"}}]}`
 	for _, wf := range []workflow.Workflow{plan.New(), code(func(ctx context.Context, r *workflow.Run) error {
-		result, err := workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "a", json.RawMessage(big))
-		if err != nil {
+		results, err := r.CallAll(ctx, workflow.Call{Step: "a", Tool: "echo", Request: json.RawMessage(big)})
+		if err != nil || results[0].Err != nil {
 			return pay(ctx, r, "fallback")
 		}
-		_, err = workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "b", result)
+		_, err = workflow.Tool[any, json.RawMessage]{Name: "echo"}.Call(ctx, r, "b", results[0].Value)
 		return err
 	}).workflow()} {
 		s := newShop(t, store.NewTask{Workflow: wf.Name(), Input: json.RawMessage(input)})

@@ -65,11 +65,11 @@ func TestManagedPageRunsOnAServerWithoutWALFunctions(t *testing.T) {
 	doctest.Run(t, createShop(t)+shellBlock(`export LEASEHOLD_DATABASE_DSN=$DSN`)+
 		administered(doctest.Section(t, managedPage, "IAM logins")+doctest.Section(t, managedPage, "Running without a feature"))+
 		shellBlock(`export LEASEHOLD_CONTRACT_DURABILITY=platform LEASEHOLD_CONTRACT_REOPEN=lossless LEASEHOLD_CONTRACT_PLATFORM_FENCES=true
-export LEASEHOLD_SECRET=$(openssl rand -hex 32)
+export LEASEHOLD_CONTRACT_WITNESS_FILE=$PWD/witness LEASEHOLD_SECRET=$(openssl rand -hex 32)
 leasehold serve setup; leasehold serve drop-logins; unset LEASEHOLD_SECRET
 psql "$DSN" -c "ALTER ROLE \"leasehold-console\" PASSWORD 'db:5432/?token'"
 echo '*:*:*:*:db\:5432/?token' >pgpass
-export LEASEHOLD_CONTRACT_WITNESS_FILE=$PWD/witness LEASEHOLD_DATABASE_DSN="postgres://leasehold-console@$ENDPOINT/shop?passfile=$PWD/pgpass"
+export LEASEHOLD_DATABASE_DSN="postgres://leasehold-console@$ENDPOINT/shop?passfile=$PWD/pgpass"
 leasehold migrate status --wait 1m; leasehold doctor; leasehold doctor --privileges`),
 		append(managedEnviron(t, server), "ENDPOINT="+server.Endpoint.Address()))
 }
