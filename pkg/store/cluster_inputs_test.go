@@ -4,6 +4,7 @@ package store_test
 
 import (
 	"errors"
+	"fmt"
 	"strconv"
 	"strings"
 	"testing"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/jackc/pgx/v5"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -423,4 +425,26 @@ func TestQuestionShowsAnUnprovenFindUnlessItsToolHasDataRules(t *testing.T) {
 	if err != nil || string(found[plain.ID]) != `"a\u0000b"` {
 		t.Errorf("a result with NUL is shown as %s, error %v", found[plain.ID], err)
 	}
+}
+
+func TestQuestionsAboutAFamilyCostAsMuchAsItsSize(t *testing.T) {
+	t.Parallel()
+	pgtest.UseFresh(t)
+	wantGrowth(t, 10, 15, func(size int) int {
+		b := setup(t)
+		parent := b.runningAs("t")
+		children := make([]*held, size)
+		for i := range children {
+			_, children[i] = b.child(parent, protocol.StepID(fmt.Sprint("child", i)))
+		}
+		b.startRecovery()
+		b.asSuperuser(`UPDATE leasehold.lost_history SET since = now() - interval '1 minute'`)
+		var last protocol.OperationID
+		for _, child := range children {
+			last = child.plan("pay", "pay", withLookup).ID
+		}
+		b.lookUp("pay", "succeeded")
+		b.wantQuestion(string(last), "id found: happened refused stopped")
+		return b.buffers(`SELECT (SELECT count(*) FROM leasehold.recovery_questions(NULL)), (SELECT count(*) FROM leasehold.lagging_families('', false))`)
+	})
 }

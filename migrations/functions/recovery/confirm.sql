@@ -52,8 +52,8 @@ GRANT EXECUTE ON FUNCTION leasehold.record_lists TO leasehold_operator;
 -- undo_was_found reports whether an effect of p_run's compensation was found at a service, and is not yet linked to an
 -- operation. If so, the run had failed or was cancelled in the lost history.
 CREATE OR REPLACE FUNCTION leasehold.undo_was_found(p_run uuid) RETURNS boolean
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
-$$ BEGIN RETURN compensation_run_id(p_run) IN (SELECT e.run_id FROM unaccounted_effects(p_run) e); END $$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
+$$ BEGIN RETURN EXISTS (SELECT FROM unaccounted_effects(p_run) e WHERE e.run_id = (SELECT compensation_run_id(p_run))); END $$;
 
 -- success_delay_ms returns for how long a run is parked instead of succeeding, or null. Suppose that a task was
 -- cancelled in the lost history, during its last call. Recording that call would let the run succeed before an operator

@@ -100,7 +100,7 @@ END $$;
 -- if has_fixed_request(p) is true, and each effect that is not yet linked to an operation belongs to another step of p's run.
 -- An effect of a task retry, an undo or another version of p could be such a duplicate.
 CREATE OR REPLACE FUNCTION leasehold.lost_only_other_steps(p leasehold.tool_operations) RETURNS boolean
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
   RETURN has_fixed_request(p)
      AND NOT EXISTS (SELECT FROM unaccounted_effects(p.run_id) e WHERE e.run_id <> p.run_id OR split_part(e.operation_id, '/', 3) = p.step_id);

@@ -69,7 +69,7 @@ BEGIN
   IF v_run IS NULL OR v_op.status IS DISTINCT FROM 'prepared' OR root_task(v_run) = root_task(v_op.run_id) OR may_have_held(v_op, v_holder.operation_id) THEN
     RETURN false;
   END IF;
-  RETURN v_holder.operation_id IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(v_run) e WHERE e.intent IS NOT NULL)
+  RETURN EXISTS (SELECT FROM unaccounted_effects(v_run) e WHERE e.intent IS NOT NULL AND lost_turn_id(e.operation_id, e.intent) = v_holder.operation_id)
     OR (v_holder.compensable AND (has_lost_effects(v_run) OR (
       EXISTS (SELECT FROM failover_tasks f WHERE f.task_id IN (run_task(v_run), root_task(v_run)))
       AND NOT is_released(v_run, v_op.tool_name))));
@@ -78,10 +78,10 @@ END $$;
 -- may_have_held reports whether the repeat p may itself have been sent in the lost history. That is so if p's own effect was
 -- found, or if the intent's holder p_holder is a lost effect of p's family that is not yet linked to an operation.
 CREATE OR REPLACE FUNCTION leasehold.may_have_held(p leasehold.tool_operations, p_holder text) RETURNS boolean
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
-  RETURN ((own_lost_effect(p)).operation_id IS NOT NULL
-    OR p_holder IN (SELECT lost_turn_id(e.operation_id, e.intent) FROM unaccounted_effects(p.run_id) e)) IS TRUE;
+  RETURN (own_lost_effect(p)).operation_id IS NOT NULL
+    OR EXISTS (SELECT FROM unaccounted_effects(p.run_id) e WHERE lost_turn_id(e.operation_id, e.intent) = p_holder);
 END $$;
 
 -- restore_intent makes once_within stop repeats of the lost effect e. It makes e the holder of its intent, by adding a

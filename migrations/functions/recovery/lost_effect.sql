@@ -39,20 +39,21 @@ BEGIN
 END $$;
 
 -- unaccounted_effects lists the lost effects that may belong to p_run's family, and that are not yet linked to an operation.
+-- It is called for each call of a family, which may have thousands of such effects. So it has no settings, and PostgreSQL inlines
+-- it. A caller's own condition is then applied before the costly ones, and EXISTS stops at the first row. Callers turn off
+-- sequential scans.
 CREATE OR REPLACE FUNCTION leasehold.unaccounted_effects(p_run uuid) RETURNS SETOF leasehold.lost_effects
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
-BEGIN
-  RETURN QUERY
-    SELECT * FROM lost_effects e
-    WHERE e.lineage = lineage_of(p_run) AND e.recorded_as IS NULL
-      AND (coalesce(e.root_task, root_task(e.run_id)) = (SELECT root_task(p_run))) IS NOT FALSE
-      -- Skip an effect whose operation has since succeeded, by a query or a resend, or was settled by an operator.
-      AND NOT EXISTS (SELECT FROM find_operation(e.operation_id) o
-                      WHERE (o.status = 'succeeded' OR o.settled_at IS NOT NULL) AND (o.remote_id = e.remote_id OR is_same_call(o, e)));
-END $$;
+LANGUAGE sql STABLE AS $$
+  SELECT * FROM leasehold.lost_effects e
+  WHERE e.lineage = leasehold.lineage_of(p_run) AND e.recorded_as IS NULL
+    AND (coalesce(e.root_task, leasehold.root_task(e.run_id)) = (SELECT leasehold.root_task(p_run))) IS NOT FALSE
+    -- Skip an effect whose operation has since succeeded, by a query or a resend, or was settled by an operator.
+    AND NOT EXISTS (SELECT FROM leasehold.find_operation(e.operation_id) o
+                    WHERE (o.status = 'succeeded' OR o.settled_at IS NOT NULL) AND (o.remote_id = e.remote_id OR leasehold.is_same_call(o, e)))
+$$;
 
 CREATE OR REPLACE FUNCTION leasehold.has_lost_effects(p_run uuid) RETURNS boolean
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS
 $$ BEGIN RETURN EXISTS (SELECT FROM unaccounted_effects(p_run)); END $$;
 
 -- key_is_used reports whether the lost history has used p's id, and so its idempotency key, for a call that is now recorded as

@@ -156,15 +156,23 @@ BEGIN
     SELECT 'tool', t.name, question_version(t.name), '', '', t.name, 'forgotten intents', '{checked}'::text[], '', false, false
     FROM uncleared_tools() AS t(name) WHERE inputs_are_confirmed() AND NOT EXISTS (SELECT FROM failover_tasks) ORDER BY 2;
   RETURN QUERY
-    SELECT 'call', o.operation_id, question_version(q.finding, o), t.task_id, CASE WHEN q.finding = 'may be a repeat' THEN '' ELSE t.workflow END,
-           o.tool_name, q.finding, q.answers, coalesce(q.remote_id, ''), q.has_result,
-           CASE WHEN 'refused' = ANY (q.answers) AND lost_in_failover(o.run_id) THEN timing_is_uncertain(t.task_id) ELSE false END
-    FROM (SELECT x.created_at, x.operation_id FROM held_by_lost_history() x
-          UNION SELECT k.created_at, k.operation_id FROM operation_holds x, find_operation(x.operation_id) k
-                WHERE x.reason = 'failover' AND x.starts_at > now() AND NOT inputs_are_confirmed() ORDER BY 1, 2) h,
-         find_operation(h.operation_id) o, call_question(o) q,
-         LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = root_task(o.run_id) OFFSET 0) t
-    LIMIT p_limit;
+    WITH asked AS MATERIALIZED (
+      SELECT h.created_at, o.operation_id, question_version(q.finding, o) AS version, t.task_id, t.workflow, o.tool_name, q.*,
+             'refused' = ANY (q.answers) AND lost_in_failover(o.run_id) AS timing_matters
+      FROM (SELECT x.created_at, x.operation_id FROM held_by_lost_history() x
+            UNION SELECT k.created_at, k.operation_id FROM operation_holds x, find_operation(x.operation_id) k
+                  WHERE x.reason = 'failover' AND x.starts_at > now() AND NOT inputs_are_confirmed() ORDER BY 1, 2) h,
+           find_operation(h.operation_id) o, call_question(o) q,
+           LATERAL (SELECT * FROM agent_tasks x WHERE x.task_id = root_task(o.run_id) OFFSET 0) t
+      LIMIT p_limit
+    ), uncertain AS MATERIALIZED (
+      -- This check reads the whole family, so make it once for each family, and not for each call.
+      SELECT f.task_id FROM (SELECT DISTINCT a.task_id FROM asked a WHERE a.timing_matters OFFSET 0) f WHERE timing_is_uncertain(f.task_id)
+    )
+    SELECT 'call', a.operation_id, a.version, a.task_id, CASE WHEN a.finding = 'may be a repeat' THEN '' ELSE a.workflow END,
+           a.tool_name, a.finding, a.answers, coalesce(a.remote_id, ''), a.has_result,
+           (a.timing_matters AND a.task_id IN (SELECT u.task_id FROM uncertain u)) IS TRUE
+    FROM asked a ORDER BY a.created_at, a.operation_id;
   -- Until the operator has confirmed the lost inputs, ask only about families with an unrecorded effect. That effect may be an
   -- undo that followed a lost cancellation, and the operator must then cancel the task again.
   RETURN QUERY
