@@ -39,7 +39,7 @@ that work. See docs/operations/upgrading.md.`,
 			if done.Changed {
 				e.say("schema version %d (was %d); now run `leasehold migrate up` of the previous release", done.To, done.From)
 			} else {
-				e.say("schema version %d has nothing of this release; nothing was changed", done.To)
+				e.say("schema version %d has nothing of this release; nothing was changed. The previous release needs its own `leasehold migrate up`", done.To)
 			}
 			return e.print(map[string]any{"from": done.From, "to": done.To, "reverted": len(done.Reverted), "changed": done.Changed},
 				[]string{"reverted"}, slices.Collect(slices.Chunk(done.Reverted, 1)))

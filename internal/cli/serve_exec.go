@@ -77,8 +77,8 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 		}
 	}
 	err = inner.execute(ctx, root, args)
-	if _, refused := errors.AsType[notConnectedError](err); refused && !dbconn.IsUnavailable(err) {
-		return fmt.Errorf("%w: %s must be one with which serve has started", err, config.SecretVariable)
+	if _, refused := errors.AsType[notConnectedError](err); refused && dbconn.IsLoginRefused(err) {
+		return fmt.Errorf("%w: check %s. In a new or restored database, `leasehold serve setup` creates its logins", err, config.SecretVariable)
 	}
 	return err
 }

@@ -52,6 +52,12 @@ func IsUnavailable(err error) bool {
 	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
+// IsLoginRefused reports whether err says that the server does not know the role, or has refused its password.
+func IsLoginRefused(err error) bool {
+	refused, ok := errors.AsType[*pgconn.PgError](err)
+	return ok && strings.HasPrefix(refused.Code, "28")
+}
+
 var escapedCharacter = regexp.MustCompile(`\\(.)`)
 
 // Option returns an option of a valid dsn, or "".
