@@ -219,7 +219,7 @@ test-pages: ## Check with Prometheus that a healthy fleet sends no page and each
 .PHONY: spec
 spec: ## Explore the protocol's model to its deep bounds, and replay it on PostgreSQL
 	@.ci/setup.sh test
-	go test -tags ci,suite -count=1 -vet=off -parallel 2 -timeout 30m -v -run 'Leases|InDepth|SQL' ./test/property/spec -faults 6 -faults2 3 -restore-faults 2
+	go test -tags ci,release,suite -count=1 -vet=off -parallel 2 -timeout 30m -v -run 'Leases|InDepth|SQL' ./test/property/spec -faults 6 -faults2 3 -restore-faults 2
 
 .PHONY: mutants
 mutants: ## Remove each guard in turn and check that its test fails

@@ -1,4 +1,4 @@
-//go:build ci
+//go:build release
 
 package docs_test
 

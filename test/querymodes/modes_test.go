@@ -22,21 +22,25 @@ const root = "../.."
 
 // exempt has the reason for each statement that no role sends in the mode of its DSN.
 var exempt = map[string]string{
-	`dbquery."SET LOCAL ROLE leasehold_owner"`: "the migrator connects directly",
-	"dbquery.unfinishedRunsSQL":                "the migrator connects directly",
-	"dbquery.loginFactsSQL":                    "the migrator connects directly",
-	"dbquery.loginStatementsSQL":               "the migrator connects directly",
+	"dbquery.loginFactsSQL":      "the migrator connects directly",
+	"dbquery.loginStatementsSQL": "the migrator connects directly",
 }
 
-func TestEveryStatementRunsInEachDocumentedMode(t *testing.T) {
+// In this mode, pgx does not know the types of parameters. The release tier checks the other modes.
+func TestEveryStatementRunsInModeExec(t *testing.T) {
 	t.Parallel()
+	checkStatements(t, "exec")
+}
+
+func checkStatements(t *testing.T, modes ...string) {
+	t.Helper()
 	all := statements(t)
 	tests := listedTests(t)
 	bin := t.TempDir()
 	build := append([]string{"test", "-c", "-tags=ci,release", "-vet=off", "-ldflags=-s -w", "-o", bin}, slices.Sorted(maps.Keys(tests))...)
 	run(t, ".", nil, "go", build...)
 
-	for _, mode := range []string{"exec", "simple_protocol", "cache_describe"} {
+	for _, mode := range modes {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			sent := logStatements(t, func(dsn string) {
