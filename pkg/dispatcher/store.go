@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
@@ -14,6 +12,8 @@ import (
 //
 // A wrapper costs an extra round trip, because results are then written and operations claimed separately.
 type Store interface {
+	store.Pooled
+
 	// ClaimOperations claims prepared operations and returns the confirmed claims. After
 	// ErrOutcomeUnknown, the dispatcher repeats the request with Recover set.
 	ClaimOperations(ctx context.Context, r store.ClaimRequest) ([]store.ClaimedOperation, error)
@@ -34,6 +34,4 @@ type Store interface {
 	ReportBottlenecks(ctx context.Context, byTool map[string]store.ToolLimit, ttl time.Duration) error
 	// RecordReadOnlyTools tells workers which tools of a pattern their server annotates as read-only.
 	RecordReadOnlyTools(ctx context.Context, pattern string, tools []string) error
-	// Pool serves the statements that are not methods of the store.
-	Pool() *pgxpool.Pool
 }

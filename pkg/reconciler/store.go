@@ -4,8 +4,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/jackc/pgx/v5/pgxpool"
-
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -13,6 +11,8 @@ import (
 // Store is the part of *store.Store that a reconciler requires. Connect as leasehold_reconciler. Each method except
 // ArchiveTasks and Purge is one short transaction.
 type Store interface {
+	store.Pooled
+
 	// ExpireClaims marks up to limit operations with expired claims as unknown.
 	ExpireClaims(ctx context.Context, limit int) ([]store.ExpiredClaim, error)
 	// RequeueExpired requeues up to limit runs with expired leases.
@@ -59,6 +59,4 @@ type Store interface {
 	Purge(ctx context.Context, p store.Purge) (store.Purged, error)
 	// SampleStorage records the size of the database.
 	SampleStorage(ctx context.Context) error
-	// Pool serves the statements that are not methods of the store.
-	Pool() *pgxpool.Pool
 }

@@ -158,7 +158,12 @@ func (s *Store) Close() {
 	s.pool.Close()
 }
 
-// Pool returns the pool, for its statistics. It must not be used for queries.
+// Pooled is a [Store], or a wrapper that embeds one. The roles need its pool for the statements that are not methods of Store.
+type Pooled interface {
+	Pool() *pgxpool.Pool
+}
+
+// Pool returns the pool. Your own code may read its statistics, but must not use it for queries.
 func (s *Store) Pool() *pgxpool.Pool { return s.pool }
 
 // SetSenders sets the function that describes how this process calls the given tools. Each claim sends that description

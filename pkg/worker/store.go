@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/google/uuid"
-	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -15,6 +14,8 @@ import (
 // Store is the part of *store.Store that a worker requires. The database role leasehold_worker may
 // call all of its methods.
 type Store interface {
+	store.Pooled
+
 	AcquireRuns(ctx context.Context, r store.AcquireRequest) ([]store.Acquired, error)
 	RenewLeases(ctx context.Context, leases []protocol.Lease, ttl time.Duration) ([]store.RenewOutcome, error)
 	ConfirmLease(ctx context.Context, lease protocol.Lease, ttl time.Duration) error
@@ -39,7 +40,6 @@ type Store interface {
 	WriteChunks(ctx context.Context, chunks []store.Chunk, ended []protocol.RunID) ([]protocol.RunID, error)
 	ReportWorker(ctx context.Context, r store.WorkerReport, ttl time.Duration) error
 	WithdrawWorker(ctx context.Context, id uuid.UUID) error
-	Pool() *pgxpool.Pool
 }
 
 // rulesOf returns the rules of the process that st belongs to. A worker that was not started by package runner reports

@@ -33,7 +33,7 @@ var newRelease = flag.String("fixture", "", "make the fixture of this release, s
 // TestMakeFixture is no check. It runs only for `make compat FIXTURE=VERSION`.
 func TestMakeFixture(t *testing.T) {
 	if *newRelease == "" {
-		t.Skip("needs -fixture")
+		t.Skip("needs -fixture") //nolint:forbidigo // this is a generator, and no check
 	}
 	fixture, made := filepath.Join(fixturesFolder, *newRelease), t.TempDir()
 	if exists(fixture) {

@@ -67,15 +67,13 @@ func TestExportedRunsReplay(t *testing.T) {
 	workflows := append(shop.Program().Workflows, agent.New(agent.Config{}))
 	forEachFixture(t, func(t *testing.T, fixture string) {
 		t.Helper()
-		forEachFile(t, fixture, func(t *testing.T, file string) {
-			t.Helper()
-			if !slices.ContainsFunc(readScenarios(t, file), func(c scenario) bool { return strings.Contains(c.Offline, "\nexport ") }) {
-				t.Skip("no step exports runs")
+		for _, file := range glob(t, fixture, "*.yaml") {
+			if slices.ContainsFunc(readScenarios(t, file), func(c scenario) bool { return strings.Contains(c.Offline, "\nexport ") }) {
+				dir := t.TempDir()
+				unpack(t, archiveOf(file), dir)
+				workflowtest.Replay(withAgents{t}, filepath.Join(dir, runsFile), workflows...)
 			}
-			dir := t.TempDir()
-			unpack(t, archiveOf(file), dir)
-			workflowtest.Replay(withAgents{t}, filepath.Join(dir, runsFile), workflows...)
-		})
+		}
 	})
 }
 

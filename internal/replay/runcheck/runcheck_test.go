@@ -44,11 +44,6 @@ func setup(t *testing.T, code func(context.Context, *workflow.Run) error) (c *ru
 	}
 }
 
-func wait(ctx context.Context, run *workflow.Run) error {
-	_, err := workflow.Signal[int]("go").Receive(ctx, run, "wait")
-	return err
-}
-
 func TestWorkflowThatHangsIsGivenUp(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -26,7 +26,7 @@ func errands(ctx context.Context, r *workflow.Run, _ json.RawMessage) (any, erro
 		Steps []struct {
 			ID       protocol.StepID `json:"id"`
 			Tool     string          `json:"tool"`
-			Request  json.RawMessage             `json:"request"`
+			Request  json.RawMessage `json:"request"`
 			ThinksMS int64           `json:"thinks_ms"`
 		} `json:"steps"`
 	}
