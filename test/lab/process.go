@@ -354,7 +354,7 @@ func (p *Process) Address() string {
 	return at
 }
 
-// Callbacks returns the URL at which the process receives callbacks.
+// Callbacks waits until the process can store callbacks, and returns their URL.
 func (p *Process) Callbacks() string {
 	p.w.T.Helper()
 	var at string
@@ -364,6 +364,7 @@ func (p *Process) Callbacks() string {
 		}
 		return at != ""
 	})
+	p.Ready() // the readiness check now includes the connection that stores callbacks
 	return "http://" + at
 }
 
