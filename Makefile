@@ -118,7 +118,7 @@ programs: ## Run generated workflows (DURATION: go on with fresh seeds; SEED: th
 .PHONY: operators
 operators: ## Run generated operator actions and restores (DURATION: go on with fresh seeds; SEED: the first seed; ONLY=advice, changes, idle, inputs, paste or undos: one kind of seed)
 	@.ci/setup.sh demo
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedOperators$$' -skip '$(SKIP)' ./test/property/operator
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedOperators$$' ./test/property/operator
 
 .PHONY: ordinary
 ordinary: ## Count the decisions, failures and delays of a day of routine faults (DURATION: go on with fresh seeds; SEED: the first seed)
