@@ -17,7 +17,7 @@ class Worker:
         self._app = app
         self._socket = socket.create_connection(app.address, 60)
         self._lines = self._socket.makefile()
-        self.send(protocol=1, token=TOKEN, workflow="flow")
+        self.send(protocol=2, token=TOKEN, workflow="flow")
         self.welcome = self.receive()
 
     def send(self, **message: object) -> None:
@@ -25,13 +25,15 @@ class Worker:
 
     def receive(self) -> Any:
         message = json.loads(self._lines.readline() or "{}")
+        if message.get("op") == "room":
+            return self.receive()
         if message.get("op") == "shutdown":
             self._socket.shutdown(socket.SHUT_RDWR)
         return message
 
     def execute(self, how: str) -> Worker:
         self.send(op="start", task_id=how, value=how)
-        self.send(op="execute", ref=self.receive()["ref"])
+        self.send(op="execute", ref=self.receive()["ref"], attempt=0)
         self._app.wait(how)
         return self
 
