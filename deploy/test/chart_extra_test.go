@@ -35,6 +35,11 @@ func configText(t *testing.T, m *manifest, name string) string {
 	return volumeFiles(t, m, *m.process(t, name).volume("config"), "/etc/leasehold")["config.yaml"]
 }
 
+// withoutMigration lists all processes but the migration Job, which validates the settings of every Deployment.
+func withoutMigration(m *manifest) []workload {
+	return slices.DeleteFunc(m.processes(), func(w workload) bool { return w.name == m.jobs[0].Name })
+}
+
 func TestExtraDeploymentsChangeNoOtherPod(t *testing.T) {
 	t.Parallel()
 	m := overlay(t, withExtras)
@@ -42,7 +47,7 @@ func TestExtraDeploymentsChangeNoOtherPod(t *testing.T) {
 	if len(m.deployments) != 8 || len(without.deployments) != 4 || len(m.budgets) != 8 {
 		t.Fatalf("%d Deployments and %d budgets, and %d Deployments without the entries", len(m.deployments), len(m.budgets), len(without.deployments))
 	}
-	for _, w := range without.processes() {
+	for _, w := range withoutMigration(without) {
 		if got := m.process(t, w.name); !reflect.DeepEqual(got, w) {
 			t.Errorf("%s has changed:\n got %v\nwant %v", w.name, got.pod, w.pod)
 		}
@@ -153,7 +158,10 @@ func TestChangedSettingsRollOutOnlyTheirDeployment(t *testing.T) {
 	t.Parallel()
 	before := overlay(t, withExtras)
 	after := chart(t, append(slices.Clone(chartValues[withExtras]), "--set", "extraDeployments.old.config.worker.cache_mib=1")...)
-	for _, w := range before.processes() {
+	if before.jobs[0].Name == after.jobs[0].Name {
+		t.Error("the migration Job does not run again, so nothing validates the new settings")
+	}
+	for _, w := range withoutMigration(before) {
 		if changed := !reflect.DeepEqual(after.process(t, w.name).pod, w.pod); changed != (w.name == "leasehold-old") {
 			t.Errorf("%s is rolled out: %v", w.name, changed)
 		}
@@ -272,7 +280,7 @@ func TestGuideGivesAHeavyToolItsOwnSenders(t *testing.T) {
 			t.Errorf("%s: got %s, want %s", name, got, want)
 		}
 	}
-	// Released programs refuse the key senders.
+	// Only the Deployments that send get the key senders.
 	for _, name := range []string{"leasehold-worker", "leasehold-console", auditName, m.jobs[0].Name} {
 		if text := configText(t, m, name); text != tools {
 			t.Errorf("%s has the configuration\n%s", name, text)
