@@ -18,6 +18,7 @@ go tool -modfile=tools/go.mod actionlint .github/workflows/*.yml || failed=1
 for module in $(.ci/modules.sh); do
 	echo "== $module"
 	go vet -C "$module" -tags ci,release,suite,compat,k8s,trained,frameworks,deploys,slowtools ./... || failed=1
-	(cd "$module" && "$linter" run --config "$root/.golangci.yml" ./...) || failed=1
+	# With an empty cache, the linter analyses all dependencies, and would spend much of that time on garbage collection.
+	(cd "$module" && GOGC=400 GOMEMLIMIT=6GiB "$linter" run --config "$root/.golangci.yml" ./...) || failed=1
 done
 exit "$failed"
