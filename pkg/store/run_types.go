@@ -139,7 +139,7 @@ const (
 	WriteStep       WriteKind = vocab.RunStep       // a step's result
 	WritePlan       WriteKind = vocab.RunPlan       // registers a step's operations; unrelated to the built-in workflow "plan"
 	WriteCheckpoint WriteKind = vocab.RunCheckpoint // replaces the run's checkpoint
-	WriteNote       WriteKind = vocab.RunNote       // needed for replay, but no progress; raises the journal format to 2
+	WriteNote       WriteKind = vocab.RunNote       // needed for replay, but no progress
 	WriteEvent      WriteKind = vocab.RunEvent      // starts a child, receives an event, or records a select or cancel
 	WritePark       WriteKind = vocab.RunPark       // waits; releases the lease
 	WriteRetry      WriteKind = vocab.RunRetry      // gives up this attempt; releases the lease
