@@ -43,6 +43,7 @@ var unpinned = map[string]string{
 	"recent_entries":       "inlined; qualifies its tables",
 	"is_automatic":         "inlined; names no table or type",
 	"run_terms":            "inlined; qualifies its tables",
+	"unaccounted_effects":  "inlined; qualifies its tables",
 	"pending_like":         "inlined; qualifies its tables",
 	"queue_heads":          "inlined; qualifies its tables",
 	"reason_to_skip":       "inlined; qualifies its tables",

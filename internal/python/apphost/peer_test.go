@@ -39,20 +39,29 @@ func (s *scene) newPeer(endsPauses bool) *peer {
 	return p
 }
 
+// read passes the worker's messages on to the script. If it ends the pauses, it holds a reply back until it has ended the
+// reply's pause. Otherwise the script's next message could fall into the pause.
 func (p *peer) read(ctx context.Context, endsPauses bool) {
 	defer close(p.lines)
+	var held []string
+	paused := false
 	for reader := bufio.NewReader(p.socket); ; {
 		line, err := reader.ReadString('\n')
-		if line == "" && err != nil {
-			return
-		}
-		if endsPauses && strings.HasPrefix(line, `{"op":"react"`) {
+		if paused && strings.HasPrefix(line, `{"op":"react"`) {
 			io.WriteString(p.socket, `{"op":"result","ref":0}`+"\n") // the next read reports a broken connection
-			continue
+			paused = false
+		} else if line != "" {
+			held = append(held, line)
+			paused = paused || endsPauses && strings.Contains(line, `"pauses":true`)
 		}
-		select {
-		case p.lines <- line:
-		case <-ctx.Done():
+		for ; len(held) > 0 && (!paused || err != nil); held = held[1:] {
+			select {
+			case p.lines <- held[0]:
+			case <-ctx.Done():
+				return
+			}
+		}
+		if err != nil {
 			return
 		}
 	}
