@@ -125,11 +125,6 @@ ordinary: ## Count the decisions, failures and delays of a day of routine faults
 	@.ci/setup.sh clients
 	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite -count=1 -vet=off -timeout 0 -v -run '^TestGeneratedDays$$' ./test/property/ordinary
 
-.PHONY: deploys
-deploys: ## Deploy generated edits under waiting runs (DURATION: go on with fresh seeds; SEED: the first seed)
-	@.ci/setup.sh clients
-	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite,deploys -count=1 -vet=off -timeout 0 -v -run '^TestDeploys$$' ./test/python
-
 .PHONY: test-checkout
 test-checkout: ## Test examples/checkout, and run its programs through kills, freezes and a rollout
 	@.ci/setup.sh demo
@@ -200,6 +195,11 @@ chaos: ## Inject faults for DURATION (default 60s) and compare ledgers; SEED rep
 .PHONY: chaos-managed
 chaos-managed: ## Run chaos for DURATION (default 3m) with the settings of a managed server
 	@$(MAKE) --no-print-directory chaos CHAOS=-managed DURATION='$(or $(DURATION),3m)'
+
+.PHONY: deploys
+deploys: ## Deploy generated edits under waiting runs (DURATION: go on with fresh seeds; SEED: the first seed)
+	@.ci/setup.sh clients
+	@SEED='$(SEED)' DURATION='$(DURATION)' go test -tags suite,deploys -count=1 -vet=off -timeout 0 -v -run '^TestDeploys$$' ./test/python
 
 .PHONY: slow-tools
 slow-tools: ## Test a Python call of three minutes and an outage of two, with default settings

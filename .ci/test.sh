@@ -33,7 +33,7 @@ selection=${2:-}${3:-}${4:-}${5:-}
 # Only the compiler of the tests needs cgo. Programs that they build use the cached packages without it.
 race=(env CGO_ENABLED=1 go test -race -exec 'env CGO_ENABLED=0')
 # The slowest packages start first.
-everything=(./pkg/store ./test/docs ./pkg/worker ./pkg/reconciler ./internal/cli ./...)
+everything=(./pkg/store ./test/docs ./test/property/spec ./pkg/worker ./pkg/reconciler ./internal/cli ./...)
 
 test_files() { go list -tags "$1" -f '{{.ImportPath}} {{.TestGoFiles}} {{.XTestGoFiles}}' "${everything[@]}"; }
 

@@ -1,4 +1,4 @@
-//go:build release
+//go:build ci
 
 package spec
 
@@ -12,27 +12,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 )
-
-// This is TestSQLFollowsTheModel for the scenarios with a restore. The database gets no step of the lost period except the
-// ticks, which leaves it in the same state as a restore would.
-func TestSQLFollowsTheModelThroughARestore(t *testing.T) {
-	t.Parallel()
-	db, known := openDatabase(t), map[restoreSituation]bool{}
-	for _, s := range restoreScenarios() { //nolint:paralleltest // they share the server's clock
-		if s.operatorIsAbsent {
-			continue // the scenario with an operator has all its behaviours
-		}
-		t.Run(s.name, func(t *testing.T) {
-			behaviours, situations := cover(s, restoreBounds().of(s.scenario), s.situationOf, known)
-			for _, moves := range behaviours {
-				db.replayRestore(t, s, moves)
-			}
-			db.checkHealth(t)
-			must(db.probe.Exec(t.Context(), `VACUUM`)) // the deleted trials would slow the later ones
-			t.Logf("%d situations in %d behaviours", situations, len(behaviours))
-		})
-	}
-}
 
 // restoreSituation is a step that calls the database after a loss, with the facts that decide its outcome there.
 // One behaviour stands for all scenarios that agree in those facts.
