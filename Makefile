@@ -100,9 +100,9 @@ test-frameworks: ## Test Go and Python agent frameworks through faults (ONLY=reg
 	go test -tags suite,frameworks -count=1 -parallel 2 -vet=off -timeout 40m -v -run '^TestFramework/($(ONLY))' ./test/python
 
 .PHONY: compat
-compat: ## Check each release's stored data, and the upgrade from the previous one (ONLY=regexp; FIXTURE=0.10: store a new release's data)
+compat: ## Check each release's stored data, and the upgrade from the previous one (ONLY, SKIP=regexp; FIXTURE=0.10: store a new release's data)
 	@.ci/setup.sh clients
-	go test -tags compat -count=1 -vet=off -timeout 30m -v ./test/compat $(if $(FIXTURE),-run '^TestMakeFixture$$' -fixture '$(FIXTURE)',-run '$(ONLY)')
+	go test -tags compat -count=1 -vet=off -timeout 30m -v ./test/compat $(if $(FIXTURE),-run '^TestMakeFixture$$' -fixture '$(FIXTURE)',-run '$(ONLY)' -skip '$(SKIP)')
 
 .PHONY: accept
 accept: ## Run the acceptance experiments and print a report

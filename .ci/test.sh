@@ -62,11 +62,11 @@ selected() (
 	fi
 )
 
-# concurrent lists the product packages that start a goroutine or use a lock. It leaves out the store, the CLI, the API
-# and the console, whose long suites are mostly sequential. The tests of the roles run the store's concurrent code.
+# concurrent lists the product packages that start a goroutine or use a lock. It leaves out the store, the CLI, the API, the
+# console and package app, whose suites are long. The tests of the roles run the store's concurrent code.
 concurrent() {
 	grep -rlE --include='*.go' --exclude='*_test.go' --exclude-dir=testutil '^\s*go [a-z]|\.Go\(|"sync(/atomic)?"' ./pkg ./internal |
-		xargs -n 1 dirname | sort -ru | grep -vxE './(pkg/store|internal/(cli|api|console))'
+		xargs -n 1 dirname | sort -ru | grep -vxE './(pkg/store|internal/(cli|api|console|app))'
 }
 
 rare() {
