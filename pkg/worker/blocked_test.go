@@ -75,7 +75,7 @@ func TestOtherPathAfterAReplayedErrorBlocks(t *testing.T) {
 	s, quote := newShop(t, store.NewTask{}), failsOnce(errNoQuote)
 	wf := code(func(ctx context.Context, r *workflow.Run) error {
 		if _, err := workflow.Do(ctx, r, "quote", quote); err == errNoQuote { //nolint:errorlint // == is what replay cannot serve
-			return pay(ctx, r, "list")
+			return chargeAndSleep(workflow.Call{Step: "list", Request: 1})(ctx, r)
 		}
 		return pay(ctx, r, "quoted")
 	}).workflow()
