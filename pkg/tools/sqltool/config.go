@@ -25,8 +25,8 @@ type Config struct {
 	// @operation_id, @run_id, @incarnation, @epoch, @step_id, @tool, @digest and
 	// @request. It returns nothing, or at most one row of one json or jsonb column, the result.
 	Statement string `yaml:"statement"`
-	// RequireRow rejects the request if no row is returned or affected.
-	RequireRow bool `yaml:"require_row"`
+	// RequireRow rejects the request if no row is returned or affected. An UPDATE or MERGE must set it.
+	RequireRow *bool `yaml:"require_row"`
 	// Rejects lists the SQLSTATEs and two-character classes that reject the request.
 	// Other errors allow a resend.
 	Rejects []string `yaml:"rejects"`
@@ -93,6 +93,10 @@ func (p Promise) capabilities() tools.Capabilities {
 
 var sqlstate = regexp.MustCompile(`^([0-9A-Z]{2}|[0-9A-Z]{5})$`)
 
+// updates matches a statement that is an UPDATE or MERGE, or has one in its WITH clause. It can also match inside a
+// string or comment; its author then only has to state require_row.
+var updates = regexp.MustCompile(`(?is)(^|[()])(\s|--[^\n]*\n|/\*.*\*/)*(update|merge)\b`)
+
 // check validates cfg. It reads no secrets and opens no connections.
 func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 	var errs []error
@@ -114,6 +118,9 @@ func check(cfg *Config) (tools.Capabilities, secret.Source, error) {
 			refuse("statement: its arguments are @operation_id, @run_id, @incarnation, @epoch, @step_id, @tool, @digest and @request; it names another")
 			break
 		}
+	}
+	if cfg.RequireRow == nil && updates.MatchString(cfg.Statement) {
+		refuse("require_row: an UPDATE or MERGE must set it: true rejects a call that matches no row, and false lets that call succeed")
 	}
 	for i, code := range cfg.Rejects {
 		if !sqlstate.MatchString(code) {

@@ -35,6 +35,30 @@ func TestConfigErrorsNameTheKey(t *testing.T) {
 	}
 }
 
+func TestUpdateMustStateRequireRow(t *testing.T) {
+	t.Parallel()
+	for statement, updates := range map[string]bool{
+		"UPDATE a SET n = 1": true,
+		"-- the debit\n /* of /* one */ account */ update\"a\" SET n = 1":  true,
+		"MERGE INTO a USING b ON true WHEN MATCHED THEN DELETE":            true,
+		"WITH b AS (SELECT 1) UPDATE a SET n = 1 FROM b":                   true,
+		"WITH b AS (UPDATE a SET n = 1 RETURNING n) INSERT INTO c TABLE b": true,
+
+		"INSERT INTO a (updated_at) VALUES (now()) ON CONFLICT (n) DO UPDATE SET n = 1": false,
+		"SELECT update_a(n) FROM (SELECT n FROM a) b FOR UPDATE":                        false,
+		"DELETE FROM a": false,
+	} {
+		for _, stated := range []*bool{nil, new(true), new(false)} {
+			cfg := decode(t, `{dsn: {value_env: A}}`)
+			cfg.Statement, cfg.RequireRow = statement, stated
+			_, err := sqltool.Factory().Describe(cfg)
+			if want := updates && stated == nil; (err != nil) != want || want && !strings.HasPrefix(err.Error(), "require_row:") {
+				t.Errorf("%s, stated %t: error %v", statement, stated != nil, err)
+			}
+		}
+	}
+}
+
 func TestErrorsOmitConnectionString(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "dsn")

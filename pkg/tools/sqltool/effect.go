@@ -94,7 +94,7 @@ func (a *adapter) execute(ctx context.Context, tx pgx.Tx, req tools.Request) ([]
 	if err := rows.Err(); err != nil {
 		return nil, err
 	}
-	if a.RequireRow && rows.CommandTag().RowsAffected() == 0 {
+	if a.RequireRow != nil && *a.RequireRow && rows.CommandTag().RowsAffected() == 0 {
 		return nil, errNoRow
 	}
 	if result == nil {

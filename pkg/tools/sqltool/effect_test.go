@@ -87,7 +87,7 @@ func TestErrorBeforeCommitIsClassifiedBySQLSTATE(t *testing.T) {
 			db.do(t, `CREATE TABLE notes (account text REFERENCES accounts DEFERRABLE INITIALLY DEFERRED)`)
 			db.do(t, `CREATE FUNCTION fail(code text) RETURNS text LANGUAGE plpgsql AS $$
 				BEGIN RAISE EXCEPTION 'no' USING ERRCODE = code; END $$`)
-			made := db.tool(t, tt.statement, func(c *sqltool.Config) { c.RequireRow, c.Timeout = true, 2*time.Second })
+			made := db.tool(t, tt.statement, func(c *sqltool.Config) { c.RequireRow, c.Timeout = new(true), 2*time.Second })
 			o := made.Call(t.Context(), request(one))
 			mustBe(t, o, tt.want)
 			if n, m := db.number(t, debits), db.number(t, records); n != 0 || m != 0 {

@@ -122,7 +122,7 @@ func tryToolAt(t *testing.T, dsn, statement string, change func(*sqltool.Config)
 		t.Fatal(err)
 	}
 	cfg := sqltool.Factory().Config().(*sqltool.Config)
-	cfg.DSN.ValueFile, cfg.Statement, cfg.RemoteID = path, statement, "/id"
+	cfg.DSN.ValueFile, cfg.Statement, cfg.RemoteID, cfg.RequireRow = path, statement, "/id", new(false)
 	if change != nil {
 		change(cfg)
 	}

@@ -31,7 +31,7 @@ func addDebitTool(t *testing.T, w *lab.World) {
 		"statement": `UPDATE accounts SET balance = balance - (@request::jsonb->>'amount')::numeric
 			WHERE id = @request::jsonb->>'account' RETURNING jsonb_build_object('id', @operation_id::text, 'balance', balance,
 				'fence', @incarnation::bigint || ' ' || @epoch::bigint)`,
-		"remote_id": "/id", "timeout": "1s", "capabilities": map[string]any{"max_request": "2s"},
+		"require_row": true, "remote_id": "/id", "timeout": "1s", "capabilities": map[string]any{"max_request": "2s"},
 	})
 }
 
