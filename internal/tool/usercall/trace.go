@@ -2,6 +2,7 @@ package usercall
 
 import (
 	"net/http/httptrace"
+	"net/textproto"
 	"slices"
 	"strings"
 	"sync"
@@ -11,10 +12,17 @@ import (
 //
 // httptrace does not say which request a response belongs to. The log assumes the worst case: it assigns a response to an open
 // read if there is one, and otherwise to the newest write. If every request gets a response, none stays open.
+//
+// An interim response, such as 100 Continue, is no answer. httptrace does not report the final response that follows it, so
+// its request stays open, unless the connections show that every request was completed.
 type requestLog struct {
-	mu sync.Mutex
-	// open has the requests without a response, oldest first. mu guards it.
+	mu sync.Mutex // guards all below
+	// open has the requests without a response, oldest first.
 	open []request
+	// closed has the request that the latest response has removed from open, or is empty.
+	closed []request
+	// unfinished counts the requests, less those whose HTTP/1 connection has become idle after a whole response.
+	unfinished int
 }
 
 type request struct {
@@ -26,7 +34,10 @@ type request struct {
 func (r request) writes() bool { return r.hasBody || r.hasKey }
 
 func (l *requestLog) trace() *httptrace.ClientTrace {
-	return &httptrace.ClientTrace{GetConn: l.noteConnect, WroteHeaderField: l.noteHeader, GotFirstResponseByte: l.noteResponse}
+	return &httptrace.ClientTrace{
+		GetConn: l.noteConnect, WroteHeaderField: l.noteHeader,
+		GotFirstResponseByte: l.noteResponse, Got1xxResponse: l.noteInterim, PutIdleConn: l.noteIdle,
+	}
 }
 
 func (l *requestLog) noteConnect(string) {
@@ -45,6 +56,7 @@ func (l *requestLog) noteHeader(name string, values []string) {
 	name = strings.ToLower(name)
 	if name == "host" || name == ":authority" {
 		l.open = append(l.open, request{})
+		l.unfinished++
 	}
 	if len(l.open) == 0 || len(values) == 0 {
 		return
@@ -62,16 +74,36 @@ func (l *requestLog) noteHeader(name string, values []string) {
 func (l *requestLog) noteResponse() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if read := slices.IndexFunc(l.open, func(r request) bool { return !r.writes() }); read >= 0 {
-		l.open = slices.Delete(l.open, read, read+1)
-		return
+	i := slices.IndexFunc(l.open, func(r request) bool { return !r.writes() })
+	if i < 0 {
+		i = len(l.open) - 1
 	}
-	l.open = l.open[:max(len(l.open)-1, 0)]
+	if l.closed = nil; i >= 0 {
+		l.closed = []request{l.open[i]}
+		l.open = slices.Delete(l.open, i, i+1)
+	}
+}
+
+// noteInterim takes back the latest response, unless it can only have been that of a read.
+func (l *requestLog) noteInterim(int, textproto.MIMEHeader) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if reopened := slices.Concat(l.open, l.closed); slices.ContainsFunc(reopened, request.writes) {
+		l.open = reopened
+	}
+	l.closed = nil
+	return nil
+}
+
+func (l *requestLog) noteIdle(error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.unfinished--
 }
 
 // resentUnanswered reports whether a write was never answered, and another request followed it.
 func (l *requestLog) resentUnanswered() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.open, func(r request) bool { return r.followed && r.writes() })
+	return l.unfinished > 0 && slices.ContainsFunc(l.open, func(r request) bool { return r.followed && r.writes() })
 }

@@ -34,7 +34,7 @@ const resentDetail = "an HTTP request got no response, and may have taken effect
 // The tool sees only the last error. A 429 then looks like proof that nothing happened, although the first
 // request may have charged the card. Such an outcome becomes unknown.
 //
-// The guard does not detect a resend of a request that got a response. Nor does it see a write that has neither a body
+// The guard does not detect a resend of a request that got a final response. Nor does it see a write that has neither a body
 // nor an idempotency key, or a request that is made without the call's context.
 func Traced(tool tools.Tool, log *slog.Logger) Func {
 	// The built-in adapters never resend, and need not pay for a trace.

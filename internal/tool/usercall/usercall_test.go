@@ -44,6 +44,10 @@ func startService(t *testing.T, client string) service {
 	pair, giveUp := make(chan struct{}), make(chan context.CancelFunc, 1)
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, _ = io.Copy(io.Discard, r.Body)
+		if r.URL.RawQuery == "hints" {
+			w.WriteHeader(http.StatusEarlyHints)
+			w.WriteHeader(http.StatusEarlyHints)
+		}
 		if r.URL.Path == "/lost" && !lost.Swap(true) {
 			panic(http.ErrAbortHandler)
 		}
@@ -76,7 +80,7 @@ func startService(t *testing.T, client string) service {
 // send makes a request such as "POST /lost body".
 func (s service) send(ctx context.Context, request string) {
 	words := append(strings.Fields(request), "")
-	body := map[string]io.Reader{"body": strings.NewReader("x"), "stream": io.MultiReader(strings.NewReader("x"))}[words[2]]
+	body := map[string]io.Reader{"body": strings.NewReader("x"), "expect": strings.NewReader("x"), "stream": io.MultiReader(strings.NewReader("x"))}[words[2]]
 	if words[2] == "untraced" {
 		ctx = s.t.Context() //nolint:contextcheck // the reference advises this
 	}
@@ -92,6 +96,9 @@ func (s service) send(ctx context.Context, request string) {
 	}
 	if words[2] == "key" {
 		req.Header.Set("Idempotency-Key", "k")
+	}
+	if words[2] == "expect" {
+		req.Header.Set("Expect", "100-continue")
 	}
 	if resp, err := s.client.Do(req); err == nil {
 		_ = resp.Body.Close()
@@ -110,6 +117,10 @@ func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
 		{name: "throttled retry", requests: retried, said: tools.NotExecuted, want: tools.Unknown},
 		{name: "rejected retry", requests: "POST /lost stream, POST / stream", said: tools.Rejected, want: tools.Unknown},
 		{name: "key without a body", requests: "DELETE /lost key, DELETE / key", said: tools.NotSent, want: tools.Unknown},
+		{name: "100 Continue", requests: "POST /lost expect, POST /lost expect", said: tools.NotExecuted, want: tools.Unknown},
+		{name: "early hints", requests: "POST /lost?hints body, POST / body", said: tools.NotExecuted, want: tools.Unknown},
+		{name: "answer after 100 Continue", requests: "POST / body, POST /?hints expect", said: tools.Rejected, want: tools.Rejected},
+		{name: "early hints for a read", requests: "GET /?hints, POST / body, POST / body", said: tools.Rejected, want: tools.Rejected},
 		{name: "answered writes", requests: "POST / body, POST / body", said: tools.Rejected, want: tools.Rejected},
 		{name: "lost read", requests: "GET /lost, POST / body", said: tools.Rejected, want: tools.Rejected},
 		// The trace of this call equals that of TestResponseToAReadDoesNotAnswerAWriteBesideIt.
@@ -137,6 +148,18 @@ func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestIdleConnectionShowsTheAnswerAfterAnInterimResponse(t *testing.T) {
+	t.Parallel()
+	s := startService(t, "http1")
+	tool := tools.Tool{Adapter: adapter{tools.Rejected, func(ctx context.Context) {
+		s.send(ctx, "POST / expect")
+		s.send(ctx, "POST / expect")
+	}}}
+	if o := usercall.Traced(tool, nil)(t.Context(), tools.Request{}); o.Kind != tools.Rejected {
+		t.Errorf("the outcome is %+v", o)
 	}
 }
 
