@@ -29,6 +29,9 @@ func (d *Dispatcher) send(ctx context.Context, tool tools.Tool, op store.Claimed
 	d.hooks.Outcome(group, string(verdict.Kind), verdict.Took, tracing.Kept(ctx))
 	left := d.pauser.Observe(ctx, group, verdict, began)
 	verdict = sending.RejectExhaustedRead(ctx, d.store, d.cfg.StoreTimeout, tool, op.Claim.OperationID, verdict)
+	if verdict.Attention != "" {
+		left = 0 // a delay would schedule a round
+	}
 
 	level := slog.LevelDebug
 	if verdict.Status == protocol.OperationUnknown {

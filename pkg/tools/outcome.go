@@ -62,7 +62,7 @@ type Outcome struct {
 	// quote a request, a response or an error that may contain either. It is used only under a data policy. If
 	// OwnDetail is empty, the policy withholds the whole detail.
 	OwnDetail string
-	// Ended says how a call with the kind [Unknown] ended, if the adapter knows.
+	// Ended says how a call ended without a verdict of the service, if the adapter knows.
 	Ended Ending
 	// PauseByTenant reports that the call depended on its tenant, for example by using that tenant's own credential. It has
 	// the effect of [Tool.PauseByTenant] for this call.
@@ -76,8 +76,7 @@ type Outcome struct {
 // Ending says how a call ended without a verdict.
 type Ending string
 
-// The endings. All but EndedByTimeout are responses of the tool itself, and count towards the [Capabilities.Attempts]
-// of a read-only tool.
+// The endings. The first three count towards the [Capabilities.Attempts] of a read-only tool.
 const (
 	// EndedWithError means that the tool reported an error. A gateway's error or a cancellation does not count.
 	EndedWithError Ending = "error"
@@ -88,4 +87,10 @@ const (
 	EndedWithBug Ending = "bug"
 	// EndedByTimeout means that the call reached the tool's timeout.
 	EndedByTimeout Ending = "timeout"
+	// EndedWithoutRoute means that a gateway or router may have refused the request, because it has no route for it. With
+	// [NotExecuted], the call backs off alone. With [Rejected], the workflow gets the error, but that starts no undo.
+	EndedWithoutRoute Ending = "no_route"
+	// EndedAmbiguously, with [Unknown], means that the response reports both a success and an error. The call
+	// waits for an operator, without a resend or query.
+	EndedAmbiguously Ending = "ambiguous"
 )

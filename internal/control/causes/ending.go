@@ -8,6 +8,8 @@ import (
 
 // The values of tools.Ending.
 const (
+	endedAmbiguously   = "ambiguous"
+	endedWithoutRoute  = "no_route"
 	endedByTimeout     = "timeout"
 	endedWithBadResult = "bad_result"
 	endedWithBug       = "bug"
@@ -19,6 +21,8 @@ func endingOf(o dbquery.OperationFacts) string {
 	switch o.Ended {
 	case endedByTimeout:
 		return " (it reached the tool's timeout)"
+	case endedWithoutRoute:
+		return " (it gets a 404 or 405 without JSON, as from a gateway)"
 	case endedWithBadResult:
 		return " (its function returned a value that cannot be stored)"
 	case endedWithBug:
@@ -36,6 +40,8 @@ func endingAdvice(o dbquery.OperationFacts) string {
 	switch {
 	case o.Ended == endedByTimeout:
 		return " If its calls need longer, raise the tool's timeout setting."
+	case o.Ended == endedAmbiguously:
+		return " To decide such calls automatically, add a rule to the tool's answers, which means rejected or succeeded."
 	case o.Ended == endedWithBadResult:
 		return " Change the function to return a value that JSON can hold. The last response names what does not fit."
 	case o.Ended == endedWithBug:

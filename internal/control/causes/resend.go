@@ -22,6 +22,8 @@ func isRefusedAlone(o dbquery.OperationFacts) bool {
 		return !o.BasisFromQuery && o.Attempts > 1 && (o.ResponseStatus >= firstErrorStatus || o.ResponseHidden)
 	case o.Basis != vocab.BasisNotExecuted:
 		return false
+	case o.Ended == endedWithoutRoute:
+		return true
 	case o.ResponseHidden:
 		return !o.Pause.Until.After(o.Since)
 	}
@@ -45,7 +47,7 @@ func resendSummary(o dbquery.OperationFacts) string {
 	if isOfOtherRelease(o) {
 		return "call to " + o.Tool + " was written for another signature than the app's tool has"
 	}
-	return fmt.Sprintf("call to %s keeps being resent (attempt %d)", o.Tool, o.Attempts)
+	return fmt.Sprintf("call to %s keeps being resent (attempt %d)%s", o.Tool, o.Attempts, endingOf(o))
 }
 
 // resendAdvice returns the advice for a call that keeps being resent. For an HTTP response, it suggests a rule that
@@ -63,5 +65,9 @@ func resendAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
 	if o.ResponseStatus != 0 && !o.ResponseHidden {
 		rule = fmt.Sprintf("a rule to the answers of an HTTP tool: {status: [%d], contains: [TEXT OF THE BODY], means: rejected}", o.ResponseStatus)
 	}
-	return "Fix what the response names" + orCancel(f) + " If it is a final refusal without any effect, add " + rule + "."
+	fix := "Fix what the response names"
+	if o.Ended == endedWithoutRoute {
+		fix = "Check the tool's url and method, and the route to its service"
+	}
+	return fix + orCancel(f) + " If it is a final refusal without any effect, add " + rule + "."
 }

@@ -24,6 +24,7 @@ const (
 const (
 	attentionNoResponse = "the remote service confirmed the effect, but its response is not in the ledger and the tool does not support queries"
 	attentionUncovered  = "the remote service rejected one attempt, but another attempt may have taken effect"
+	attentionAmbiguous  = "the response has a success status, but its body reports an error"
 	// Refused means that the database has refused a reconciler's decision. It is also stored in the evidence of each such refusal.
 	Refused = "the ledger refused the conclusion that was drawn"
 )
@@ -114,6 +115,12 @@ func AfterSend(response tools.Kind) Decision {
 	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.KeyConflict, tools.Absent, tools.Unknown:
 	}
 	return Decision{Status: protocol.OperationUnknown, Basis: response}
+}
+
+// AfterAmbiguousResponse returns the decision after a call that ended with [tools.EndedAmbiguously]. Only an operator can
+// read that response. A resend would get it again, and a query may take the record of a declined request for the effect.
+func AfterAmbiguousResponse() Decision {
+	return Decision{Status: protocol.OperationUnknown, Basis: tools.Unknown, Attention: attentionAmbiguous, Parks: true}
 }
 
 // AfterRefusal returns the decision to store when the database has refused a final decision with the given basis. The

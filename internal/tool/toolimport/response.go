@@ -72,7 +72,11 @@ func (e *entry) answers() {
 			}
 		}
 		if flag := e.successFlag(r); flag != "" {
-			e.offerRule(fmt.Sprintf("Response %s has the boolean %q, and false does not fail the call.", r.status, flag),
+			consequence := "does not fail the call"
+			if !e.readOnly && (flag == "ok" || flag == "success") {
+				consequence = "needs manual review"
+			}
+			e.offerRule(fmt.Sprintf("Response %s has the boolean %q, and false %s.", r.status, flag, consequence),
 				"false means that nothing happened", "status: ["+strings.NewReplacer("X", "0", "x", "0").Replace(r.status)+"], pointer: /"+flag+`, in: ["false"], means: rejected`)
 		}
 	}

@@ -33,7 +33,7 @@ func TestDeclaredResponseGetsARuleOrAWarning(t *testing.T) {
 		"accepted":                       {status: 202, response: "description: Queued", warning: "202 (Queued)", printed: tools.InProgress, chosen: tools.Succeeded},
 		"multi-status":                   {status: 207, warning: "207", printed: tools.Unknown, chosen: tools.Succeeded},
 		"forbidden":                      {status: 403, warning: "403", printed: tools.NotExecuted, chosen: tools.Rejected},
-		"flag":                           {status: 200, response: flag, warning: `"ok"`, printed: tools.Succeeded, chosen: tools.Rejected},
+		"flag":                           {status: 200, response: flag, warning: `"ok", and false needs manual review`, printed: tools.Unknown, chosen: tools.Rejected},
 		"redirected read":                {method: "get", status: 302, warning: "only redirects", printed: tools.Rejected},
 		"redirected write":               {status: 303, warning: "only redirects", printed: tools.Unknown, chosen: tools.Succeeded},
 		"failed read":                    {method: "head", status: 503, printed: tools.Unknown},

@@ -103,7 +103,7 @@ func invoke(
 	verdict.PauseByTenant = tool.PauseByTenant || outcome.PauseByTenant
 	if verdict.Kind == tools.Unknown {
 		verdict.ClientError = statusOf(outcome)/100 == 4
-		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && strands(tool.Capabilities, req.Attempt)
+		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && (verdict.Attention != "" || strands(tool.Capabilities, req.Attempt))
 		verdict.lastError = lastError(tool, req, facts.Ended, protected)
 		verdict.bug, verdict.panicked = isBug(facts.Ended), panicked
 	}

@@ -31,10 +31,13 @@ type window struct {
 
 // checkEnding corrects o.Ended, the adapter's report of how a call ended. It clears the report if ctx has ended,
 // because an error then comes from the cancellation and not from the tool. It also clears it unless o.Kind is Unknown
-// or NotExecuted. Otherwise it sets EndedByTimeout if the call has used up the tool's timeout.
+// or NotExecuted. Otherwise it sets EndedByTimeout if the call has used up the tool's timeout. An ending that was read
+// from a complete response stays.
 func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took time.Duration) {
 	timeout := toolcall.Timeout(tool)
 	switch {
+	case o.Ended == tools.EndedAmbiguously && o.Kind == tools.Unknown,
+		o.Ended == tools.EndedWithoutRoute && (o.Kind == tools.Rejected || o.Kind == tools.NotExecuted):
 	case ctx.Err() != nil, o.Kind != tools.Unknown && o.Kind != tools.NotExecuted:
 		o.Ended = ""
 	case o.Ended == tools.EndedByTimeout, timeout > 0 && took >= timeout:

@@ -76,6 +76,9 @@ func requestScoped(o tools.Outcome, attempt int) bool {
 	if o.Kind != tools.NotExecuted {
 		return false
 	}
+	if o.Ended == tools.EndedWithoutRoute { // the route may be missing only for this request's URL
+		return true
+	}
 	if o.RetryAfter > 0 { // Retry-After applies to the whole tool, unless the response says that one resource is locked.
 		return isBusy(o)
 	}

@@ -69,6 +69,26 @@ func TestWhichResponsesPauseWhichTools(t *testing.T) {
 	}
 }
 
+func TestMissingRoutePausesNothingAndAmbiguousResponsesDo(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		outcome tools.Outcome
+		pauses  bool
+	}{
+		{tools.Outcome{Kind: tools.NotExecuted, Ended: tools.EndedWithoutRoute, RetryAfter: time.Second, Answer: []byte(`{"status":404}`)}, false},
+		{tools.Outcome{Kind: tools.Unknown, Ended: tools.EndedAmbiguously, Answer: []byte(`{"status":200}`)}, true},
+	} {
+		tool, p := returning(c.outcome), newPauses()
+		tool.Capabilities = tools.Capabilities{Class: tools.ClassIdempotencyKey, RetentionMS: 86_400_000, MaxRequestMS: 1000}
+		for range strandedBeforePause {
+			p.pauser.Observe(t.Context(), "pay", Call(t.Context(), quiet(), tool, tools.Request{Attempt: 1}, distantDeadline()), time.Now())
+		}
+		if c.pauses != (len(p.shared) > 0) {
+			t.Errorf("%s: pauses %v", c.outcome.Ended, p.shared)
+		}
+	}
+}
+
 func TestPauseReasonHasTheStatusButNoWordsOfTheService(t *testing.T) {
 	t.Parallel()
 	for _, kind := range []tools.Kind{tools.Unknown, tools.NotExecuted} {

@@ -36,7 +36,7 @@ type Verdict struct {
 	Evidence json.RawMessage
 	// Detail is a one-line summary for operators.
 	Detail string
-	// Attention, if not empty, is the reason why the operation needs manual review.
+	// Attention, if not empty, is the reason why the operation needs manual review. No round follows until an operator acts.
 	Attention string
 	// RetryAfter is the delay that the remote service requested.
 	RetryAfter time.Duration
@@ -131,6 +131,9 @@ func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 	}
 	if v.Kind == tools.KeyConflict {
 		v.Attention = AttentionKeyConflict
+	}
+	if facts.Ended == tools.EndedAmbiguously {
+		v.Attention = resolution.AfterAmbiguousResponse().Attention
 	}
 	v.Evidence = evidence(v.Detail, o, facts)
 	return v

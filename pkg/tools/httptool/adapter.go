@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,7 +81,7 @@ func (a *adapter) send(ctx context.Context, req tools.Request) tools.Outcome {
 	}
 	o := a.withPythonWait(a.judgeCall(x, v, req), x.Header)
 	o.PauseByTenant = a.python && x.Header.Get(perTenantHeader) != ""
-	if o.Kind == tools.Unknown {
+	if o.Kind == tools.Unknown && o.Ended == "" {
 		a.addEnding(&o, x)
 	}
 	verdict.MarkJob(&o, a.caps)
@@ -175,7 +176,11 @@ func (a *adapter) judgeCall(x response, v values, req tools.Request) tools.Outco
 	if a.caps.ReadOnly || req.NoneExecuted && x.Status == http.StatusUnprocessableEntity {
 		attempt = 1 // no earlier attempt had an effect
 	}
-	o := a.call.judge(x, v, distrustProxy(x, func(status int) (tools.Kind, string) {
+	call := a.call
+	if !replayed && (attempt <= 1 || req.NoneExecuted) && lacksRoute(x) {
+		call.conventions = append(slices.Clip(call.conventions), a.missingRoute)
+	}
+	o := call.judge(x, v, distrustProxy(x, func(status int) (tools.Kind, string) {
 		return byHTTP(status, a.caps.Class, attempt)
 	}))
 	o.Replayed = replayed

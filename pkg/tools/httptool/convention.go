@@ -27,8 +27,11 @@ func (s *spec) addConventions(cfg *Config) {
 	s.denies = p.denies
 	// Only a write is judged by the state of the resource in its response. For a read, a failed or unfinished resource
 	// is a valid result.
-	var states []convention
-	if !s.caps.ReadOnly && s.call.method != http.MethodGet && s.call.method != http.MethodHead {
+	var states, last []convention
+	if s.writes() && !p.storesBodies {
+		last = []convention{errorInBody}
+	}
+	if s.writes() {
 		states = slices.Concat(p.failures, []convention{provisioningState, multiStatus})
 		if path, _, _ := strings.Cut(cfg.URL, "?"); s.call.method != http.MethodDelete && !strings.HasSuffix(path, "/cancel") {
 			states = append(states, p.canceled...)
@@ -39,16 +42,21 @@ func (s *spec) addConventions(cfg *Config) {
 		s.call.conventions = append(s.call.conventions, stripeMissing)
 	}
 	if s.query != nil {
-		s.query.conventions = slices.Concat(p.progress, states)
+		s.query.conventions = slices.Concat(p.progress, states, last)
 	}
-	if s.poll == nil {
-		return
+	if s.poll != nil {
+		s.call.conventions = append(s.call.conventions, doneFlag)
+		s.poll.conventions = slices.Concat(p.progress, states)
+		if !s.poll.readsBodies() {
+			s.poll.conventions = slices.Concat(s.poll.conventions, []convention{doneFlag, monitorStatus}, last)
+		}
 	}
-	s.call.conventions = append(s.call.conventions, doneFlag)
-	s.poll.conventions = slices.Concat(p.progress, states)
-	if !s.poll.readsBodies() {
-		s.poll.conventions = append(s.poll.conventions, doneFlag, monitorStatus)
-	}
+	s.call.conventions = append(s.call.conventions, last...)
+}
+
+// writes reports whether the tool's responses are judged as those of a write.
+func (s *spec) writes() bool {
+	return !s.caps.ReadOnly && s.call.method != http.MethodGet && s.call.method != http.MethodHead
 }
 
 // fieldReader reads several fields and keeps the first error. A body that is not

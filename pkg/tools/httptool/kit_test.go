@@ -108,6 +108,9 @@ func TestKitDetectsFalseKeyCheckedFirst(t *testing.T) {
 
 // withStates adds the states that a preset's provider reports, or else Azure's.
 func withStates(d toolstest.Dialect, preset string) toolstest.Dialect {
+	if preset != "python" && preset != "s3" { // their JSON bodies are only results
+		d.DeclinedInBody = `{"ok":false,"error":"card_declined"}`
+	}
 	switch preset {
 	case "aip-155":
 		d.PendingState = `{"name":"operations/1"}`
@@ -131,7 +134,8 @@ func TestKitDetectsStateThatIsReadAsVerdict(t *testing.T) {
 			return r, tool(t, "answers: ["+rule+"]\nurl: "+r.URL)
 		}})
 		for _, row := range m {
-			if row.Passed() == strings.HasSuffix(row.Scenario, "_state") {
+			misread := strings.HasSuffix(row.Scenario, "_state") || row.Scenario == string(toolstest.DeclinedInBody) && strings.Contains(rule, "succeeded")
+			if row.Passed() == misread {
 				t.Errorf("%s, %s: violations %q", rule, row.Scenario, row.Violations)
 			}
 		}

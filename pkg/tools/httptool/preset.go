@@ -36,6 +36,8 @@ type preset struct {
 	//   - failures: calls, queries and polls of tools that write;
 	//   - canceled: the same as failures, except for tools whose purpose is to cancel something.
 	errorCodes, progress, failures, canceled []convention
+	// storesBodies is set if a JSON body is the caller's own document, and never the service's report of an error.
+	storesBodies bool
 	// denies, if set, recognises a response that means 403 under another status.
 	denies func(response) bool
 }
@@ -142,7 +144,7 @@ func presets() []preset {
 			Capabilities:    Promise{Class: string(tools.ClassDeterministicID)},
 			EvidenceHeaders: []string{"Audit-Id"},
 		}},
-		{name: "s3", errorCodes: []convention{awsError}, denies: awsDenies, failures: []convention{awsXMLFailure}, config: Config{
+		{name: "s3", storesBodies: true, errorCodes: []convention{awsError}, denies: awsDenies, failures: []convention{awsXMLFailure}, config: Config{
 			// docs.aws.amazon.com/AmazonS3/latest/userguide/conditional-writes.html: If-None-Match:
 			// * creates the object only if the name is free, and otherwise returns 412. 409
 			// ConditionalRequestConflict means that the request lost a race before writing and can

@@ -63,7 +63,8 @@ func (r *remote) tool(t testing.TB, section string) tools.Tool {
 // has no redirects or Retry-After.
 func (r *remote) Arm(o toolstest.Order) bool {
 	switch o.Fault {
-	case toolstest.InProgress, toolstest.ForeignOwner, toolstest.RejectedResend, toolstest.ReplayedRejection, toolstest.FailedState, toolstest.ThrottledResend:
+	case toolstest.InProgress, toolstest.ForeignOwner, toolstest.RejectedResend, toolstest.ReplayedRejection, toolstest.FailedState, toolstest.ThrottledResend,
+		toolstest.MissingRoute, toolstest.DeclinedInBody:
 		return false
 	case toolstest.Redirect, toolstest.ThrottleSeconds, toolstest.ThrottleDate, toolstest.ExpiredSession:
 		if r.piped {

@@ -24,6 +24,9 @@ func (tr *trial) dispatch(late bool) (Final, bool) {
 		return Failed, true
 	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.KeyConflict, tools.Absent, tools.Unknown:
 	}
+	if o.Ended == tools.EndedAmbiguously {
+		return Person, true
+	}
 	tr.pass(max(o.RetryAfter, pause))
 	return "", false
 }
@@ -159,6 +162,9 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 			return Failed, 0, true
 		}
 	case tools.NotSent, tools.NotExecuted, tools.InProgress, tools.KeyConflict, tools.Absent, tools.Unknown:
+	}
+	if o.Ended == tools.EndedAmbiguously {
+		return Person, 0, true
 	}
 	return "", o.RetryAfter, false
 }

@@ -51,8 +51,8 @@ type Dialect struct {
 	// FailedQuery, PartialList and UnreadableRejection are the bodies, sent with
 	// status 200, for the faults of the same names. Empty disables the fault.
 	FailedQuery, PartialList, UnreadableRejection string
-	// PendingState, FailedState and UnknownState are the same for the optional faults.
-	PendingState, FailedState, UnknownState string
+	// PendingState, FailedState, UnknownState and DeclinedInBody are the same for the optional faults.
+	PendingState, FailedState, UnknownState, DeclinedInBody string
 	// Expired refuses a call whose credentials have expired. Default: 401.
 	Expired func(w http.ResponseWriter, name string)
 

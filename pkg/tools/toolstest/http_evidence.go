@@ -16,6 +16,7 @@ func (d Dialect) supports(f Fault) bool {
 		InvalidResult:       true, // HTTP has separate statuses for client and server errors
 		PendingState:        d.PendingState == "",
 		FailedState:         d.FailedState == "",
+		DeclinedInBody:      d.DeclinedInBody == "",
 		UnknownState:        d.UnknownState == "",
 	}
 	return !unsupported[f]

@@ -85,6 +85,10 @@ func (h *HTTP) strike(w http.ResponseWriter, r *http.Request, o Order, e Effect)
 		writeJSON(w, h.dialect.FailedState)
 	case UnknownState:
 		writeJSON(w, h.dialect.UnknownState)
+	case MissingRoute:
+		http.NotFound(w, r)
+	case DeclinedInBody:
+		writeJSON(w, h.dialect.DeclinedInBody)
 	case NullResult, InvalidResult: // Arm refuses them
 	case CloseBeforeReading: // applied before the body was read
 	}

@@ -19,6 +19,10 @@ const (
 	// ThrottledResend: as DropAfterCommit, then throttle the next call. The kit first sends another operation, so that the
 	// call under test reuses a connection. If a reused connection is dropped, net/http resends the request by itself.
 	ThrottledResend Fault = "throttled_resend"
+	// MissingRoute: cause no effect, and respond with the plain 404 of a gateway that has no route to the service.
+	MissingRoute Fault = "missing_route"
+	// DeclinedInBody: cause no effect, and respond with a success status and a body that reports an error.
+	DeclinedInBody Fault = "declined_in_body"
 )
 
 // OptionalFaults returns the valid values of Suite.Optional. Later releases may add more.
@@ -45,6 +49,8 @@ func optionalScenarios() []scenario {
 		{fault: FailedState, title: "effect, then a success status with a failed state", allowed: errorStored},
 		{fault: UnknownState, title: "success status with an unrecognised state, and no effect", allowed: unconfirmed},
 		{fault: ThrottledResend, title: "response lost on a reused connection, and the resend is throttled", allowed: answerLost},
+		{fault: MissingRoute, title: "a gateway's 404 without JSON", allowed: nothingHappened},
+		{fault: DeclinedInBody, title: "success status with an error in the body, and no effect", allowed: always(Person, Failed, Succeeded)},
 	}
 	for i := range list {
 		list[i].name = string(list[i].fault)

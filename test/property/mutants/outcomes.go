@@ -10,6 +10,21 @@ func outcomes() []mutant {
 			test{"./pkg/tools/httptool", "TestMissingResponseIsUnknown"},
 		},
 		{
+			"verdict: no route", "a gateway's 404 fails a write",
+			[]edit{{file: "pkg/tools/httptool/adapter.go", old: "lacksRoute(x)", new: "false"}},
+			test{"./pkg/reconciler", "TestWriteWaitsForAMissingRoute"},
+		},
+		{
+			"verdict: error in the body", "a declined payment succeeds",
+			[]edit{{file: "pkg/tools/httptool/misleading.go", old: "suspect && reportsError(body)", new: "suspect && reportsError(body) && false"}},
+			test{"./pkg/tools/httptool", "TestWriteWithAnErrorInItsBodyIsUnknown"},
+		},
+		{
+			"verdict: interim response", "100 Continue hides a resend",
+			[]edit{{file: "internal/tool/usercall/trace.go", old: " Got1xxResponse: l.noteInterim,", new: ""}},
+			test{"./internal/tool/usercall", "TestUnansweredWriteOutweighsNoEffect"},
+		},
+		{
 			"claim: journaled", "an attempt is sent without a journal entry",
 			[]edit{{in: function("start_claims"), old: "FROM claimed c\n", new: "FROM claimed c WHERE false\n"}},
 			store("TestResultRequiresTheClaimsOwnerRevisionAndDigest"),

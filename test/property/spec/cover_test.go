@@ -27,7 +27,7 @@ func (s *scenario) situationOf(w *world, by step) (situation, bool) {
 	x := situation{step: by, status: c.status, inFlight: s.inFlightUntil(&c.row) > 0}
 	switch by.name {
 	case "store":
-		p.result.inInbox, p.result.parks = false, false
+		p.result.inInbox, p.result.parks = false, p.result.parks && c.status == dispatching
 		x.conclusion, x.claimed, x.withGrant = p.result, c.claimLeft > 0, p.grant > 0
 		x.cancelling, x.covered = c.cancelRequested(), s.rejectionCoversAll(&c.row)
 	case "grant", "record_absence", "claim":

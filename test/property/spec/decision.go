@@ -96,6 +96,9 @@ func (s *scenario) receive(c *call, p *sender, response kind, replayed bool) str
 	}
 	result := conclusionOf(resolution.AfterSend(kinds[response]))
 	result.inInbox = p.result.inInbox && !result.status.isFinal()
+	if response == ambiguous {
+		result = conclusionOf(resolution.AfterAmbiguousResponse())
+	}
 	result.replayed = replayed && response == rejected
 	result.accepted = s.saysAccepted && response == inProgress
 	switch isLong := s.claim > 1; {

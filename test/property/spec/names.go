@@ -44,11 +44,13 @@ const (
 	notExecuted
 	absent
 	inProgress
+	// ambiguous is a success status with an error in its body. The ledger stores it as it does lost.
+	ambiguous
 )
 
 var kinds = []tools.Kind{
 	lost: tools.Unknown, confirmed: tools.Succeeded, rejected: tools.Rejected,
-	notExecuted: tools.NotExecuted, absent: tools.Absent, inProgress: tools.InProgress,
+	notExecuted: tools.NotExecuted, absent: tools.Absent, inProgress: tools.InProgress, ambiguous: tools.Unknown,
 }
 
 // source is the column resolved_by.

@@ -36,6 +36,8 @@ func scenarios() []*scenario {
 		{name: "id", Capabilities: id},
 		{name: "id-cancel", Capabilities: idCancel, settle: 1},
 
+		{name: "ambiguous", Capabilities: key, isAmbiguous: true, retention: 5},
+
 		{name: "read", Capabilities: caps{Class: tools.ClassNone, ReadOnly: true}},
 
 		{name: "resumable", Capabilities: resumable, hasUndo: true},

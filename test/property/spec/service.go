@@ -162,7 +162,18 @@ func (s *steps) ofRequest(c *call, number int8) {
 	s.fault(rejectsEarly, !isRepeat || !s.KeyCheckedFirst, func(c *call) string {
 		return s.respond(c, number, rejected, false)
 	})
+	// A gateway without a route to the service does the same.
 	s.fault("service throttles", true, func(c *call) string { return s.respond(c, number, notExecuted, false) })
+	s.fault("service executes, and reports an error", s.isAmbiguous, func(c *call) string {
+		if !isRepeat {
+			s.execute(c, confirmed)
+		}
+		return s.respond(c, number, ambiguous, false)
+	})
+	s.fault("service declines with a success status", s.isAmbiguous && !isRepeat, func(c *call) string {
+		s.execute(c, rejected)
+		return s.respond(c, number, ambiguous, false)
+	})
 }
 
 func (s *steps) ofCancellation(c *call, number int8) {

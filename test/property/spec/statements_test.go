@@ -274,12 +274,14 @@ func (x *trial) store() error {
 		Claim: x.holder().claim, Call: protocol.NewCallID(), Digest: digest, Status: statuses[c.status],
 		Basis: string(kinds[c.basis]), ResolvedBy: sources[c.resolvedBy], Evidence: x.evidence(c),
 	}
-	if isDispatcher := x.sender().grant == 1; isDispatcher {
-		results := []store.OperationResult{{Claim: r.Claim, Call: r.Call, Digest: digest, Status: r.Status, Basis: r.Basis, Evidence: r.Evidence}}
-		return x.repeated(func() error { return must(x.dispatcher.CompleteOperations(x.ctx, results))[0].Err })
-	}
 	if c.inInbox {
 		r.Attention = "review"
+	}
+	if isDispatcher := x.sender().grant == 1; isDispatcher {
+		results := []store.OperationResult{{
+			Claim: r.Claim, Call: r.Call, Digest: digest, Status: r.Status, Basis: r.Basis, Evidence: r.Evidence, Attention: r.Attention,
+		}}
+		return x.repeated(func() error { return must(x.dispatcher.CompleteOperations(x.ctx, results))[0].Err })
 	}
 	if !c.parks {
 		r.NextAttempt = tick

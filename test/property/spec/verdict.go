@@ -51,8 +51,7 @@ func (s *scenario) storeResult(r *row, number int8, c conclusion, ruleInForce bo
 	case c.status == unknown:
 		s.leaveUnknown(r, number, c, ruleInForce)
 	case r.status == dispatching && c.status == failed && r.failover != noHold && !s.coversLostSend(r, c.replayed):
-		s.leaveUnknown(r, number, conclusion{basis: rejected, replayed: c.replayed, inInbox: true}, ruleInForce)
-		r.due = never
+		s.leaveUnknown(r, number, conclusion{basis: rejected, replayed: c.replayed, inInbox: true, parks: true}, ruleInForce)
 	case r.status == unknown && !s.verdictIsProven(*r, number, c):
 		return notAllowed
 	default:
@@ -69,6 +68,8 @@ func (s *scenario) leaveUnknown(r *row, number int8, c conclusion, ruleInForce b
 	s.journal(r, number, c)
 	r.inInbox = c.inInbox || !byDispatcher && s.missedGuard(r, ruleInForce)
 	switch {
+	case byDispatcher && c.parks:
+		r.due = never
 	case byDispatcher, r.unread:
 		r.due = 0
 	case c.parks:

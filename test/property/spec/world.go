@@ -17,6 +17,8 @@ type scenario struct {
 	hasUndo bool
 	// hasJobs makes the service accept a request and finish it later. saysAccepted is tools.Outcome.Accepted.
 	hasJobs, saysAccepted bool
+	// isAmbiguous lets the service respond with both a success and an error.
+	isAmbiguous bool
 	// hasSecondCall gives one task two calls. Only the scenarios with a restore set it.
 	hasSecondCall bool
 }

@@ -22,6 +22,7 @@ const (
 	decline  action = "decline"  // reject, and store the rejection under the key
 	invalid  action = "invalid"  // reject during validation, which may precede the key lookup
 	throttle action = "throttle" // 429
+	misroute action = "misroute" // a gateway's 404, which says nothing about the request
 )
 
 // delivery is what happens to the response.
@@ -31,6 +32,8 @@ const (
 	intact     delivery = "intact"
 	lost       delivery = "lost"
 	unreadable delivery = "unreadable"
+	// ambiguous replaces the body of a 200 with an error that the tool has no rule for, with or without an effect.
+	ambiguous delivery = "ambiguous"
 )
 
 // behaviour describes one attempt and the queries that follow it.
@@ -44,12 +47,12 @@ type behaviour struct {
 func generate(rng *rand.Rand) []behaviour {
 	script := make([]behaviour, 2+rng.IntN(2))
 	for i := range script {
-		deliveries := []delivery{intact, intact, intact, intact, lost, unreadable}
+		deliveries := []delivery{intact, intact, intact, intact, lost, unreadable, ambiguous}
 		if i == 0 {
-			deliveries = []delivery{intact, lost, lost, unreadable} // make resends common
+			deliveries = []delivery{intact, intact, lost, lost, lost, unreadable, ambiguous} // make resends common
 		}
 		script[i] = behaviour{
-			action:   []action{execute, execute, decline, invalid, invalid, throttle}[rng.IntN(6)],
+			action:   []action{execute, execute, decline, invalid, invalid, throttle, misroute}[rng.IntN(7)],
 			delivery: deliveries[rng.IntN(len(deliveries))],
 			blind:    rng.IntN(4) > 0,
 		}
@@ -65,6 +68,8 @@ type record struct {
 	stored   action // the result stored under the key
 	replayed bool   // the current response came from stored
 	effects  int
+	// refused is set once the service has rejected an attempt, and unanswered once an attempt's outcome was unknown.
+	refused, unanswered bool
 }
 
 // remote is an HTTP service that keeps exactly the capabilities it declares.
@@ -96,6 +101,10 @@ func (r *remote) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		rec.open = false
 		status, body := r.apply(rec)
 		switch rec.current.delivery {
+		case ambiguous:
+			if status == http.StatusOK {
+				body = `{"errors":["something went wrong"]}`
+			}
 		case lost:
 			panic(http.ErrAbortHandler)
 		case unreadable:
@@ -126,12 +135,15 @@ func (r *remote) apply(rec *record) (status int, body string) {
 	switch act := rec.current.action; {
 	case act == throttle:
 		return http.StatusTooManyRequests, `{"error":"throttled"}`
+	case act == misroute:
+		return http.StatusNotFound, "404 page not found"
 	case r.deduplicates() && rec.stored != "" && (act != invalid || r.capabilities.KeyCheckedFirst):
 		rec.replayed = true
 	case act == invalid:
+		rec.refused = true
 		return http.StatusBadRequest, `{"error":"invalid"}`
 	default:
-		rec.stored = act
+		rec.stored, rec.refused = act, rec.refused || act == decline
 		if act == execute {
 			rec.effects++
 		}
@@ -157,6 +169,9 @@ func (s scripted) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		}
 	})
 	o := s.Adapter.Call(ctx, req)
-	s.remote.with(req.OperationID, func(rec *record) { rec.open, o.Replayed = false, rec.replayed })
+	s.remote.with(req.OperationID, func(rec *record) {
+		rec.open, o.Replayed = false, rec.replayed
+		rec.unanswered = rec.unanswered || o.Kind == tools.Unknown
+	})
 	return o
 }

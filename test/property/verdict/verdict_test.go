@@ -152,6 +152,7 @@ func check(t *testing.T, s *ledgertest.Scene, ops []operation, duplicateAccepted
 		op.remote.with(op.id, func(rec *record) {
 			if rec.effects > limit ||
 				status == protocol.OperationFailedFinal && rec.effects > 0 ||
+				status == protocol.OperationFailedFinal && !rec.refused && !rec.unanswered ||
 				status == protocol.OperationSucceeded && rec.effects == 0 {
 				t.Errorf("seed %d, tool %s: %s with %d effects; attempts %v", *seed, op.tool, status, rec.effects, rec.script)
 			}

@@ -13,11 +13,13 @@ type Rule struct {
 	Name string
 	// Eval returns "" if the rule does not match, and an error if it cannot tell.
 	Eval func(Body) (tools.Kind, error)
+	// Ended is the ending of an outcome that this rule decides, if any.
+	Ended tools.Ending
 }
 
 // When returns a rule that gives kind to a body that matches c.
 func When(name string, c Condition, kind tools.Kind) Rule {
-	return Rule{name, func(b Body) (tools.Kind, error) {
+	return Rule{Name: name, Eval: func(b Body) (tools.Kind, error) {
 		if ok, err := b.Matches(c); !ok {
 			return "", err
 		}
@@ -32,6 +34,7 @@ type Decision struct {
 	Reason string
 	// Cause, if any, follows Reason in the detail. It may quote the service.
 	Cause error
+	Ended tools.Ending
 }
 
 // Unknown is the decision for a response that proves nothing.
@@ -62,7 +65,7 @@ func Decide(b Body, rules []Rule, fallback Decision) Decision {
 				skipped, cause = r.Name, err
 			}
 		} else if kind != "" {
-			d = Decision{Kind: kind, Reason: r.Name + " says " + string(kind)}
+			d = Decision{Kind: kind, Reason: r.Name + " says " + string(kind), Ended: r.Ended}
 			break
 		}
 	}
@@ -79,7 +82,7 @@ type Fields struct{ RemoteID, Result string }
 // Outcome completes a decision with the remote id and, if it is final, the result.
 // An oversized result becomes {"limit":N,"oversized":true}, and the detail says so.
 func (d Decision) Outcome(b Body, f Fields) tools.Outcome {
-	o := tools.Outcome{Kind: d.Kind}
+	o := tools.Outcome{Kind: d.Kind, Ended: d.Ended}
 	Append(&o, d.Reason, d.Cause)
 	if f.RemoteID != "" {
 		o.RemoteID, _ = b.Text(f.RemoteID) // optional: no verdict depends on it
