@@ -96,9 +96,13 @@ func (f *fleet) configure(ctx context.Context, more moreSettings) (err error) {
 		return err
 	}
 	f.console = "http://" + address
+	limits := "tenants=default tools=*"
+	if f.release == previousRelease { // its tokens may name every tool, and it refuses the star
+		limits = "tenants=default"
+	}
 	var tokens []byte
 	for n := range fleetTokens {
-		tokens = fmt.Appendf(tokens, `client%d submitter %x tenants=default\n`, n, sha256.Sum256([]byte(token(n))))
+		tokens = fmt.Appendf(tokens, `client%d submitter %x %s\n`, n, sha256.Sum256([]byte(token(n))), limits)
 	}
 	path := filepath.Join(f.dir, "fleet.yaml")
 	settings := fmt.Appendf(nil, fleetSettings, f.remote.URL, address, tokens)

@@ -23,16 +23,25 @@ func (n Names) List() []string {
 	return strings.Split(string(n), ",")
 }
 
-// Scope limits what a role applies to. The zero Scope has no limits. Package control enforces it.
+// AllTools is the value of [Scope.Tools] that allows every tool.
+const AllTools Names = "*"
+
+// Scope limits what a role applies to. Package control enforces it.
 type Scope struct {
 	Tenants Names
-	// Workflows, Tools and Signals limit only a submitter.
-	Workflows, Tools, Signals Names
+	// Workflows and Signals limit only a submitter.
+	Workflows, Signals Names
+	// Tools are the tools that a submitter's plans and agents may name: none if it is empty, and any if it is [AllTools].
+	// A list also limits the exposed tools that the submitter may call, and the plans and agents that it may read.
+	Tools Names
 	// CancelOwn lets a submitter cancel the tasks that it created.
 	CancelOwn bool
 	// UnmaskOwn lets a submitter read the results and values of those tasks despite omit-from-logs.
 	UnmaskOwn bool
 }
+
+// ListsTools reports whether Tools allows only some tools.
+func (s Scope) ListsTools() bool { return s.Tools != "" && s.Tools != AllTools }
 
 // parseScope reads the fields that follow the hash on a user's or token's line, such as tenants=acme,globex. An empty
 // or repeated limit is an error, because it could be read as no limit. Errors never quote a field's value.
@@ -51,8 +60,8 @@ func parseScope(role Role, fields []string) (Scope, error) {
 			return s, errors.New("a limit must begin with tenants=, workflows=, tools=, signals=, cancel= or unmask=")
 		case *limit != "":
 			return s, fmt.Errorf("%s is given twice", key)
-		case key == "tools" && slices.ContainsFunc(strings.Split(value, ","), isInexactTool):
-			return s, errors.New("tools must be exact names or patterns such as fs.*, separated by commas; omit it to allow all")
+		case key == "tools" && Names(value) != AllTools && slices.ContainsFunc(strings.Split(value, ","), isInexactTool):
+			return s, errors.New("tools must be exact names or patterns such as fs.*, separated by commas, or * alone to allow all")
 		case key != "tools" && slices.ContainsFunc(strings.Split(value, ","), isInexact):
 			return s, fmt.Errorf("%s must be exact names, separated by commas; omit it to allow all", key)
 		case key != "tenants" && role != Submitter:

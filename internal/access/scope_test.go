@@ -19,6 +19,8 @@ func TestLimitsAreParsedStrictly(t *testing.T) {
 		{role: "admin", limits: "tenants=a,b", want: Scope{Tenants: "a,b"}},
 		{role: "submitter", limits: "tools=mail workflows=plan signals=paid", want: Scope{Workflows: "plan", Tools: "mail", Signals: "paid"}},
 		{role: "submitter", limits: "tools=mail,fs.*", want: Scope{Tools: "mail,fs.*"}},
+		{role: "submitter", limits: "tools=*", want: Scope{Tools: AllTools}},
+		{role: "submitter", limits: "tools=mail,*", problem: "or * alone"},
 		{role: "submitter", limits: "cancel=own", want: Scope{CancelOwn: true}},
 		{role: "submitter", limits: "unmask=own", want: Scope{UnmaskOwn: true}},
 		{role: "viewer", limits: "unmask=own", problem: "only for the role submitter"},

@@ -58,9 +58,9 @@ type me struct {
 	Role    string `json:"role" enum:"submitter,viewer,operator,admin"`
 	Version string `json:"version" doc:"of the server"`
 
-	Tenants   []string `json:"tenants,omitempty" doc:"absent if all are allowed, like the other limits"`
+	Tenants   []string `json:"tenants,omitempty" doc:"absent if all are allowed, like workflows and signals"`
 	Workflows []string `json:"workflows,omitempty"`
-	Tools     []string `json:"tools,omitempty"`
+	Tools     []string `json:"tools,omitempty" doc:"the tools that a submitter's plans and agents may name: none if absent, and all if it is *"`
 	Signals   []string `json:"signals,omitempty"`
 	CancelOwn bool     `json:"cancel_own,omitempty" doc:"this submitter can cancel the tasks that it created"`
 	UnmaskOwn bool     `json:"unmask_own,omitempty" doc:"this submitter can read the results and values of the tasks that it created despite omit-from-logs"`

@@ -99,6 +99,16 @@ func checkConsole(cfg *config.Config) error {
 	return nil
 }
 
+// noteTokensWithoutTools names the tokens that may submit a plan or an agent, but can give it no tool.
+func (e *env) noteTokensWithoutTools(cfg *config.Config) {
+	c, _ := accessConfig(cfg) // the files may exist only in production
+	for _, t := range c.Tokens {
+		if t.Role == access.Submitter && t.Scope.Tools == "" && (t.Scope.Workflows.Allows("plan") || t.Scope.Workflows.Allows("agent")) {
+			e.say("note: the plans and agents of the token %s can name no tool; if they need any, add tools= to its entry", t.Name)
+		}
+	}
+}
+
 func (e *env) access(ctx context.Context, cfg *config.Config, log *slog.Logger) (*access.Access, error) {
 	c, err := accessConfig(cfg)
 	if err != nil {
@@ -195,7 +205,8 @@ func (e *env) newTokenCommand() *cobra.Command {
 		Long: `Generate an API token. The token is written to standard output and is not
 stored. Its console.tokens entry, which is not secret, is written to standard
 error. ROLE is submitter, viewer, operator or admin. Any role can be limited to
-tenants, and a submitter also to workflows, tools and signals.
+tenants, and a submitter also to workflows and signals. A submitter's plans and
+agents can name only the tools in --tools, or any with --tools '*'.
 
 With -o json, standard output has name, role, token and entry.`,
 		Example: `  leasehold console new-token deploys operator > deploys.token
@@ -229,6 +240,7 @@ With -o json, standard output has name, role, token and entry.`,
 	for i, limit := range limits {
 		cmd.Flags().StringSliceVar(&names[i], limit, nil, "allow only these "+limit+", separated by commas")
 	}
+	cmd.Flags().Lookup("tools").Usage = "let a submitter's plans and agents name these tools, separated by commas, or * for all"
 	cmd.Flags().BoolVar(&cancelOwn, "cancel-own", false, "let a submitter cancel the tasks that it created")
 	cmd.Flags().BoolVar(&unmaskOwn, "unmask-own", false, "let a submitter read its tasks' results and values despite omit-from-logs")
 	return cmd

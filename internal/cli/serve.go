@@ -54,7 +54,8 @@ func (e *env) serveCredentials() *cobra.Command {
 		Use:   "credentials [user|password|token]",
 		Short: "Print the first user and API token",
 		Long: `Print the console's first user, who is an admin, and a token that submits tasks.
-They are derived from LEASEHOLD_SECRET, and change with it. To replace them, name
+Its plans and agents can name no tool; for that, see console new-token --tools.
+Both are derived from LEASEHOLD_SECRET, and change with it. To replace them, name
 a user "admin" in console.users, or a token "app" in console.tokens. With
 console.oidc, there is no such user.`,
 		Example: `  leasehold serve credentials

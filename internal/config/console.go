@@ -22,7 +22,8 @@ type Console struct {
 	// File with users.
 	UsersFile string `yaml:"users_file"`
 	// API tokens: lines of "NAME ROLE SHA256" from `leasehold console new-token`. A line may end with
-	// tenants=A,B. The role submitter can also be limited by workflows=, tools= and signals=.
+	// tenants=A,B. The role submitter can also be limited by workflows= and signals=, and its plans and agents can name
+	// only the tools in tools=.
 	Tokens Secret `yaml:"tokens"`
 	// File with tokens.
 	TokensFile string `yaml:"tokens_file"`

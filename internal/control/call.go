@@ -76,9 +76,10 @@ type CallRequest struct {
 	TraceParent string
 }
 
-// mayCall reports whether the caller may submit a plan with the tool.
+// mayCall reports whether the caller may call the tool if it is exposed. Exposing a tool gives that right to a token
+// without a list of tools.
 func (c caller) mayCall(tool string) bool {
-	return c.Workflows.Allows(planWorkflow) && (c.Tools == "" || protocol.MatchesTool(c.Tools.List(), tool))
+	return c.Workflows.Allows(planWorkflow) && (!c.ListsTools() || protocol.MatchesTool(c.Tools.List(), tool))
 }
 
 // ExposedTools returns the exposed tools that the caller may use.

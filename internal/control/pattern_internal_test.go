@@ -20,7 +20,7 @@ func TestToolScopeAllowsAPatternOnlyIfItHasThatPattern(t *testing.T) {
 		{"fs.read", "agent", `{"tools":["fs.*"]}`, false},
 		{"fs.read", "agent", `{"agents":{"a":{"tools":["fs.*"]}}}`, false},
 	} {
-		var who caller
+		who := caller{submitter: true}
 		who.Tools = c.scope
 		if err := who.checkTools(c.workflow, json.RawMessage(c.input)); (err == nil) != c.allowed {
 			t.Errorf("scope %s, input %s: %v", c.scope, c.input, err)

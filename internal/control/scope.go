@@ -103,7 +103,8 @@ func (s *Service) admitWork(ctx context.Context, task protocol.TaskID, run proto
 }
 
 // findInScope reads the run, or the task if run is zero. The error wraps ErrNotFound if that run or task does not
-// exist, or is outside the caller's scope. A submitter's scope covers the work that the submitter could have created.
+// exist, or is outside the caller's scope. A submitter's scope covers the work of its tenants and
+// workflows, except the plans and agents that name a tool outside its list.
 func (s *Service) findInScope(ctx context.Context, task protocol.TaskID, run protocol.RunID) (dbquery.ScopeView, error) {
 	tasks, runs, absent := []protocol.TaskID{task}, []protocol.RunID(nil), fmt.Errorf("task %q: %w", task, protocol.ErrNotFound)
 	if !run.IsZero() {
@@ -129,7 +130,7 @@ func (s *Service) covers(ctx context.Context, v dbquery.ScopeView) (bool, error)
 		return false, nil
 	}
 	key := checkedInput{v.RunID, c.Tools}
-	if c.Tools == "" || s.checked.has(key) {
+	if !c.ListsTools() || s.checked.has(key) {
 		return true, nil
 	}
 	input, err := s.builtInInput(unlimited(ctx), v)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/access"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -98,7 +99,7 @@ const maxAgentDepth = 16
 // workflows are not checked, because their code chooses their tools.
 func (c caller) checkTools(workflow string, input json.RawMessage) error {
 	switch {
-	case c.Tools == "":
+	case !c.submitter, c.Tools == access.AllTools:
 	case workflow == agent.Name:
 		return c.checkAgentTools(input, maxAgentDepth)
 	case workflow == planWorkflow, workflow == compensation.Name:
@@ -125,8 +126,12 @@ func (c caller) checkAgentTools(input json.RawMessage, depth int) error {
 // checkToolNames allows a pattern only if the scope has that pattern.
 func (c caller) checkToolNames(names []json.RawMessage) error {
 	for _, name := range texts(names) {
-		if !protocol.MatchesTool(c.Tools.List(), name) {
-			return forbidden("the tool %q is not one of %s", name, c.Tools)
+		switch {
+		case c.Tools == "":
+			return forbidden("this token may name no tool, such as %[1]q: add tools=%[1]s to its entry in console.tokens, "+
+				"or make a token with `leasehold console new-token NAME submitter --tools %[1]s`", name)
+		case !protocol.MatchesTool(c.Tools.List(), name):
+			return forbidden("the tool %q is not one of %s: add it to tools= in the token's entry in console.tokens", name, c.Tools)
 		}
 	}
 	return nil

@@ -104,6 +104,47 @@ func TestSubmitterStaysWithinItsScope(t *testing.T) {
 	}
 }
 
+func TestTokenWithoutToolsNamesNoTool(t *testing.T) {
+	t.Parallel()
+	s := newSite(t)
+	const plan = `{"steps":[{"id":"a","tool":"refund","request":{}}]}`
+	bare, all := user(access.Submitter, ""), user(access.Submitter, "")
+	all.Scope.Tools = access.AllTools
+	for i, c := range []struct {
+		who             access.Person
+		workflow, input string
+		want            int
+	}{
+		{all, "plan", plan, http.StatusOK},
+		{all, "agent", `{"tools":["refund"]}`, http.StatusOK},
+		{user(access.Operator, "default"), "plan", plan, http.StatusOK},
+		{bare, "order", plan, http.StatusOK},
+		{bare, "plan", `{"steps":[{"id":"a","signal":"paid"}]}`, http.StatusOK},
+		{bare, "agent", `{"prompt":"Hello"}`, http.StatusOK},
+		{bare, "plan", plan, http.StatusForbidden},
+		{bare, "agent", `{"tools":["refund"]}`, http.StatusForbidden},
+		{bare, "agent", `{"agents":{"a":{"tools":["refund"]}}}`, http.StatusForbidden},
+	} {
+		task := fmt.Sprintf(`{"task_id":"t%d","workflow":%q,"input":%s}`, i, c.workflow, c.input)
+		for _, request := range []string{"POST /api/v1/tasks " + task, fmt.Sprintf(`POST /api/v1/tasks/t%d/signals {"name":"message","data":"hi","start":%s}`, i, task)} {
+			if c.want == http.StatusOK && strings.Contains(request, "/signals") {
+				continue
+			}
+			if status, body := s.send(c.who, request); status != c.want || status != http.StatusOK && !strings.Contains(body, "add tools=refund") {
+				t.Errorf("%+v, %s: %d %s, want %d", c.who, request, status, body, c.want)
+			}
+		}
+	}
+	// A webhook's token signals the plans of others, and needs no tool for that.
+	for _, who := range []access.Person{bare, all} {
+		for _, request := range []string{"GET /api/v1/tasks/t0/result", `POST /api/v1/tasks/t0/signals {"name":"paid"}`} {
+			if status, body := s.send(who, request); status != http.StatusOK {
+				t.Errorf("%+v, %s: %d %s", who, request, status, body)
+			}
+		}
+	}
+}
+
 func TestSubmitterCannotAnswerAQuestionBeforeItIsAsked(t *testing.T) {
 	t.Parallel()
 	overAPI := func(role access.Role) func(*site, string) error {

@@ -20,7 +20,7 @@ import (
 const recommended = `
 http: {listen: "127.0.0.1:0"}
 contract: {witness_file: %[1]q}
-console: {listen: "127.0.0.1:0", public_url: "https://leasehold.example", tokens: "shop submitter %[2]s\nann operator %[3]s"}
+console: {listen: "127.0.0.1:0", public_url: "https://leasehold.example", tokens: "shop submitter %[2]s tools=pay,mail\nann operator %[3]s"}
 notify: [{tool: chat}]
 tools:
   - {name: chat, kind: http, config: {url: "%[4]s/effects", capabilities: {class: none, read_only: true}}}

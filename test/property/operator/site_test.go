@@ -31,7 +31,7 @@ reconciler: {interval: 300ms, claim_ttl: %[1]s, backoff_base: 1s, backoff_cap: 2
 http: {listen: "127.0.0.1:0"}
 database: {max_conns: 3, roles: {operator: {dsn: %q}}}
 contract: {witness_file: %q}
-console: {listen: "127.0.0.1:0", mcp_wait: 300ms, mcp_rate: 10000, tokens: "ann admin %s\nclient submitter %s"}
+console: {listen: "127.0.0.1:0", mcp_wait: 300ms, mcp_rate: 10000, tokens: "ann admin %s\nclient submitter %s tools=*"}
 models: [{name: main, model: scripted, base_url: %q}]
 tools:
 `

@@ -111,7 +111,7 @@ class Engine:
     def __init__(self, servers: AppServers, config: Path | None, other_tools: frozenset[str]) -> None:
         self.servers = servers
         self._token = f"lsh_{secrets.token_urlsafe()}"
-        entry = f"pytest submitter {hashlib.sha256(self._token.encode()).hexdigest()} unmask=own"
+        entry = f"pytest submitter {hashlib.sha256(self._token.encode()).hexdigest()} tools=* unmask=own"
         description = describe(servers.app)
         description["tools"] += [{"name": name} for name in sorted(other_tools)]
         with contextlib.ExitStack() as self._cleanup:
