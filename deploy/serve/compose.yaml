@@ -2,7 +2,8 @@ services:
   app:
     build: .
     environment:
-      LEASEHOLD_DATABASE_DSN: postgres://migrator:${MIGRATOR_PASSWORD:?set it in .env}@postgres/leasehold
+      # Only this project's containers reach the database. For one elsewhere, use sslmode=verify-full.
+      LEASEHOLD_DATABASE_DSN: postgres://migrator:${MIGRATOR_PASSWORD:?set it in .env}@postgres/leasehold?sslmode=disable
       LEASEHOLD_SECRET: ${LEASEHOLD_SECRET:?set it in .env}
       # List your app's variables here. `env_file: .env` would give it the database's passwords too.
     ports:

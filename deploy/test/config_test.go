@@ -104,7 +104,7 @@ func volumeFiles(t *testing.T, m *manifest, v corev1.Volume, mountPath string) m
 		t.Fatalf("the Secret %s is neither generated nor listed in the README", secret)
 	}
 	for _, key := range regexp.MustCompile("`([^`]+)`").FindAllStringSubmatch(row[1], -1) {
-		files[key[1]] = cmp.Or(map[string]string{"dsn": "postgres://user@db/leasehold"}[key[1]], placeholder)
+		files[key[1]] = cmp.Or(map[string]string{"dsn": "postgres://user@db/leasehold?sslmode=verify-full"}[key[1]], placeholder)
 	}
 	return files
 }

@@ -116,6 +116,13 @@ func Run(ctx context.Context, role Role, o Options) error {
 	if err != nil {
 		return invalid{err}
 	}
+	logins := []config.Role{role.Name}
+	if role.Name == config.RoleReconciler {
+		logins = append(logins, config.RoleCallback)
+	}
+	if err := CheckSSLModes(cfg.Database, logins...); err != nil {
+		return invalid{err}
+	}
 	log, err := telemetry.NewLogger(o.Stderr, cfg.Log.Level, cfg.Log.Format)
 	if err != nil {
 		return invalid{err}

@@ -2,28 +2,26 @@ package app
 
 import (
 	"context"
-	"net"
-	"strings"
+	"fmt"
 
-	"github.com/jackc/pgx/v5/pgconn"
-
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 )
 
 // Exposed describes how a connection with dsn could be intercepted. It returns "" if the connection
 // is secure or the database is local.
 //
-// It inspects the driver's parsed configuration, including defaults and PG* variables. The default
-// sslmode, "prefer", falls back to plain text if the server or an attacker refuses TLS.
+// It inspects the driver's parsed configuration, including PG* variables. The sslmode
+// "prefer" falls back to plain text if the server or an attacker refuses TLS.
 func Exposed(dsn string) string {
 	c, err := dbconn.Parse(dsn)
 	if err != nil {
 		return "" // connecting reports the error
 	}
 	unverified := ""
-	for _, target := range append([]*pgconn.FallbackConfig{{Host: c.Host, TLSConfig: c.TLSConfig}}, c.Fallbacks...) {
+	for _, target := range dbconn.Targets(&c.Config) {
 		switch {
-		case onThisMachine(target.Host):
+		case dbconn.IsLocal(target.Host):
 		case target.TLSConfig == nil:
 			return "connections may be unencrypted (set sslmode=verify-full)"
 		case target.TLSConfig.InsecureSkipVerify && target.TLSConfig.VerifyPeerCertificate == nil:
@@ -33,9 +31,19 @@ func Exposed(dsn string) string {
 	return unverified
 }
 
-func onThisMachine(host string) bool {
-	ip := net.ParseIP(host)
-	return strings.HasPrefix(host, "/") || strings.HasPrefix(host, "@") || host == "localhost" || ip != nil && ip.IsLoopback()
+// CheckSSLModes refuses the connection string of each of the roles that lacks a required sslmode. It skips a role
+// without one that can be read, because each process may have its own configuration.
+func CheckSSLModes(cfg config.Database, roles ...config.Role) error {
+	for _, role := range roles {
+		dsn, err := cfg.ResolveDSN(role)
+		if err != nil {
+			continue
+		}
+		if err := dbconn.CheckSSLMode(dsn.Reveal()); err != nil {
+			return fmt.Errorf("database, as %s: %w", role, err)
+		}
+	}
+	return nil
 }
 
 // warnOfExposure logs a warning at start-up if the connection is insecure.

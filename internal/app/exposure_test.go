@@ -14,7 +14,7 @@ func TestExposedReportsUnencryptedAndUnverifiedConnections(t *testing.T) {
 	const clear, unverified = "connections may be unencrypted", "connections are encrypted, but the server's identity is not verified"
 	tests := []struct{ name, dsn, want string }{
 		{"sslmode disable", "postgres://w:hush@db.example/l?sslmode=disable", clear},
-		{"sslmode prefer", "postgres://w:hush@db.example/l", clear},
+		{"sslmode prefer", "postgres://w:hush@db.example/l?sslmode=prefer", clear},
 		{"sslmode allow", "postgres://w:hush@db.example/l?sslmode=allow", clear},
 		{"sslmode require", "postgres://w:hush@db.example/l?sslmode=require", unverified},
 		{"keyword form", "host=db.example user=w password=hush sslmode=disable", clear},

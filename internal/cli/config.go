@@ -63,11 +63,15 @@ func (e *env) configValidate() *cobra.Command {
 		Args: noArgs,
 		RunE: func(*cobra.Command, []string) error {
 			if offline {
-				_, err := e.loadOffline("")
-				if err == nil {
-					e.say("configuration is valid, as far as can be told offline")
+				cfg, err := e.loadOffline("")
+				if err != nil {
+					return err
 				}
-				return err
+				if err := app.CheckSSLModes(cfg.Database, loginRoles()...); err != nil {
+					return usageError{err}
+				}
+				e.say("configuration is valid, as far as can be told offline")
+				return nil
 			}
 			cfg, err := e.load("")
 			if err != nil {
@@ -77,11 +81,14 @@ func (e *env) configValidate() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := errors.Join(cfg.CheckFallbacks(e.program.Models), checkConsole(cfg), checkPlaceholders(cfg)); err != nil {
+			if err := errors.Join(
+				cfg.CheckFallbacks(e.program.Models), checkConsole(cfg), checkPlaceholders(cfg), app.CheckSSLModes(cfg.Database, loginRoles()...),
+			); err != nil {
 				return usageError{err}
 			}
 			e.say("configuration is valid: %d tool(s)", n)
 			e.warnOfExposure(cfg)
+			e.noteTokensWithoutTools(cfg)
 			return nil
 		},
 	}
@@ -100,12 +107,15 @@ func checkPlaceholders(cfg *config.Config) error {
 	return errors.Join(errs...)
 }
 
+// loginRoles returns the roles that can have a connection string.
+func loginRoles() []config.Role {
+	return []config.Role{config.RoleWorker, config.RoleDispatcher, config.RoleReconciler, config.RoleCallback, config.RoleOperator, config.RoleMigrator}
+}
+
 // warnOfExposure warns about insecure connection strings in the configuration.
 func (e *env) warnOfExposure(cfg *config.Config) {
 	said := map[string]bool{}
-	for _, role := range []config.Role{
-		config.RoleWorker, config.RoleDispatcher, config.RoleReconciler, config.RoleCallback, config.RoleOperator, config.RoleMigrator,
-	} {
+	for _, role := range loginRoles() {
 		dsn, err := cfg.Database.ResolveDSN(role)
 		if err != nil {
 			continue // each process may have its own configuration

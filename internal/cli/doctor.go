@@ -50,7 +50,7 @@ Exits with code 4 if a check finds an error, or 1 if a check cannot finish.
 Warnings do not affect the exit code.`,
 		Example: `  leasehold doctor
   leasehold doctor --ledger --all -o json
-  LEASEHOLD_DATABASE_DSN=postgres://auditor@standby/app leasehold doctor --timeout 10m`,
+  LEASEHOLD_DATABASE_DSN='postgres://auditor@standby/app?sslmode=verify-full' leasehold doctor --timeout 10m`,
 		Args: noArgs,
 	}
 	checkLedger := func(cmd *cobra.Command, _ []string) error {

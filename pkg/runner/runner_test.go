@@ -45,6 +45,7 @@ func TestStockProcessesValidateConfigAgainstBuiltins(t *testing.T) {
 		{"worker, plan and http", "worker", []string{"--config", tool, "--set", "worker.workflows=plan"}, 0, "is valid"},
 		{"dispatcher, http", "dispatcher", []string{"--config", tool}, 0, "is valid"},
 		{"reconciler, example", "reconciler", []string{"--config", example}, 0, "is valid"},
+		{"dispatcher, no sslmode", "dispatcher", []string{"--set", "database.roles.dispatcher.dsn=postgres://db/leasehold"}, 2, "must state its sslmode"},
 		{"worker, unknown workflow", "worker", []string{"--set", "worker.workflows=agent"}, 2, "has plan"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -53,7 +54,7 @@ func TestStockProcessesValidateConfigAgainstBuiltins(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			args := append([]string{"--check", "--set", "database.dsn=postgres://db/leasehold"}, c.args...)
+			args := append([]string{"--check", "--set", "database.dsn=postgres://db/leasehold?sslmode=verify-full"}, c.args...)
 			cmd := exec.CommandContext(t.Context(), exe, args...)
 			cmd.Env = []string{asProcess + "=" + c.role}
 			out, err := cmd.CombinedOutput()

@@ -42,7 +42,7 @@ func TestRolesGetTheOwnersKeyOnlyWithAWarning(t *testing.T) {
 		"another key":       {server + keyOptions(t, roles), roles.Key, ""},
 		"no key":            {server, nil, ""},
 		"a local proxy":     {"host=127.0.0.1 port=6432 sslmode=disable", nil, ""},
-		"no TLS":            {"host=db", nil, "database.login_dsn connections may be unencrypted"},
+		"no TLS":            {"host=db sslmode=disable", nil, "database.login_dsn connections may be unencrypted"},
 	} {
 		d := withLoginDSN(t, server+keyOptions(t, owner), c.loginDSN)
 		if rows := d.Exposures(); (len(rows) == 0) != (c.warning == "") || !strings.Contains(fmt.Sprint(rows), c.warning) {
@@ -68,14 +68,14 @@ func TestOwnersKeyIsFoundInTheEnvironment(t *testing.T) {
 	pair := wiretest.NewCA(t).Issue(t, "owner", time.Now().Add(time.Hour))
 	t.Setenv("PGSSLCERT", wiretest.File(t, "crt", pair.Cert))
 	t.Setenv("PGSSLKEY", wiretest.File(t, "key", pair.Key))
-	if !withLoginDSN(t, "host=db user=owner", "host=db").SharesOwnersKey() {
+	if !withLoginDSN(t, "host=db user=owner sslmode=require", "host=db sslmode=require").SharesOwnersKey() {
 		t.Error("no warning, although the roles inherit PGSSLKEY")
 	}
 }
 
 func TestLoginDSNGivesTheRolesAProxy(t *testing.T) {
 	t.Parallel()
-	const owner = "postgres://owner@db/shop"
+	const owner = "postgres://owner@db/shop?sslmode=verify-full"
 	derived := withLoginDSN(t, owner, "").derived[0]
 	for _, loginDSN := range []string{"postgres://other:word@127.0.0.1:6432/other\n", "host=127.0.0.1 port=6432"} {
 		d := withLoginDSN(t, owner, loginDSN)

@@ -52,7 +52,7 @@ func TestEachKubernetesSecretHasOnlyItsOwnLogin(t *testing.T) {
 
 func TestFingerprintChangesOnlyWithTheContent(t *testing.T) {
 	t.Parallel()
-	const dsn = "postgres://owner:password@db/shop"
+	const dsn = "postgres://owner:password@db/shop?sslmode=verify-full"
 	_, first := secretsFor(t, dsn, example)
 	for name, c := range map[string]struct {
 		dsn    string
@@ -60,8 +60,8 @@ func TestFingerprintChangesOnlyWithTheContent(t *testing.T) {
 	}{
 		"nothing":  {dsn, example},
 		"secret":   {dsn, Secret{config.NewSecret(strings.Repeat("x", minSecret))}},
-		"host":     {"postgres://owner:password@other/shop", example},
-		"password": {"postgres://owner:corrected@db/shop", example},
+		"host":     {"postgres://owner:password@other/shop?sslmode=verify-full", example},
+		"password": {"postgres://owner:corrected@db/shop?sslmode=verify-full", example},
 	} {
 		if _, next := secretsFor(t, c.dsn, c.secret); (next == first) != (name == "nothing") {
 			t.Errorf("a change of %s turns %s into %s", name, first, next)

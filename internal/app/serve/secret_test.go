@@ -16,7 +16,7 @@ func TestDerivedCredentialsNeverChange(t *testing.T) {
 	if c := example.Credentials(); c.Password != "54105b08aaa4d505dc308896fa699a2d" || c.Token != "lsh_deecd0f80c6509ec4b00e5a0fb1c8143b7ad6829fdc7e050" {
 		t.Errorf("the credentials are %+v", c)
 	}
-	d, err := NewDatabase(config.Database{DSN: config.NewSecret("postgres://owner@db/shop")}, example)
+	d, err := NewDatabase(config.Database{DSN: config.NewSecret("postgres://owner@db/shop?sslmode=verify-full")}, example)
 	if err != nil {
 		t.Fatal(err)
 	}

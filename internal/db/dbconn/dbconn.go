@@ -32,22 +32,33 @@ const (
 	multiHostTimeout  = 2 * time.Second
 )
 
-// Parse is [pgx.ParseConfig] with a default connect timeout.
+// Parse is [pgx.ParseConfig] with a default connect timeout. It can also return [ErrNoSSLMode].
 func Parse(dsn string) (*pgx.ConnConfig, error) {
 	config, err := pgx.ParseConfig(Trim(dsn))
-	if err == nil {
-		setDefaultTimeout(config)
+	if err != nil {
+		return nil, withhold(invalidDSN, err)
 	}
-	return config, withhold(invalidDSN, err)
+	if err := complete(config); err != nil {
+		return nil, err
+	}
+	return config, nil
 }
 
-// ParsePool is [pgxpool.ParseConfig] with a default connect timeout.
+// ParsePool is [Parse] for a pool.
 func ParsePool(dsn string) (*pgxpool.Config, error) {
 	config, err := pgxpool.ParseConfig(Trim(dsn))
-	if err == nil {
-		setDefaultTimeout(config.ConnConfig)
+	if err != nil {
+		return nil, withhold(invalidDSN, err)
 	}
-	return config, withhold(invalidDSN, err)
+	if err := complete(config.ConnConfig); err != nil {
+		return nil, err
+	}
+	return config, nil
+}
+
+func complete(c *pgx.ConnConfig) error {
+	setDefaultTimeout(c)
+	return requireSSLMode(&c.Config, c.ConnString())
 }
 
 func setDefaultTimeout(c *pgx.ConnConfig) {

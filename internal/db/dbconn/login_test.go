@@ -8,7 +8,7 @@ import (
 )
 
 func TestAnotherLoginKeepsTheServerAndNothingOfTheFirst(t *testing.T) {
-	t.Parallel()
+	t.Setenv("PGSSLMODE", "disable")
 	want := dbconn.Login{User: "worker", Password: "new", Database: "the shop's"}
 	for _, dsn := range []string{
 		"postgres://owner:old%40word@a:6432,b:5432/shop?sslmode=disable&application_name=x",

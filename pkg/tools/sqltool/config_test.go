@@ -59,6 +59,19 @@ func TestUpdateMustStateRequireRow(t *testing.T) {
 	}
 }
 
+func TestAnotherHostNeedsAStatedSSLMode(t *testing.T) {
+	t.Parallel()
+	// The name is not a valid host name, so nothing is dialled even without the refusal.
+	path := filepath.Join(t.TempDir(), "dsn")
+	if err := os.WriteFile(path, []byte("host='no such host' user=u"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err := sqltool.Factory().New("test.tool", decode(t, `{dsn: {value_file: `+path+`}, statement: SELECT 1}`), tools.Deps{})
+	if err == nil || !strings.Contains(err.Error(), "must state its sslmode") {
+		t.Errorf("error %v", err)
+	}
+}
+
 func TestErrorsOmitConnectionString(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "dsn")
