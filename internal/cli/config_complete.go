@@ -27,16 +27,17 @@ func (e *env) configComplete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "complete --app MODULE:app",
 		Short: "Add the workflows and tools of a Python app to a configuration",
-		Long: `Print the file of --config with the workflow names and tool entries of a Python
-app, for processes that you start yourself. Run it at each deploy. The app is
-imported with the python3 on the path. The defaults fit the Kubernetes component
-python-app.
+		Long: `Print the file of --config, or else ./leasehold.yaml, with the workflow names and
+tool entries of a Python app, for processes that you start yourself. Run it at
+each deploy. The app is imported with the python3 on the path. The defaults fit
+the Kubernetes component python-app.
 
 Other settings, and any secrets among them, are copied as they are. Check the
 result with "leasehold config validate".`,
 		Example: `  leasehold config complete --app shop:app --config leasehold.yaml --to complete.yaml`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			e.useDefaultAppFile()
 			switch {
 			case (o.app == "") == (o.descriptionFile == ""):
 				return usageError{errors.New("give either --app, such as shop:app, or --description")}

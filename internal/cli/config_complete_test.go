@@ -72,3 +72,12 @@ func TestConfigCompleteRefusesBadInput(t *testing.T) {
 		}
 	}
 }
+
+func TestConfigCompleteReadsTheFileOfTheCurrentFolder(t *testing.T) {
+	s := &served{t: t, dir: t.TempDir()}
+	s.file("leasehold.yaml", "tools: [{name: charge, config: {capabilities: {approval: true}}}]")
+	t.Chdir(s.dir)
+	if _, printed, said := s.run("config", "complete", "--description", s.file("app.json", describedShop)); !strings.Contains(printed, "approval: true") {
+		t.Errorf("the approval is missing: %s\n%s", said, printed)
+	}
+}

@@ -40,18 +40,18 @@ processes. Print their addresses once they are ready, and then the cause of each
 run that is not moving. PostgreSQL runs as an unprivileged user.
 Ctrl-C drains and stops all processes.
 
-Use --config for your tools and settings, and --set to change a setting for
-these processes only. The database section of both is ignored.
+Your tools and settings come from --config, or else ./leasehold.yaml. --set changes
+a setting for these processes only. The database section of both is ignored.
 Commands such as ` + "`leasehold task create`" + ` in the same directory connect
 automatically. Data is kept in --dir unless --ephemeral is set.
 
 With --app, the workflows and tools of a Python app run too, with the python3 on
 the path. If no virtual environment is active and this program is in one, that
-one is used. A tool without an entry in --config has class none. Live runs that
+one is used. A tool without an entry in the file has class none. Live runs that
 do not fit the code are reported, as by run check.
 breakpoint() opens pdb on this terminal.
 
-With --reload, a change to --config or to a module that the app has imported
+With --reload, a change to the file or to a module that the app has imported
 loads both again. Running calls finish on the old code. After an error, runs
 wait for the next change.
 
@@ -59,7 +59,7 @@ The console listens on console.listen, always on loopback. Default ports that ar
 in use are replaced by free ones. A second dev with the same --dir is a conflict
 (exit code 4).`,
 		Example: `  leasehold dev
-  leasehold dev --config leasehold.yaml
+  leasehold dev --config staging.yaml --ephemeral
   leasehold dev --app shop:app --reload`,
 		Args: noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error { return e.dev(cmd.Context(), o) },
@@ -70,7 +70,7 @@ in use are replaced by free ones. A second dev with the same --dir is a conflict
 	cmd.Flags().BoolVar(&o.noFetch, "no-fetch", false, "do not download PostgreSQL if none is found")
 	cmd.Flags().IntVar(&o.pgPort, "postgres-port", 0, "PostgreSQL port (default: a free port)")
 	cmd.Flags().StringVar(&o.app, "app", "", "a Python module and its leasehold.App, such as shop:app")
-	cmd.Flags().BoolVar(&o.reload, "reload", false, "reload --app when its modules or --config change")
+	cmd.Flags().BoolVar(&o.reload, "reload", false, "reload --app when its modules or the configuration change")
 	cmd.Flags().StringVar(&o.stubbedApp, "stubbed-app", "", "private to the pytest fixture")
 	cmd.Flags().Lookup("stubbed-app").Hidden = true
 	return cmd
@@ -80,6 +80,7 @@ func (e *env) dev(ctx context.Context, o devOptions) error {
 	if o.reload && o.app == "" {
 		return usageError{errors.New("--reload needs --app, such as --app shop:app")}
 	}
+	e.useDefaultAppFile()
 	dir, err := filepath.Abs(o.dir)
 	if err != nil {
 		return fmt.Errorf("resolve --dir: %w", err)

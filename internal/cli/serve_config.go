@@ -50,10 +50,7 @@ func (e *env) withInstallation(o serveOptions, do func(*installation) error) (er
 	if o.toolsOnly == nil {
 		o.toolsOnly = strings.FieldsFunc(os.Getenv(config.ToolsOnlyVariable), func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
 	}
-	// A forgotten --config would leave the tools without their approvals.
-	if _, err := os.Stat("leasehold.yaml"); err == nil && e.appFile() == "" {
-		e.configFile = "leasehold.yaml"
-	}
+	e.useDefaultAppFile()
 	s := &installation{env: e, options: o}
 	defer s.ports.release()
 	if err := s.derive(); err != nil {

@@ -26,8 +26,9 @@ func (e *env) toolEntries() *cobra.Command {
 		Short: "Print tool entries for the functions of a Python app",
 		Long: `Print a tools section for the functions of a Python app. Descriptions and schemas
 come from the code. Capabilities, approval and data rules come from the entries
-in --config; a tool without one has class none. The app is imported with the
-python3 on the path. The defaults fit the Kubernetes component python-app.`,
+in --config, or else in ./leasehold.yaml; a tool without one has class none. The
+app is imported with the python3 on the path. The defaults fit the Kubernetes
+component python-app.`,
 		Example: `  leasehold tool entries --app shop:app --config leasehold.yaml`,
 		Args:    noArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -40,6 +41,7 @@ python3 on the path. The defaults fit the Kubernetes component python-app.`,
 			if err := checkBaseURL(server.Address); err != nil {
 				return err
 			}
+			e.useDefaultAppFile()
 			return e.printEntries(cmd.Context(), app, server)
 		},
 	}
@@ -96,15 +98,23 @@ func (e *env) checkCompleted(file *yaml.Node) error {
 
 func (e *env) appFile() string { return cmp.Or(e.configFile, os.Getenv("LEASEHOLD_CONFIG")) }
 
+// defaultAppFile is the user's configuration in the current folder.
+const defaultAppFile = "leasehold.yaml"
+
+// useDefaultAppFile makes defaultAppFile the configuration, if it exists and no other is named. A command that starts or
+// prints tools calls it, because a forgotten --config would leave the tools without their approvals.
+func (e *env) useDefaultAppFile() {
+	if _, err := os.Stat(defaultAppFile); err == nil && e.appFile() == "" {
+		e.configFile = defaultAppFile
+	}
+}
+
 // appFileName names the completed configuration in errors.
 func (e *env) appFileName() string { return cmp.Or(e.appFile(), "--app") }
 
 // loadAppFile reads the user's configuration, whose entries for the app's tools need not be complete.
 func (e *env) loadAppFile() (*yaml.Node, error) {
 	if e.appFile() == "" {
-		if _, err := os.Stat("leasehold.yaml"); err == nil {
-			e.say("warning: leasehold.yaml and its approvals apply only with --config leasehold.yaml")
-		}
 		return &yaml.Node{Kind: yaml.MappingNode}, nil
 	}
 	file, err := document.Load(e.appFile())

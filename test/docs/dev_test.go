@@ -15,7 +15,8 @@ func TestDevInstancesDoNotDisturbEachOther(t *testing.T) {
 	const commands = `mkdir one two
 echo 'console: {listen: "CONSOLE"}' >two/leasehold.yaml
 (cd one && exec leasehold dev --ephemeral 2>../one.log) & one=$!
-(cd two && exec leasehold dev --ephemeral --config leasehold.yaml 2>../two.log) & two=$!
+# It reads the folder's leasehold.yaml without --config.
+(cd two && exec leasehold dev --ephemeral 2>../two.log) & two=$!
 await() { until grep -q Ctrl-C "$1"; do kill -0 "$2"; sleep 0.2; done; }
 await one.log $one
 await two.log $two
@@ -30,7 +31,7 @@ cmp .leasehold/leasehold.yaml before.yaml
 leasehold run list
 kill $one $two; wait $one; wait $two
 cd ../two
-code=0; timeout 60 leasehold dev --ephemeral --dir . --config leasehold.yaml || code=$?
+code=0; timeout 60 leasehold dev --ephemeral --dir . || code=$?
 test $code = 2
 grep -F CONSOLE leasehold.yaml
 timeout 60 leasehold dev --reload 2>&1 | grep 'needs --app'

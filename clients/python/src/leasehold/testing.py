@@ -62,7 +62,7 @@ class Env:
 
         Args:
             app: Its lifespan is entered with "workflows", and stays open for later tests.
-            config: The configuration file.
+            config: The configuration file. The default is `leasehold.yaml` in the current folder, if it exists.
             speed: Sleeps, backoffs and `run.timeout` are divided by it. It does not move `run.now`.
             replay: Whether to replay after every step. The cost grows with the square of the steps.
             timeout: The limit of each wait of the test, in seconds.
