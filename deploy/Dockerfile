@@ -1,6 +1,6 @@
 # syntax=docker/dockerfile:1
 #
-# Each image contains one program, the public root certificates and /tmp. Build from the repository's root:
+# Each image contains one program, the public root certificates, /tmp and a state folder. Build from the repository's root:
 #
 #   docker build -f deploy/Dockerfile --target worker --build-arg VERSION=v1.2.3 \
 #     --build-arg REVISION=$(git rev-parse HEAD) -t leasehold-worker:v1.2.3 .
@@ -16,14 +16,17 @@ ARG TARGETOS TARGETARCH VERSION=unknown
 RUN CGO_ENABLED=0 GOOS=$TARGETOS GOARCH=$TARGETARCH go build -trimpath -buildvcs=false \
     -ldflags="-s -w -X github.com/leasehold/leasehold/internal/app.Version=$VERSION" \
     -o /out/ ./cmd/worker ./cmd/dispatcher ./cmd/reconciler ./cmd/leasehold ./examples/payments
-RUN install -d -m 1777 /out/root/tmp
+RUN install -d -m 1777 /out/root/tmp && install -d /out/state
 
 FROM scratch AS base
 COPY --from=build /out/root/ /
+COPY --from=build --chown=65532:65532 /out/state /var/lib/leasehold
 COPY --from=build /etc/ssl/certs/ca-certificates.crt /etc/ssl/certs/ca-certificates.crt
 # The user is numeric, because the image has no /etc/passwd and Kubernetes can verify runAsNonRoot only
 # for a number.
 USER 65532:65532
+# A reconciler without a witness keeps its heartbeat file here.
+ENV STATE_DIRECTORY=/var/lib/leasehold
 # Labels for registries and scanners. ARG is repeated because its scope is one stage.
 ARG VERSION=unknown REVISION=unknown
 LABEL org.opencontainers.image.version=$VERSION \
@@ -44,6 +47,7 @@ ENTRYPOINT ["/dispatcher"]
 FROM base AS reconciler
 LABEL org.opencontainers.image.title=leasehold-reconciler
 COPY --from=build /out/reconciler /reconciler
+VOLUME /var/lib/leasehold
 ENTRYPOINT ["/reconciler"]
 
 FROM base AS leasehold

@@ -71,7 +71,7 @@ func TestImagesAreReproducibleAndContainOnlyProgramAndCertificates(t *testing.T)
 		if err != nil {
 			break
 		}
-		if h.Typeflag == tar.TypeReg || h.Mode == 0o1777 {
+		if h.Typeflag == tar.TypeReg || h.Mode == 0o1777 || h.Uid != 0 {
 			files = append(files, "/"+h.Name)
 		}
 		if text, _ := io.ReadAll(r); "/"+h.Name == rootsPath && !x509.NewCertPool().AppendCertsFromPEM(text) {
@@ -79,7 +79,7 @@ func TestImagesAreReproducibleAndContainOnlyProgramAndCertificates(t *testing.T)
 		}
 	}
 	slices.Sort(files)
-	if !slices.Equal(files, []string{rootsPath, "/leasehold", "/tmp"}) {
+	if !slices.Equal(files, []string{rootsPath, "/leasehold", "/tmp", stateFolder}) {
 		t.Errorf("the image holds %q", files)
 	}
 }

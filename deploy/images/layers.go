@@ -28,9 +28,11 @@ const (
 	// imageUser is numeric, because Kubernetes can verify runAsNonRoot only for a number.
 	imageUser = "65532:65532"
 	rootsPath = "/etc/ssl/certs/ca-certificates.crt"
+	// stateFolder is where a reconciler without a witness keeps its heartbeat file.
+	stateFolder = "/var/lib/leasehold"
 )
 
-// builder assembles images from two layers: the root certificates with /tmp, and one program.
+// builder assembles images from two layers: the root certificates with /tmp and the state folder, and one program.
 type builder struct {
 	root, version string
 
@@ -39,7 +41,11 @@ type builder struct {
 }
 
 func (b builder) image(ctx context.Context, r recipe, arch string) (v1.Image, error) {
-	roots, err := layer(rootsPath, 0o644, rootCertificates(), tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777})
+	roots, err := layer(rootsPath, 0o644, rootCertificates(),
+		tar.Header{Typeflag: tar.TypeDir, Name: stateFolder[1:] + "/", Mode: 0o755, Uid: 65532, Gid: 65532},
+		tar.Header{Typeflag: tar.TypeDir, Name: "var/lib/", Mode: 0o755},
+		tar.Header{Typeflag: tar.TypeDir, Name: "var/", Mode: 0o755},
+		tar.Header{Typeflag: tar.TypeDir, Name: "tmp/", Mode: 0o1777})
 	if err != nil {
 		return nil, err
 	}
@@ -53,10 +59,14 @@ func (b builder) image(ctx context.Context, r recipe, arch string) (v1.Image, er
 	for k, v := range b.labels {
 		labels["org.opencontainers.image."+k] = v
 	}
+	config := v1.Config{User: imageUser, Entrypoint: r.entrypoint, Labels: labels, Env: []string{"STATE_DIRECTORY=" + stateFolder}}
+	if r.name == "leasehold-reconciler" {
+		config.Volumes = map[string]struct{}{stateFolder: {}}
+	}
 	image := mutate.ConfigMediaType(mutate.MediaType(empty.Image, types.OCIManifestSchema1), types.OCIConfigJSON)
 	image, err = mutate.ConfigFile(image, &v1.ConfigFile{
 		OS: "linux", Architecture: arch, Created: v1.Time{Time: time.Unix(0, 0).UTC()}, RootFS: v1.RootFS{Type: "layers"},
-		Config: v1.Config{User: imageUser, Entrypoint: r.entrypoint, Labels: labels},
+		Config: config,
 	})
 	if err != nil {
 		return nil, err
@@ -87,7 +97,7 @@ func (b builder) program(ctx context.Context, r recipe, arch string) (_ v1.Layer
 	return layer(r.entrypoint[0], 0o755, content)
 }
 
-// layer holds one file, its parents and further folders, owned by root and dated 1970.
+// layer holds one file, its parents, which root owns, and further folders. All are dated 1970.
 func layer(file string, mode int64, content []byte, folders ...tar.Header) (v1.Layer, error) {
 	file = strings.TrimPrefix(file, "/")
 	headers := []tar.Header{{Typeflag: tar.TypeReg, Name: file, Mode: mode, Size: int64(len(content))}}

@@ -8,6 +8,8 @@ RUN install -d -o 65532 -g 65532 /var/lib/leasehold
 COPY . .
 ENV LEASEHOLD_APP=shop:app
 ENV HOME=/var/lib/leasehold
+# The reconciler's heartbeat file lies in the home. It shows whether the database was restarted or restored.
+VOLUME /var/lib/leasehold
 USER 65532:65532
 EXPOSE 8088 9110
 HEALTHCHECK --start-period=2m CMD ["python3", "-c", "import urllib.request as r; r.urlopen('http://127.0.0.1:9110/readyz', timeout=5)"]

@@ -9,6 +9,8 @@ services:
     ports:
       - 127.0.0.1:8088:8088 # console and API, for a proxy that adds TLS
       - 127.0.0.1:9110:9110 # health and metrics
+    volumes:
+      - home:/var/lib/leasehold # has the heartbeat file; do not restore it with the database
     # This also stops the app first, so that it can store its last results.
     depends_on: [postgres]
     restart: unless-stopped
@@ -30,3 +32,4 @@ services:
 
 volumes:
   database:
+  home:

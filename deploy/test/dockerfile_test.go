@@ -14,7 +14,7 @@ func TestDockerfileImagesHaveNoShellAndRunUnprivileged(t *testing.T) {
 	if !found || !strings.Contains(images, "\nUSER 65532:65532\n") {
 		t.Fatal("the base stage must be built from scratch and run as 65532")
 	}
-	allowed := regexp.MustCompile(`^(FROM base |COPY --from=build /(out|etc/ssl)/|USER 65532:|ENTRYPOINT \[|ARG |LABEL |#|\s)`)
+	allowed := regexp.MustCompile(`^(FROM base |COPY --from=build (--chown=65532:65532 )?/(out|etc/ssl)/|USER 65532:|(ENV STATE_DIRECTORY=|VOLUME )/var/lib/leasehold|ENTRYPOINT \[|ARG |LABEL |#|\s)`)
 	for line := range strings.Lines(images) {
 		if !allowed.MatchString(line) {
 			t.Errorf("unexpected instruction %q", line)
@@ -48,6 +48,9 @@ func TestServeHasAHomeAndKeepsKeysOutOfItsImage(t *testing.T) {
 		if !strings.Contains(read(t, "../serve/"+file), "\n"+line+"\n") {
 			t.Errorf("%s sets no HOME", file)
 		}
+	}
+	if !strings.Contains(read(t, "../serve/compose.yaml"), "- home:/var/lib/leasehold ") {
+		t.Error("a deploy with Compose loses the heartbeat file")
 	}
 	files := map[string]bool{"shop.py": false, "requirements.txt": false, "leasehold.yaml": false, ".env": true, "shop.db": true, "db.sqlite3": true}
 	guides := read(t, rootDir+"/docs/guides/agents.md") + read(t, rootDir+"/docs/reference/models.md")

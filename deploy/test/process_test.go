@@ -3,6 +3,7 @@ package deploy_test
 import (
 	"fmt"
 	"maps"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -92,6 +93,29 @@ func TestRolloutOutlastsMigration(t *testing.T) {
 			t.Errorf("%s: a rollout removes old pods before new ones are ready", w.name)
 		}
 	})
+}
+
+// Otherwise a restart of the database while the reconcilers are replaced would need an operator.
+func TestReconcilersHaveAWitnessOrALastingDisk(t *testing.T) {
+	t.Parallel()
+	overlays, err := os.ReadDir(k8sDir + "/overlays")
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, folder := range overlays {
+		m := overlay(t, folder.Name())
+		for _, w := range m.processes() {
+			if w.role() != config.RoleReconciler || loadConfig(t, m, w).Contract.WitnessConfigMap != "" {
+				continue
+			}
+			c := w.container()
+			if !slices.ContainsFunc(c.VolumeMounts, func(v corev1.VolumeMount) bool {
+				return w.volume(v.Name).PersistentVolumeClaim != nil && slices.Contains(c.Env, corev1.EnvVar{Name: "STATE_DIRECTORY", Value: v.MountPath})
+			}) {
+				t.Errorf("%s of %s has neither", w.name, folder.Name())
+			}
+		}
+	}
 }
 
 func TestFileWitnessReplacesTheConfigMapInProduction(t *testing.T) {

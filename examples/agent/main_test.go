@@ -6,12 +6,15 @@ import (
 	"os"
 	"strings"
 	"testing"
+
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv(childVariable) != "" {
 		main()
 	}
+	pgtest.KeepHeartbeatsInMemory()
 	os.Exit(m.Run())
 }
 

@@ -13,10 +13,15 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
+
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 )
 
-func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
+func TestMain(m *testing.M) {
+	pgtest.KeepHeartbeatsInMemory()
+	goleak.VerifyTestMain(m)
+}
 
 func TestDemoSucceedsAndEndsWithASummary(t *testing.T) {
 	t.Parallel()

@@ -21,6 +21,10 @@ func TestMain(m *testing.M) {
 		main()
 		return
 	}
+	// The reconciler then keeps its heartbeats in memory, and not in the user's state folder.
+	if err := os.Setenv("STATE_DIRECTORY", os.DevNull); err != nil {
+		panic(err)
+	}
 	m.Run()
 }
 

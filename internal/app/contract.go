@@ -80,6 +80,7 @@ func (p *process) sessionUsable(ctx context.Context) error {
 func (p *process) watched(st *store.Store, run func(context.Context) error) func(context.Context) error {
 	m := telemetry.NewContract(p.registry, contract.Reasons()...)
 	cfg := ContractConfig(p.cfg.Contract)
+	cfg.StateFolder = contract.StateFolder()
 	hooks := contract.Hooks{
 		Beat: p.health.Beat,
 		Looked: func(r contract.Report) {

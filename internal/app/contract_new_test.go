@@ -45,12 +45,19 @@ func TestNewDatabaseUnderAnOldWitnessSendsNothing(t *testing.T) {
 	}
 }
 
-func TestDatabaseWithHeartbeatsOnlyWarnsOfAWitnessThatIsAhead(t *testing.T) {
+func TestWitnessThatIsAheadClosesTheGateOfARunningDatabase(t *testing.T) {
 	t.Parallel()
 	s := ledgertest.New(t)
 	s.Exec(`UPDATE leasehold.contract_beat SET beat = 1`)
-	runUnderOldWitness(t, s, config.RoleReconciler, "witness is ahead of the database")
+	charge := s.Plan("charge", tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1000}, `{}`)[0]
+	if record := runUnderOldWitness(t, s, config.RoleDispatcher, "database contract is broken"); record["detail"] != contract.Behind {
+		t.Errorf("the dispatcher logs %v", record)
+	}
+	runUnderOldWitness(t, s, config.RoleReconciler, "closed the gate of a database that lacks a heartbeat")
+	if got := s.Text(`SELECT leasehold.gate_state() || ' ' || beat FROM leasehold.contract_beat`) + " " + string(s.Status(charge)); got != "closed 1 prepared" {
+		t.Errorf("the gate, the heartbeat and the call are %s", got)
+	}
 	if err := s.Dispatcher.CloseNewDatabase(t.Context()); err != nil || s.Text(`SELECT state FROM leasehold.database_gate`) != "open" {
-		t.Errorf("the gate is not open: %v", err)
+		t.Errorf("a database with a heartbeat was closed as a new one: %v", err)
 	}
 }

@@ -41,7 +41,8 @@ run that is not moving. PostgreSQL runs as an unprivileged user.
 Ctrl-C drains and stops all processes.
 
 Your tools and settings come from --config, or else ./leasehold.yaml. --set changes
-a setting for these processes only. The database section of both is ignored.
+a setting for these processes only. The database section of both is ignored, and
+so is the file's contract section.
 Commands such as ` + "`leasehold task create`" + ` in the same directory connect
 automatically. Data is kept in --dir unless --ephemeral is set.
 

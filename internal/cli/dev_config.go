@@ -65,8 +65,12 @@ func (d *devSession) writeChildrenConfig() ([]byte, error) {
 	}
 	sections["database"] = &yaml.Node{}
 	encodeErr := sections["database"].Encode(map[string]map[string]login{"roles": roles})
+	// The user's contract is that of another database, whose witness must not get these heartbeats. This witness lies beside the
+	// data, so the two are deleted together.
+	sections["contract"] = &yaml.Node{}
+	witnessErr := sections["contract"].Encode(map[string]string{"witness_file": filepath.Join(filepath.Dir(d.cluster.LogFile()), "witness.json")})
 	text, err := yaml.Marshal(sections)
-	if err := cmp.Or(encodeErr, err); err != nil {
+	if err := cmp.Or(encodeErr, witnessErr, err); err != nil {
 		return nil, fmt.Errorf("write configuration: %w", err)
 	}
 	return text, replaceFile(filepath.Join(d.dir, childrenConfig), text)

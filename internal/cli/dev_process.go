@@ -33,7 +33,7 @@ func (d *devSession) logFile(role config.Role) string {
 func (d *devSession) child(role config.Role) supervisor.Child {
 	flags := []string{"--config", filepath.Join(d.dir, childrenConfig)}
 	for _, pair := range d.set {
-		if !strings.HasPrefix(pair, "database.") { // dev uses only its own database
+		if !strings.HasPrefix(pair, "database.") && !strings.HasPrefix(pair, "contract.witness_") { // dev uses only its own database and witness
 			flags = append(flags, "--set", pair)
 		}
 	}

@@ -130,7 +130,6 @@ func (e *env) runDoctor(ctx context.Context, o store.DoctorOptions, windows doct
 		unchecked = errors.Join(unchecked, err)
 	}
 	service := e.service(st)
-	e.sayMissingWitness()
 	found, covered, unfinished := windows.examine(ctx, service, o)
 	o.Window = covered
 	return e.printFindings(o, append(server, found...), errors.Join(unchecked, unfinished))

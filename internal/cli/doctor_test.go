@@ -45,17 +45,6 @@ func examine(t *testing.T) examined {
 	return examined{t, db, db.Pool(t, "")}
 }
 
-func TestDoctorSaysWhatAMissingWitnessCannotDetect(t *testing.T) {
-	t.Parallel()
-	x := examine(t)
-	for file, want := range map[string]bool{"": true, t.TempDir() + "/witness.json": false} {
-		code, _, said := x.doctor("auditor", "--quick", "--ledger", "--set", "contract.witness_file="+file)
-		if code != cli.ExitOK || strings.Contains(said, "a restored disk snapshot") != want {
-			t.Errorf("with the witness %q: exit code %d, %s", file, code, said)
-		}
-	}
-}
-
 func TestDoctorExitCodeReflectsWorstFinding(t *testing.T) {
 	t.Parallel()
 	x := examine(t)

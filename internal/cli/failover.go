@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,14 +42,6 @@ func (e *env) witness() (contract.Witness, error) {
 	return app.ContractConfig(cfg.Contract).Witness, nil
 }
 
-// sayMissingWitness makes `leasehold doctor` print a notice if this CLI has no witness configured. The notice does not count
-// as a failed check, because the CLI may have only a DSN while the reconcilers do have a witness.
-func (e *env) sayMissingWitness() {
-	if w, err := e.witness(); err == nil && w == nil {
-		e.say("%s", contract.NoWitness)
-	}
-}
-
 func (e *env) failoverState(ctx context.Context, st *control.Service) (s failoverState, w contract.Witness, err error) {
 	if w, err = e.witness(); err != nil {
 		return s, nil, err
@@ -74,6 +65,8 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 		s.Broken = "this server is a standby"
 	case s.isNew():
 		s.Broken = contract.NewDatabase
+	case s.isBehind():
+		s.Broken = contract.Behind
 	case s.superseded():
 		s.Broken = fmt.Sprintf("the witness has incarnation %d, but this database has %d: this is an old primary, or an acknowledgement was not finished",
 			water.Incarnation, c.Incarnation)
@@ -110,6 +103,11 @@ func (s failoverState) lost() bool { return s.Loss != nil && s.Loss.Verdict != c
 // isNew reports whether the witness belongs to another database, which this one has replaced.
 func (s failoverState) isNew() bool { return s.Water != nil && contract.IsNew(s.Contract, *s.Water) }
 
+// isBehind reports whether the witness is ahead of this database, and no reconciler has closed the gate for that yet.
+func (s failoverState) isBehind() bool {
+	return s.Water != nil && contract.IsBehind(s.Contract, *s.Water)
+}
+
 // lostWitness reports whether the server has changed, and the witness is empty although the database has had one.
 func (s failoverState) lostWitness() bool {
 	return s.Water != nil && contract.LostWitness(s.Contract, *s.Water)
@@ -117,7 +115,10 @@ func (s failoverState) lostWitness() bool {
 
 // isCopyOrRestart reports whether only an operator can tell if this server is a copy, or the original after a restart.
 func (s failoverState) isCopyOrRestart() bool {
-	return s.Water != nil && contract.IsCopyOrRestart(s.Contract, *s.Water)
+	if s.Water == nil { // only the reconcilers have heartbeats, and one of them may have found a loss
+		return s.Contract.MissingBeat == 0 && contract.IsCopyOrRestart(s.Contract, store.Beat{})
+	}
+	return contract.IsCopyOrRestart(s.Contract, *s.Water)
 }
 
 // superseded reports whether the witness has a newer incarnation than this database. Either this
@@ -142,9 +143,6 @@ Exits with code 4 if writes or sends are blocked.`,
 			}
 			if err := e.printFailoverState(s); err != nil {
 				return err
-			}
-			if ahead := contract.WitnessIsAhead(s.Contract, *cmp.Or(s.Water, &store.Beat{})); ahead != "" {
-				e.say("warning: %s", ahead)
 			}
 			e.sayNextStep(ctx, st)
 			if s.Broken != "" {
@@ -241,7 +239,7 @@ have submitted a task. If they outlast --wait, it also exits with code 4.`,
 		if err != nil {
 			return err
 		}
-		if s.isNew() { // a heartbeat would hide that
+		if s.isNew() || s.isBehind() { // a heartbeat would hide that
 			return fmt.Errorf("%w: %s", protocol.ErrGateClosed, s.Broken)
 		}
 		// Record the old primary's final WAL position for the witness and the operator.
@@ -317,10 +315,10 @@ func (e *env) failoverOpen() *cobra.Command {
 acknowledgement with --no-dispatch. On a new primary, first use "leasehold
 failover acknowledge".
 
-If the witness was lost or emptied, a restarted server looks like a copy, and
-stays closed. --original-server confirms that it is the original, with all its
-data, and returns the gate to its state before the restart. On a copy or a
-restored disk, that would repeat calls.`,
+If the witness or the reconcilers' heartbeat files were lost, a restarted server
+looks like a copy, and stays closed. --original-server confirms that it is the
+original, with all its data, and returns the gate to its state before the
+restart. On a copy or a restored disk, that would repeat calls.`,
 		RunE: e.withControl(func(ctx context.Context, st *control.Service, _ []string) error {
 			if e.reason == "" {
 				return usageError{errors.New("--reason must be given")}
@@ -330,10 +328,10 @@ restored disk, that would repeat calls.`,
 				return err
 			}
 			if original && s.isCopyOrRestart() {
-				if s, err = e.acceptRestart(ctx, st); err != nil {
+				if s, err = e.acceptRestart(ctx, st, s.Contract); err != nil {
 					return err
 				}
-				if s.Contract.State != "open" { // a recovery may be under way, and opening the gate would skip its confirmation
+				if s.Contract.Difference == "" && s.Contract.State != "open" { // a recovery may be under way, and opening the gate would skip its confirmation
 					e.say("the gate is still %s, as before the restart", s.Contract.State)
 					e.sayNextStep(ctx, st)
 					return nil
@@ -342,7 +340,7 @@ restored disk, that would repeat calls.`,
 			if s.isNew() || s.isCopyOrRestart() {
 				return fmt.Errorf("%w: %s", protocol.ErrConflict, s.Broken)
 			}
-			if s.Contract.Difference != "" || s.superseded() {
+			if s.Contract.Difference != "" || s.superseded() || s.isBehind() {
 				return fmt.Errorf("%w: %s; see `leasehold failover status`, and acknowledge it", protocol.ErrConflict, s.Broken)
 			}
 			if err := st.SetGate(ctx, "open", e.by()); err != nil {
@@ -353,13 +351,14 @@ restored disk, that would repeat calls.`,
 			return nil
 		}),
 	}
-	cmd.Flags().BoolVar(&original, "original-server", false, "confirm that this server was only restarted, if the witness is empty")
+	cmd.Flags().BoolVar(&original, "original-server", false, "confirm that this server was only restarted")
 	return cmd
 }
 
 // acceptRestart records the server's new start time, as a reconciler does after a restart, and returns the new state.
-func (e *env) acceptRestart(ctx context.Context, st *control.Service) (failoverState, error) {
-	if _, err := st.ReopenAfterRestart(ctx, store.Beat{}); err != nil {
+func (e *env) acceptRestart(ctx context.Context, st *control.Service, seen store.Contract) (failoverState, error) {
+	by := e.by()
+	if err := st.AcceptOriginal(ctx, seen.MissingBeat, by.Name, by.Reason); err != nil {
 		return failoverState{}, err
 	}
 	s, _, err := e.failoverState(ctx, st)

@@ -61,7 +61,7 @@ func (e *env) sayNextStep(ctx context.Context, st *control.Service) {
 
 func nextFailoverStep(s failoverState, p dbquery.Progress) failoverStep {
 	const fence = "make sure that the old primary cannot accept writes"
-	const copies = "the witness is empty. On a copy for staging or a rehearsal, follow " + contract.CopiesPage + ". "
+	const copies = "on a copy for staging or a rehearsal, follow " + contract.CopiesPage + ". "
 	const replaces = "If this server replaces the original, " + fence + `, and run "failover recover --fenced"`
 	c := s.Contract
 	switch {
@@ -71,17 +71,22 @@ func nextFailoverStep(s failoverState, p dbquery.Progress) failoverStep {
 		return failoverStep{"attach a synchronous standby, or clear synchronous_standby_names", nextStatus}
 	case s.isNew():
 		return failoverStep{"connect to the witness's database or restore it, or else delete the witness", nextStatus}
+	case s.isBehind() && c.State != "closed":
+		return failoverStep{"start a reconciler, which closes the gate. If the witness belongs to an earlier database, delete it first", nextStatus}
 	case s.superseded():
 		return failoverStep{"point every DSN at the database that has replaced this one. Acknowledge here only if there is none", nextStatus}
-	case c.State == "closed" && c.Difference == "":
+	case c.State == "closed" && c.Difference == "" && !s.isBehind():
 		return failoverStep{`move the database, or let the standby catch up, fence this server and promote the standby; "failover open" calls that off`, nextStatus}
 	case s.lost() && c.Drained && s.Loss.Beats == 0:
 		return failoverStep{fence + `. After a planned move, give "failover acknowledge --fenced" the heartbeat that "failover close" has printed, ` +
 			`as --closed-at. If work has run on any copy since, use "failover recover"`, ""}
+	case s.isCopyOrRestart() && s.Water == nil:
+		return failoverStep{"after a restart, a reconciler that has the last heartbeats reopens the gate within seconds. Otherwise, " + copies +
+			`If this is the original server, and it was only restarted, run "failover open --original-server". ` + replaces, ""}
 	case s.isCopyOrRestart():
-		return failoverStep{copies + `If this is the original server, and it was only restarted, run "failover open --original-server". ` + replaces, ""}
+		return failoverStep{"the witness is empty: " + copies + `If this is the original server, and it was only restarted, run "failover open --original-server". ` + replaces, ""}
 	case s.lostWitness():
-		return failoverStep{copies + replaces, ""}
+		return failoverStep{"the witness is empty: " + copies + replaces, ""}
 	case s.lost() && c.Live.System != c.Known.System:
 		return failoverStep{"restart the processes that ran before the restore, and make sure that none uses the original database", nextRecover}
 	case s.lost(), s.Loss != nil && p.Unfinished && !p.Confirmed:

@@ -171,8 +171,9 @@ func TestCommandsRefuseANewDatabaseUnderAnOldWitness(t *testing.T) {
 		t.Errorf("a heartbeat was committed, or the witness has changed: %+v, %v", b, err)
 	}
 	s.rewrite(`UPDATE leasehold.contract_beat SET beat = 1`)
-	s.expect("cli", "failover open --reason test", 200)
-	s.expect("cli", "failover status", 200, "warning: the witness has heartbeat 9")
+	for _, command := range []string{"failover status", "failover open --reason test", "failover close --reason test"} {
+		s.expect("cli", command, 409, "the witness has heartbeats that this database lacks")
+	}
 }
 
 func TestAcceptedInputsAreLoggedWithoutTheirData(t *testing.T) {

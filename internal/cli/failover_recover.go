@@ -84,7 +84,7 @@ func (e *env) recoverHistory(ctx context.Context, st *control.Service, reg *tool
 			"it may be repeating calls: run `leasehold failover close`, and then this command")}
 	}
 	if !progress.Unfinished {
-		e.say("no lost commit is known. If you have restored a disk snapshot without a witness, stop the dispatchers now: see docs/operations/restore.md")
+		e.say("no lost commit is known. If you have restored a snapshot of the whole host, stop the dispatchers now: see docs/operations/restore.md")
 		_, err := e.showQuestions(ctx, st, 0)
 		return err
 	}
@@ -119,7 +119,7 @@ func (e *env) acknowledgeIfNeeded(ctx context.Context, st *control.Service, reg 
 	switch {
 	case err != nil:
 		return false, err
-	case s.Contract.Standby || s.superseded() || s.isNew() && !s.acknowledgeable():
+	case s.Contract.Standby || s.superseded() || (s.isNew() || s.isBehind()) && !s.acknowledgeable():
 		return false, fmt.Errorf("%w: %s", protocol.ErrGateClosed, s.Broken)
 	case !s.acknowledgeable():
 		return false, nil

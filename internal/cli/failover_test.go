@@ -169,3 +169,18 @@ func TestOnlyARestartIsAcceptedAsTheOriginalServer(t *testing.T) {
 	s.rewrite(restart)
 	s.expect("cli", open, 409, "acknowledge it")
 }
+
+func TestOriginalServerNeedsOnlyADSN(t *testing.T) {
+	t.Parallel()
+	const open = "failover open --reason restarted --original-server"
+	const restart = `UPDATE leasehold.database_gate SET witnessed = true, postmaster_start = 'epoch'`
+	s := serve(t)
+	s.rewrite(restart)
+	s.expect("cli", "failover status", 409, contract.CopiesPage, "--original-server", "!next:")
+	s.expect("cli", "failover open --reason restarted", 409, "--original-server")
+	s.expect("cli", open, 200, "the gate is open")
+
+	s.rewrite(restart + `, missing_beat = 9`)
+	s.expect("cli", "failover status", 409, "certain", "next: leasehold failover recover", "!--original-server")
+	s.expect("cli", open, 409, "lacks heartbeat 9")
+}

@@ -30,7 +30,6 @@ type maintenance interface {
 	OpenSubmissions(ctx context.Context, age time.Duration) ([]string, error)
 	CloseGate(ctx context.Context, by store.Actor) (look func(context.Context) (left int64, drained bool, err error), err error)
 	Beat(ctx context.Context, proven time.Time, d store.Durability, measure bool) (store.Beat, error)
-	ReopenAfterRestart(ctx context.Context, water store.Beat) (store.Reopening, error)
 	SetDurability(ctx context.Context, d store.Durability, by store.Actor) error
 	CountLostTicks(ctx context.Context, by store.Actor) error
 	AcknowledgeFailover(ctx context.Context, a store.Acknowledgement) (store.Acknowledged, error)

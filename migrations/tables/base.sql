@@ -49,8 +49,14 @@ CREATE TABLE leasehold.database_gate (
   -- numbers, while a restore gives the table a new OID.
   table_oid         bigint NOT NULL DEFAULT 0,
   database_oid      bigint NOT NULL DEFAULT 0,
-  -- A witness has recorded a heartbeat of this database (mark_witnessed). An empty witness then cannot tell a restart from a copy.
-  witnessed         boolean NOT NULL DEFAULT false
+  -- A witness or a reconciler has recorded a heartbeat of this database (mark_witnessed). After a restart, the gate then reopens
+  -- only for a recorded heartbeat.
+  witnessed         boolean NOT NULL DEFAULT false,
+  -- When the database was last accepted as it is: by an acknowledgement, or as the original server (accept_original). It only
+  -- grows. A reconciler stores it with each heartbeat, and ignores a heartbeat that has an earlier value.
+  accepted_at       timestamptz NOT NULL DEFAULT 'epoch',
+  -- An acknowledged heartbeat that this database lacks (report_missing_beat), or 0. It closes the gate until the next acceptance.
+  missing_beat      bigint NOT NULL DEFAULT 0
 ) WITH (fillfactor = 50);
 
 -- The failures, cancellations and started undos that no reconciler has added to outcome_totals yet (base/outcome.sql).

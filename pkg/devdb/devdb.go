@@ -13,6 +13,7 @@ import (
 	"github.com/leasehold/leasehold/internal/db/localpg"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/runner"
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // LoginPrefix precedes a role's name in the name of its login.
@@ -45,7 +46,22 @@ func Start(ctx context.Context, o Options) (*DB, error) {
 	if err := db.migrate(ctx); err != nil {
 		return nil, errors.Join(err, db.Close())
 	}
+	if err := db.reopen(ctx); err != nil {
+		return nil, errors.Join(err, db.Close())
+	}
 	return db, nil
+}
+
+// reopen tells the gate that the server was only restarted. A reconciler could not tell, because it finds its heartbeats by the
+// server's address, and the port changes.
+func (db *DB) reopen(ctx context.Context) error {
+	st, err := store.Open(ctx, store.Config{DSN: db.DSN("reconciler"), MaxConns: 1})
+	if err != nil {
+		return err
+	}
+	defer st.Close()
+	_, err = st.ReopenAfterRestart(ctx, store.Beat{})
+	return err
 }
 
 func (db *DB) migrate(ctx context.Context) error {

@@ -60,8 +60,14 @@ type Contract struct {
 	LSN      string `json:"lsn,omitempty"`
 	Replayed string `json:"replayed,omitempty"`
 
-	// Witnessed reports that a witness has recorded a heartbeat of this database, or of the one that it was copied from.
+	// Witnessed reports that a witness or a reconciler has recorded a heartbeat of this database, or of the one that it was copied from.
 	Witnessed bool `json:"-"`
+	// OIDs are those of the database and of the gate's table. They tell the ledgers of one server apart.
+	OIDs string `json:"-"`
+	// AcceptedAt is when the database was last accepted as it is, which supersedes the heartbeats that reconcilers had recorded.
+	AcceptedAt time.Time `json:"-"`
+	// MissingBeat is the number of an acknowledged heartbeat that a reconciler has found missing, or zero. Difference is then set.
+	MissingBeat int64 `json:"-"`
 
 	Beat    Beat          `json:"beat"`
 	BeatAge time.Duration `json:"-"` // by the database's clock
@@ -97,7 +103,8 @@ type Beat struct {
 const contractStateSQL = `SELECT state, reason, drained, coalesce(difference, '') AS difference, incarnation, durability,
     coalesce(standby, '') AS standby_trouble, stuck, known_system, known_timeline, known_start, system_identifier, timeline, postmaster_start,
     standing_by AS standby, read_only, coalesce(lsn, '') AS lsn, coalesce(replayed, '') AS replayed,
-    beat AS beat_number, nonce, beat_lsn, beat_age_ms, top_epoch, at, leasehold.is_witnessed() AS witnessed
+    beat AS beat_number, nonce, beat_lsn, beat_age_ms, top_epoch, at, leasehold.is_witnessed() AS witnessed,
+    oids, accepted_at, missing_beat
   FROM leasehold.contract_state()`
 
 // Contract reads the database's state. It works for every role, on a standby, and while the gate is

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/google/uuid"
+
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/failover/contract"
 	"github.com/leasehold/leasehold/migrations"
@@ -99,5 +101,54 @@ func TestDatabaseIsWitnessedOnlyOnceItIsMarked(t *testing.T) {
 			t.Fatalf("Witnessed is %t, want %t: %v", c.Witnessed, want, err)
 		}
 		b.noError(dbquery.MarkWitnessed(b.ctx, b.reconciler))
+	}
+}
+
+func TestOnlyAMissingHeartbeatClosesTheGate(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	beat, err := b.reconciler.Beat(b.ctx, time.Time{}, store.DurabilityAsynchronous, false)
+	b.noError(err)
+	state := func() store.Contract {
+		c, err := b.worker.Contract(b.ctx)
+		b.noError(err)
+		return c
+	}
+	for _, c := range []struct {
+		name          string
+		ahead         int64
+		otherNonce    bool
+		acceptedLater time.Duration
+		closes        bool
+	}{
+		{name: "the last heartbeat"},
+		{name: "a later heartbeat", ahead: 1, closes: true},
+		{name: "another history", otherNonce: true, closes: true},
+		{name: "a superseded heartbeat", ahead: 100, acceptedLater: -time.Millisecond},
+		{name: "an acceptance that is missing, by a clock that is ahead", acceptedLater: time.Hour, closes: true},
+	} {
+		recorded := dbquery.RecordedBeat{
+			Incarnation: 1, Number: beat.Number + c.ahead, Nonce: beat.Nonce, AcceptedAt: new(state().AcceptedAt.Add(c.acceptedLater)),
+		}
+		if c.otherNonce {
+			recorded.Nonce = uuid.New()
+		}
+		if closed, err := dbquery.ReportMissingBeat(b.ctx, b.reconciler, recorded); closed != c.closes || err != nil {
+			t.Fatalf("%s: closed is %t, %v", c.name, closed, err)
+		}
+		if !c.closes {
+			continue
+		}
+		reopening, err := b.reconciler.ReopenAfterRestart(b.ctx, beat)
+		b.noError(err)
+		b.noError(b.recovery().AcceptOriginal(b.ctx, 0, "ann", "she has not seen the missing heartbeat"))
+		_, err = b.operator.CreateTasks(b.ctx, store.Actor{Name: "test"}, []store.NewTask{{TaskID: "t", Workflow: "w"}})
+		if reopening != store.ReopenBehind || !errors.Is(err, protocol.ErrGateClosed) {
+			t.Fatalf("%s: the reopening is %q, and a write gives %v", c.name, reopening, err)
+		}
+		b.noError(b.recovery().AcceptOriginal(b.ctx, recorded.Number, "ann", "the heartbeat is another database's"))
+		if closed, err := dbquery.ReportMissingBeat(b.ctx, b.reconciler, recorded); closed || err != nil || !state().WorkRuns {
+			t.Fatalf("%s is not superseded: %v", c.name, err)
+		}
 	}
 }

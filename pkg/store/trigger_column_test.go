@@ -25,6 +25,7 @@ var mutableColumns = map[string]map[string]string{
 	"database_gate": {
 		"state": "audited", "reason": "audited", "incarnation": "forward", "durability": "audited",
 		"postmaster_start": "a restart", "witnessed": "a witness's first heartbeat", "updated_at": "a timestamp",
+		"accepted_at": "audited", "missing_beat": "audited",
 	},
 	"contract_beat": {"beat": "forward"},
 	"failover_tasks": {

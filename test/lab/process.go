@@ -148,7 +148,8 @@ func (w *World) launch(name, path string, args, environ []string) *Process {
 	// No context: the process outlives the call, and the test signals it itself.
 	cmd := exec.Command(path, args...) //nolint:noctx // see above
 	cmd.SysProcAttr = childAttributes()
-	cmd.Env = append(cleanEnvironment(), environ...)
+	// The processes of a world share a host, with a disk that outlasts them.
+	cmd.Env = slices.Concat(cleanEnvironment(), []string{"STATE_DIRECTORY=" + w.dir}, environ)
 	out, in, err := os.Pipe()
 	if err != nil {
 		w.T.Fatal(err)

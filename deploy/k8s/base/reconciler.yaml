@@ -94,6 +94,9 @@ spec:
               value: /etc/leasehold/config.yaml
             - name: LEASEHOLD_DATABASE_DSN_FILE
               value: /run/secrets/leasehold/database/dsn
+            # Without a witness, the heartbeat file lasts as long as the pod. Every overlay has a witness or a lasting disk.
+            - name: STATE_DIRECTORY
+              value: /tmp
             - name: LEASEHOLD_HTTP_LISTEN
               value: ":9103"
             - name: GOMEMLIMIT

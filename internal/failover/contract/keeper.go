@@ -16,6 +16,10 @@ type Keeper struct {
 	// highWater is the newest acknowledged heartbeat, from this process or from the witness. Only
 	// Run accesses it.
 	highWater store.Beat
+	// own stands in for the witness if none is configured, and is nil otherwise.
+	own *ownRecord
+	// restart is the server's start that this process has last noticed, and when it did.
+	restart struct{ started, noticed time.Time }
 	// proven is the time of this process's newest acknowledged heartbeat. It is zero after an
 	// unconfirmed commit.
 	proven     time.Time
@@ -29,7 +33,11 @@ type Keeper struct {
 func NewKeeper(cfg Config, st Store, log *slog.Logger, hooks Hooks) *Keeper {
 	w := NewWatcher(cfg, st, log, hooks)
 	w.link = newLink(cfg.Witness, 2*cfg.Interval, log) // it also writes, so it polls more often
-	return &Keeper{Watcher: w}
+	k := &Keeper{Watcher: w}
+	if cfg.Witness == nil {
+		k.own = &ownRecord{folder: cfg.StateFolder, address: serverAddress(st), log: log}
+	}
+	return k
 }
 
 // measureEvery is the number of heartbeats between two scans of all live leases.
@@ -37,9 +45,6 @@ const measureEvery = 10
 
 // Run polls the contract and commits heartbeats until ctx ends.
 func (k *Keeper) Run(ctx context.Context) error {
-	if k.cfg.Witness == nil {
-		k.log.WarnContext(ctx, NoWitness)
-	}
 	k.repeat(ctx, func() {
 		if !k.runOnce(ctx) {
 			k.link.finish()
@@ -62,13 +67,15 @@ func (k *Keeper) runOnce(ctx context.Context) bool {
 		if highWater, err := k.link.Read(); err == nil && newer(highWater, k.highWater) {
 			k.highWater = highWater
 		}
+	} else if r.Broken[BrokenSuperseded] == "" { // the store has refused an old primary, so r has no contract
+		k.highWater = k.own.newest(ctx, r.Contract)
 	}
 	switch {
 	case r.Broken[BrokenSuperseded] != "":
 		k.supersede(ctx, r)
-	case r.Contract.Difference != "":
-		k.reopen(ctx, r)
-	default:
+	case k.object(ctx, r.Contract):
+	case r.Contract.Difference == "" || k.reopen(ctx, r):
+		// A reopening is followed by a heartbeat at once, or a snapshot from before it would lack the first calls and no heartbeat.
 		return k.beat(ctx, r.Contract)
 	}
 	return false
@@ -96,7 +103,11 @@ func (k *Keeper) beat(ctx context.Context, c store.Contract) bool {
 	if k.hooks.Beaten != nil {
 		k.hooks.Beaten(b)
 	}
-	if k.cfg.Witness == nil {
+	if k.own != nil {
+		k.own.add(ctx, record{b, c.AcceptedAt})
+		if !c.Witnessed {
+			k.markWitnessed(ctx)
+		}
 		return true
 	}
 	switch kept, err := k.link.Advance(b); {
@@ -129,28 +140,30 @@ func (k *Keeper) supersede(ctx context.Context, r Report) {
 	}
 }
 
-// reopen opens the gate after a plain restart. With ReopenLossless, it also acknowledges a failover
+// reopen opens the gate after a plain restart, and reports whether it did. With ReopenLossless, it also acknowledges a failover
 // that lost no data.
-func (k *Keeper) reopen(ctx context.Context, r Report) {
+func (k *Keeper) reopen(ctx context.Context, r Report) bool {
 	// Under platform durability with contract.reopen set to manual, even a plain restart waits for an operator. At a managed provider,
 	// a restored disk looks like a restart, and the witness cannot detect the loss of commits after the last heartbeat. So operators
 	// choose manual before such a restore.
 	if k.cfg.Durability == store.DurabilityPlatform && !k.cfg.ReopenLossless {
 		k.awaitOperator(ctx, r, "manual")
-		return
+		return false
 	}
 	if k.cfg.Witness != nil {
 		highWater, err := k.link.confirm(ctx)
 		if err != nil { // the mirror or the next poll logs it
-			return
+			return false
 		}
 		if !newer(k.highWater, highWater) {
 			k.highWater = highWater
 		}
 		if IsCopyOrRestart(r.Contract, k.highWater) {
 			k.awaitOperator(ctx, r, "empty_witness")
-			return
+			return false
 		}
+	} else if !k.mayVouch(ctx, r) {
+		return false
 	}
 	call, stop := context.WithTimeout(ctx, k.cfg.Timeout)
 	defer stop()
@@ -162,12 +175,12 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	switch {
 	case err != nil:
 		k.log.WarnContext(ctx, "failed to reopen the gate", "error", err)
-		return
+		return false
 	case result == store.Reopened:
 		k.log.InfoContext(ctx, "reopened the gate after a database restart", "incarnation", r.Contract.Incarnation)
-		return
+		return true
 	case result == store.ReopenNeedless:
-		return
+		return false
 	}
 	loss := Missing(r.Contract, k.highWater)
 	// Acknowledging a failover opens the gate, so do not acknowledge if an operator has restricted the gate. The
@@ -176,16 +189,17 @@ func (k *Keeper) reopen(ctx context.Context, r Report) {
 	restricted := r.Contract.State != "open" && !r.Contract.Drained
 	if result != store.ReopenPromoted || !k.cfg.ReopenLossless || loss.Verdict != LossNone || restricted {
 		k.awaitOperator(ctx, r, string(result))
-		return
+		return false
 	}
 	if r.Contract.Stuck { // poll has already logged it
-		return
+		return false
 	}
 	if err := k.cfg.Fenced(ctx); err != nil {
 		k.log.WarnContext(ctx, "cannot confirm that the old primary is fenced", "error", err)
-		return
+		return false
 	}
 	k.acknowledge(ctx, r.Contract, loss)
+	return false
 }
 
 // awaitOperator logs that the gate stays closed until an operator acts. answer is the reason. It logs nothing if the

@@ -36,6 +36,12 @@ const (
 // Finding that heartbeat rules out loss only if no later commit can be missing. That holds if
 // commits waited for a standby, if the provider keeps them all, or if the gate was closed and drained.
 func Missing(c store.Contract, highWater store.Beat) Loss {
+	if c.MissingBeat > highWater.Number {
+		return Loss{
+			Verdict: LossCertain, Beats: max(c.MissingBeat-c.Beat.Number, 0),
+			Why: fmt.Sprintf("a reconciler has recorded heartbeat %d, which this database lacks", c.MissingBeat),
+		}
+	}
 	if highWater.Number == 0 {
 		return Loss{Verdict: LossPossible, Why: "no witness has recorded the database's progress"}
 	}

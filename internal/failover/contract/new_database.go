@@ -2,7 +2,6 @@ package contract
 
 import (
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/loops"
@@ -20,16 +19,6 @@ func IsNew(c store.Contract, highWater store.Beat) bool {
 	return highWater.Number > 0 && c.Beat.Number == 0 && c.Difference == "" && !c.Standby
 }
 
-// WitnessIsAhead returns a warning if the gate sees no difference, and yet the witness has later heartbeats than the database.
-// Otherwise it returns "". Work goes on, because the database may be a new one under an old witness. Read highWater before c.
-func WitnessIsAhead(c store.Contract, highWater store.Beat) string {
-	if c.Beat.Number == 0 || c.Difference != "" || c.Standby || highWater.Incarnation != c.Incarnation || highWater.Number <= c.Beat.Number {
-		return ""
-	}
-	return fmt.Sprintf("the witness has heartbeat %d, but this database only %d, so it cannot show what this database loses. "+
-		"If it belongs to an earlier database, stop the reconcilers and delete it", highWater.Number, c.Beat.Number)
-}
-
 // closeNewDatabase closes the gate of a new database. Every process does so, because a dispatcher may start before any reconciler.
 func (w *Watcher) closeNewDatabase(ctx context.Context, r *Report) {
 	if r.Contract.State == "closed" {
@@ -42,14 +31,14 @@ func (w *Watcher) closeNewDatabase(ctx context.Context, r *Report) {
 	r.Contract.State = "closed"
 }
 
-// AwaitComparison waits until the database has been compared with the witness, and the gate of a new database is closed.
+// AwaitComparison waits until the database has been compared with the witness, and the gate is closed if they disagree.
 // A role must not start earlier. It also returns when ctx ends.
 func (w *Watcher) AwaitComparison(ctx context.Context) {
 	for w.cfg.Witness != nil && ctx.Err() == nil {
 		w.mu.Lock()
 		r := w.last
 		w.mu.Unlock()
-		if r != nil && r.Broken[BrokenUnreachable] == "" && (!r.isNew || r.Contract.State == "closed") {
+		if r != nil && r.Broken[BrokenUnreachable] == "" && (!r.isNew || r.Contract.State == "closed") && !r.isBehind {
 			return
 		}
 		loops.Sleep(ctx, 10*time.Millisecond)

@@ -21,6 +21,8 @@ type Config struct {
 	Durability store.Durability
 	// Witness is nil if none is configured.
 	Witness Witness
+	// StateFolder has the heartbeat file of a Keeper without a witness. If it is empty, that Keeper has only its memory.
+	StateFolder string
 	// Interval is the time between polls, and between heartbeats.
 	Interval time.Duration
 	// Timeout bounds one poll or heartbeat.
@@ -61,7 +63,8 @@ type Report struct {
 	// Broken maps each reason that applies to a message for the operator.
 	Broken map[string]string
 
-	isNew bool // see IsNew
+	isNew    bool // see IsNew
+	isBehind bool // see IsBehind
 }
 
 // Hooks are callbacks for liveness and metrics. Any of them may be nil.
@@ -78,8 +81,6 @@ type Watcher struct {
 	link  link // to cfg.Witness
 	log   *slog.Logger
 	hooks Hooks
-
-	warnedAhead bool // only poll accesses it
 
 	mu   sync.Mutex // guards last
 	last *Report
@@ -149,10 +150,7 @@ func (w *Watcher) poll(ctx context.Context) Report {
 		if r.isNew {
 			w.closeNewDatabase(call, &r)
 		}
-		if ahead := WitnessIsAhead(r.Contract, highWater); ahead != "" && !w.warnedAhead {
-			w.warnedAhead = true
-			w.log.WarnContext(ctx, "witness is ahead of the database", "detail", ahead)
-		}
+		r.isBehind = IsBehind(r.Contract, highWater)
 		findViolations(r, w.cfg, highWater)
 		if err := w.store.CheckStorage(call); err != nil {
 			r.Broken[BrokenUnwritable] = err.Error()
@@ -175,6 +173,8 @@ func findViolations(r Report, cfg Config, highWater store.Beat) {
 		r.Broken[BrokenReadOnly] = "this server is read-only (default_transaction_read_only)"
 	case r.isNew:
 		r.Broken[BrokenIdentity] = NewDatabase
+	case r.isBehind:
+		r.Broken[BrokenIdentity] = Behind
 	case highWater.Incarnation > c.Incarnation:
 		r.Broken[BrokenSuperseded] = fmt.Sprintf("incarnation %d has been seen, but this database is at %d", highWater.Incarnation, c.Incarnation)
 	case cfg.Witness != nil && r.Broken[BrokenWitness] == "" && IsCopyOrRestart(c, highWater):

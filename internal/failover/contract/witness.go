@@ -22,10 +22,6 @@ type Witness interface {
 	Advance(b store.Beat) (store.Beat, error)
 }
 
-// NoWitness says what an installation without a witness cannot detect.
-const NoWitness = "no witness is configured (contract.witness_file or witness_configmap): a restored dump still stops all sends, " +
-	"but a restored disk snapshot or an old primary may go undetected and repeat calls; see docs/operations/restore.md"
-
 // File is a witness stored in a file. Processes on several machines need a shared file system with
 // working locks, such as NFSv4 or a cluster file system. It is safe for concurrent use, also by
 // several processes. Different users can share it through a group that may write its directory.
@@ -58,14 +54,11 @@ func (f *File) Read() (store.Beat, error) {
 // Advance implements Witness. A lock file makes the comparison and the write atomic. Readers see
 // either the old or the new content.
 func (f *File) Advance(b store.Beat) (_ store.Beat, err error) {
-	lock, err := openShared(f.path + ".lock")
+	lock, err := lockBeside(f.path)
 	if err != nil {
 		return store.Beat{}, fmt.Errorf("lock witness: %w", err)
 	}
-	defer lock.Close() // also releases the lock
-	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
-		return store.Beat{}, fmt.Errorf("lock witness: %w", err)
-	}
+	defer lock.Close()
 	now, err := f.Read()
 	if err != nil {
 		return store.Beat{}, err
@@ -82,6 +75,18 @@ func (f *File) Advance(b store.Beat) (_ store.Beat, err error) {
 		return store.Beat{}, fmt.Errorf("write witness: %w", err)
 	}
 	return b, nil
+}
+
+// lockBeside waits for the lock of the file at path. Closing the result releases it.
+func lockBeside(path string) (*os.File, error) {
+	lock, err := openShared(path + ".lock")
+	if err != nil {
+		return nil, err
+	}
+	if err := syscall.Flock(int(lock.Fd()), syscall.LOCK_EX); err != nil {
+		return nil, errors.Join(err, lock.Close())
+	}
+	return lock, nil
 }
 
 // replace writes a file atomically. A power failure cannot leave partial content.

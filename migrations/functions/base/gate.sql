@@ -28,7 +28,7 @@ BEGIN
   END IF;
   SELECT g.state, g.reason, g.durability,
          g.timeline = leasehold.live_timeline()
-         AND g.postmaster_start = pg_postmaster_start_time()
+         AND g.postmaster_start = pg_postmaster_start_time() AND g.missing_beat = 0
          AND g.table_oid = g.tableoid::bigint AND g.database_oid = leasehold.live_database()
   INTO v_state, v_reason, v_durability, v_same FROM leasehold.database_gate g;
   IF NOT v_same THEN
@@ -58,7 +58,7 @@ BEGIN
   RETURN EXISTS (
     SELECT FROM database_gate g
     WHERE g.state <> 'closed' AND g.timeline = live_timeline() AND g.postmaster_start = pg_postmaster_start_time()
-      AND g.table_oid = g.tableoid::bigint AND g.database_oid = live_database());
+      AND g.table_oid = g.tableoid::bigint AND g.database_oid = live_database() AND g.missing_beat = 0);
 END $$;
 
 -- gate_difference describes how this server differs from the one that the gate knows, or returns
@@ -84,6 +84,9 @@ BEGIN
   v_live := live_timeline();
   IF g.timeline <> v_live THEN
     RETURN format('this server was promoted or restored (timeline %s, previously %s)', v_live, g.timeline);
+  END IF;
+  IF g.missing_beat > 0 THEN
+    RETURN format('this database was restored or copied: it lacks heartbeat %s, which a reconciler has recorded', g.missing_beat);
   END IF;
   IF g.postmaster_start <> pg_postmaster_start_time() THEN
     RETURN format('this server was started at %s, and its identity has not been verified yet',

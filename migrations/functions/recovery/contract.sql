@@ -8,7 +8,8 @@ CREATE OR REPLACE FUNCTION leasehold.contract_state() RETURNS TABLE (
   known_system text, known_timeline text, known_start timestamptz,
   system_identifier text, timeline text, postmaster_start timestamptz,
   standing_by boolean, read_only boolean, lsn text, replayed text,
-  beat bigint, nonce uuid, beat_lsn text, beat_age_ms bigint, top_epoch bigint, at timestamptz
+  beat bigint, nonce uuid, beat_lsn text, beat_age_ms bigint, top_epoch bigint, at timestamptz,
+  oids text, accepted_at timestamptz, missing_beat bigint
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 #variable_conflict use_column
@@ -25,7 +26,8 @@ BEGIN
            pg_postmaster_start_time(), pg_is_in_recovery(), current_setting('transaction_read_only')::boolean,
            CASE WHEN NOT pg_is_in_recovery() THEN flushed_lsn()::text END,
            CASE WHEN 'wal' <> ALL (disabled_features()) THEN pg_last_wal_replay_lsn()::text END,
-           b.beat, b.nonce, b.lsn::text, milliseconds(clock_timestamp() - b.at), b.top_epoch, clock_timestamp()
+           b.beat, b.nonce, b.lsn::text, milliseconds(clock_timestamp() - b.at), b.top_epoch, clock_timestamp(),
+           live_database() || '-' || g.tableoid::bigint, g.accepted_at, g.missing_beat
     FROM database_gate g, contract_beat b;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.contract_state TO
@@ -88,8 +90,8 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.beat_contract TO leasehold_reconciler, leasehold_operator;
 
--- mark_witnessed records that a witness has a heartbeat of this database. A copy of the database inherits the mark, so a
--- reconciler whose witness is empty does not take that copy for a restarted server. The mark is never removed.
+-- mark_witnessed records that a witness or a reconciler has a heartbeat of this database. A copy of the database inherits the
+-- mark, so a reconciler without such a heartbeat does not take that copy for a restarted server. The mark is never removed.
 CREATE OR REPLACE FUNCTION leasehold.mark_witnessed() RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '1s' AS $$
@@ -137,6 +139,9 @@ BEGIN
   IF p_incarnation > g.incarnation THEN
     RETURN 'superseded';
   END IF;
+  IF g.missing_beat > 0 THEN
+    RETURN 'behind';
+  END IF;
   IF g.postmaster_start = pg_postmaster_start_time() THEN
     RETURN 'same';
   END IF;
@@ -155,6 +160,34 @@ BEGIN
   RETURN 'ok';
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.reopen_after_restart TO leasehold_reconciler, leasehold_operator;
+
+-- report_missing_beat closes the gate if the database lacks an acknowledged heartbeat, and returns true if this call has closed it.
+-- No reconciler reopens it then, whatever heartbeat that one has. p_accepted_at is the gate's accepted_at at the time of the heartbeat.
+-- It is null for a heartbeat from the witness, which an acknowledgement supersedes by its incarnation.
+--
+-- It leaves a promoted server and a restored dump alone, because no reconciler takes those for a restarted server.
+CREATE OR REPLACE FUNCTION leasehold.report_missing_beat(p_incarnation bigint, p_beat bigint, p_nonce uuid, p_accepted_at timestamptz)
+RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '1s' AS $$
+BEGIN
+  PERFORM FROM database_gate FOR UPDATE;
+  PERFORM commit_durably();
+  -- Raising accepted_at makes the next acceptance supersede the heartbeat, even if this server's clock is behind.
+  UPDATE database_gate g
+  SET missing_beat = p_beat, witnessed = true, accepted_at = greatest(g.accepted_at, p_accepted_at), updated_at = clock_timestamp()
+  FROM contract_beat b
+  WHERE g.missing_beat = 0 AND p_beat > 0 AND g.system_identifier = live_system() AND g.timeline = live_timeline() AND NOT is_restored_copy()
+    AND (p_accepted_at > g.accepted_at
+         OR (coalesce(p_accepted_at = g.accepted_at, true) AND p_incarnation = g.incarnation
+             AND (p_beat > b.beat OR (p_beat = b.beat AND p_nonce <> b.nonce))));
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  PERFORM write_audit('contract', 'gate', NULL, NULL, NULL, gate_difference(), jsonb_build_object('state', 'closed', 'witness_beat', p_beat));
+  RETURN true;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.report_missing_beat TO leasehold_reconciler;
 
 -- supersede_gate closes the gate of an old primary that came back after a failover. It returns true
 -- if this call closed it.

@@ -60,6 +60,29 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_durability TO leasehold_operator;
 
+-- next_acceptance returns the gate's next accepted_at, which is later than its present one whatever the clock says.
+CREATE OR REPLACE FUNCTION leasehold.next_acceptance() RETURNS timestamptz
+LANGUAGE sql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS
+$$ SELECT greatest(clock_timestamp(), g.accepted_at + interval '1 millisecond') FROM database_gate g $$;
+
+-- accept_original records an operator's statement that this is the original server, with all its data. It reopens the gate as after
+-- a restart, and supersedes the heartbeats that reconcilers have recorded. p_missing_beat is the gate's missing_beat as the operator
+-- saw it. Nothing changes if that is no longer so, or if the server was promoted or replaced.
+CREATE OR REPLACE FUNCTION leasehold.accept_original(p_missing_beat bigint, p_actor text, p_reason text) RETURNS void
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+SET lock_timeout = '10s' AS $$
+BEGIN
+  PERFORM require_reason(p_reason);
+  PERFORM FROM database_gate FOR UPDATE;
+  PERFORM commit_durably();
+  UPDATE database_gate g
+  SET postmaster_start = pg_postmaster_start_time(), missing_beat = 0, accepted_at = next_acceptance(), updated_at = clock_timestamp()
+  WHERE g.missing_beat = p_missing_beat AND g.system_identifier = live_system() AND g.timeline = live_timeline() AND NOT is_restored_copy()
+    AND gate_difference() IS NOT NULL AND 'wal' <> ALL (disabled_features());
+  PERFORM write_audit(p_actor, 'reopen', NULL, NULL, NULL, p_reason, jsonb_build_object('beat', b.beat)) FROM contract_beat b WHERE FOUND;
+END $$;
+GRANT EXECUTE ON FUNCTION leasehold.accept_original TO leasehold_operator;
+
 -- start_incarnation starts incarnation p_next on this server. The caller has fenced the old primary and written
 -- p_next to the witness. The gate stays closed until this transaction commits. The gate is then open, or with
 -- p_no_dispatch allows everything but sends.
@@ -108,13 +131,13 @@ BEGIN
   END IF;
 
   UPDATE contract_beat b
-  SET beat = greatest(b.beat, p_beat) + 1, nonce = gen_random_uuid(), lsn = flushed_lsn(), at = v_at,
+  SET beat = greatest(b.beat, p_beat, g.missing_beat) + 1, nonce = gen_random_uuid(), lsn = flushed_lsn(), at = v_at,
       proven_at = 'epoch', top_epoch = v_top + 1;
   UPDATE database_gate
   SET state = CASE WHEN p_no_dispatch THEN 'no_dispatch' ELSE 'open' END, reason = CASE WHEN p_no_dispatch THEN p_reason ELSE '' END,
       drained = false, incarnation = p_next, updated_at = v_at, postmaster_start = pg_postmaster_start_time(),
       system_identifier = live_system(), timeline = live_timeline(),
-      table_oid = tableoid::bigint, database_oid = live_database();
+      table_oid = tableoid::bigint, database_oid = live_database(), missing_beat = 0, accepted_at = next_acceptance();
   PERFORM write_audit(p_actor, 'failover', NULL, NULL, NULL, p_reason, jsonb_build_object(
     'incarnation', p_next, 'before', to_jsonb(g), 'lost', p_lost, 'doubts', v_unknown, 'raised', v_raised, 'held', v_held));
   RETURN QUERY SELECT 'ok', p_next, v_unknown, v_raised, v_held;

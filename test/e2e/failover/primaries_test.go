@@ -136,11 +136,12 @@ func TestOnlyWitnessDetectsRestoredBackup(t *testing.T) {
 	if _, err := s.task(w.Operator, "on-the-copy"); !errors.Is(err, protocol.ErrGateClosed) {
 		t.Errorf("a write to a copy: %v", err)
 	}
+	// The keeper's finding stays in the database, and overrules a caller that has no heartbeat.
+	s.until("the keeper has objected", func() bool { return copied.SQL(`SELECT missing_beat > 0 FROM leasehold.database_gate`) == "true" })
 	stop()
-	// Without a witness, a restore cannot be distinguished from a restart.
 	answer, err = s.open(copied, "reconciler").ReopenAfterRestart(t.Context(), store.Beat{})
-	if answer != store.Reopened || err != nil {
-		t.Errorf("without a witness the copy is %q, %v", answer, err)
+	if answer != store.ReopenBehind || err != nil {
+		t.Errorf("without a heartbeat the copy is %q, %v", answer, err)
 	}
 }
 

@@ -77,6 +77,7 @@ func Run(m *testing.M, programs *lab.Programs) (code int) {
 		return 1
 	}
 	programs.Root = root
+	pgtest.KeepHeartbeatsInMemory() // a World gives its processes a folder
 
 	if os.Getenv(pgtest.EnvClusterDSN) == "" {
 		cluster, err := pgtest.StartServer(context.Background(), nil)

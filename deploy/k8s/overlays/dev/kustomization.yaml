@@ -9,10 +9,29 @@ resources:
   - ../../base
   - postgres.yaml
   - payments.yaml
+  - state.yaml
 
 components:
   - ../../components/config-hash
   - ../../components/roles
+
+patches:
+  - patch: |
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: leasehold-reconciler, namespace: leasehold}
+      spec:
+        template:
+          spec:
+            containers:
+              - name: reconciler
+                env:
+                  - {name: STATE_DIRECTORY, value: /var/lib/leasehold}
+                volumeMounts:
+                  - {name: state, mountPath: /var/lib/leasehold}
+            volumes:
+              - name: state
+                persistentVolumeClaim: {claimName: leasehold-state}
 
 images:
   - name: leasehold
