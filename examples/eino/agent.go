@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	support     = &framework.Conversation{Model: "main", StopAfterFailure: true}
+	support     = &framework.Conversation{Model: "main"}
 	callRefund  = framework.Func(support, refund.Tool)
 	callReplace = framework.ChildFunc(support, replace.Child)
 )

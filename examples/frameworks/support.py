@@ -36,7 +36,7 @@ def refund(customer: str, order: int) -> str:
 @app.workflow
 async def chat(run: leasehold.Run, state: Chat) -> None:
     request = await run.signal("message", "say", leasehold.Request[str])
-    url = run.model_url("reply", "main", stop_after_failure=True)
+    url = run.model_url("reply", "main")
     provider = OpenAIProvider(base_url=url, api_key="unused", http_client=http)
     tools = [refund.for_model_with(customer=state.customer)]
     agent = Agent(OpenAIChatModel("main", provider=provider), instructions="Help the customer.", tools=tools)

@@ -14,7 +14,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/test/frameworks/internal/billing"
 	"github.com/leasehold/leasehold/test/frameworks/internal/billingtest"
-	"github.com/leasehold/leasehold/test/lab"
 )
 
 // spoiled returns a payment whose arguments have one text in place of another.
@@ -35,6 +34,9 @@ func TestFrameworkNeverGetsAMalformedCall(t *testing.T) {
 			"type":     func(r request) modeltest.ToolCall { return r.spoiled(":100", `:"100"`) },
 			"fraction": func(r request) modeltest.ToolCall { return r.spoiled(":100", ":1.0") },
 			"huge":     func(r request) modeltest.ToolCall { return r.spoiled(":100", ":1000000000000000000000000") },
+			"overflow": func(r request) modeltest.ToolCall { return r.spoiled(":100", ":18446744073709551615") },
+			"leap":     func(r request) modeltest.ToolCall { return r.spoiled("00:00:00Z", "23:59:60Z") },
+			"extra":    func(r request) modeltest.ToolCall { return r.spoiled("}", `,"dry_run":true}`) },
 			"date":     func(r request) modeltest.ToolCall { return r.spoiled("T00:00:00Z", "") },
 			"null":     func(request) modeltest.ToolCall { return modeltest.Call("bank_pay", "null") },
 		} {
@@ -67,36 +69,22 @@ func TestFrameworkNeverGetsAMalformedCall(t *testing.T) {
 	})
 }
 
-// These arguments fit the offered schema, but not the Go type. Eino and Genkit fail on them, which blocks the run at its last attempt.
-// The others tell the model. LangChainGo's schema is one string, so all arguments within that string reach its tool.
+// LangChainGo's schema is one string, so all arguments within that string reach its tool, which tells the model.
 func TestFrameworkUndoesNothingForArgumentsThatItCannotDecode(t *testing.T) {
 	eachFramework(t, func(s *site) {
-		changes := [][2]string{{":100", ":18446744073709551615"}, {"00:00:00Z", "23:59:60Z"}}
-		if s.module == "langchain" {
-			changes = append(changes, [][2]string{{"}", ","}, {":100", `:"100"`}, {":100", ":1.0"}, {"T00:00:00Z", ""}}...)
+		if s.module != "langchain" {
+			return
 		}
 		var tasks []string
-		for i, change := range changes {
+		for i, change := range [][2]string{{"}", ","}, {":100", `:"100"`}, {":100", ":1.0"}, {":100", ":18446744073709551615"}, {"T00:00:00Z", ""}} {
 			tasks = append(tasks, s.submit(fmt.Sprint("undecodable", i), billing.Undone, func(r request) modeltest.Reply {
 				return r.reply(r.pays("rent"), calls{r.spoiled(change[0], change[1])}, r.pays("power"))
 			})...)
 		}
-		s.startAll(lab.Set("worker.retry_base", "10ms"), lab.Set("worker.retry_cap", "10ms"))
-		if s.module != "eino" && s.module != "genkit" {
-			s.expect(tasks, billingtest.Answer, "rent", "power")
-			for _, task := range tasks {
-				s.expectTexts(task, map[string]int{"Error: ": 1})
-			}
-			return
-		}
+		s.startAll()
+		s.expect(tasks, billingtest.Answer, "rent", "power")
 		for _, task := range tasks {
-			run := s.ActiveRun(protocol.TaskID(task))
-			s.Until(task+" is blocked", func() bool {
-				return s.Number(`SELECT count(*) FROM leasehold.run_journal WHERE run_id = $1 AND payload::jsonb ? 'blocked'`, run.String()) > 0
-			})
-			if row, effects := s.Run(run), s.effects(task); row.Failure != "" || !slices.Equal(effects, []string{"rent"}) {
-				s.t.Errorf("%s has the effects %q: %+v", task, effects, row)
-			}
+			s.expectTexts(task, map[string]int{"Error: ": 1})
 		}
 	})
 }

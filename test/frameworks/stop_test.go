@@ -14,7 +14,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/testutil/modeltest"
-	"github.com/leasehold/leasehold/test/frameworks/internal/billing"
 	"github.com/leasehold/leasehold/test/frameworks/internal/billingtest"
 	"github.com/leasehold/leasehold/test/lab/labtest"
 )
@@ -36,7 +35,7 @@ func TestFrameworkKeepsASlipAndAWithdrawalThroughAKillAndARetry(t *testing.T) {
 		s.config = s.File(strings.Replace(s.configuration(), "{name: bank.pay,", "{name: bank.pay, data: {request: {/due: omit-from-logs}},", 1))
 		killed := make(chan struct{})
 		var repaired atomic.Bool
-		tasks := s.submit("stopping", billing.Stopping, func(r request) modeltest.Reply {
+		tasks := s.submit("stopping", "", func(r request) modeltest.Reply {
 			if r.Number == 3 && !repaired.Load() {
 				return modeltest.Reply{Status: http.StatusBadRequest, Body: `{"error":{"type":"invalid_request_error","message":"no such parameter"}}`}
 			}
@@ -80,7 +79,7 @@ func TestFrameworkWithdrawsNoCallThatALostHistoryHasSent(t *testing.T) {
 		s.config = s.File(strings.Replace(s.configuration(), "{name: wire, kind: http, config: *bank}",
 			fmt.Sprintf("{name: wire, kind: http, config: {url: %q, timeout: 1s, capabilities: {class: none, max_request: 1s}}}", s.service.URL+"/effects"), 1))
 		restored := make(chan struct{})
-		tasks := s.submit("restored", billing.Stopping, func(r request) modeltest.Reply {
+		tasks := s.submit("restored", "", func(r request) modeltest.Reply {
 			reply := r.slipping()
 			if r.wasTold() {
 				reply.Pause = restored

@@ -18,10 +18,12 @@ import (
 	"github.com/leasehold/leasehold/internal/testutil/transcripttest"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/workflow/agent"
 	"github.com/leasehold/leasehold/test/lab"
 )
 
-// If the plain agent answers, so must the durable one. It needs no operator, and its effects are what the model meant.
+// If the plain agent answers, so must the durable one. Its effects are what the model meant, and it needs an operator only
+// if the model insists on an extra member of a write.
 func TestFrameworkDoesNoWorseThanPlain(t *testing.T) {
 	t.Parallel()
 	t.Run("pydantic", func(t *testing.T) {
@@ -38,7 +40,16 @@ func TestFrameworkDoesNoWorseThanPlain(t *testing.T) {
 			s.Submit(store.NewTask{TaskID: protocol.TaskID(c.Task), Workflow: "settle", Input: input})
 		}
 		wanted := s.runPlain(plain)
-		s.awaitHealthy("all runs end without an operator", func() bool { return s.unfinished() == 0 })
+		for _, c := range durable.cases {
+			if durable.byTask[c.Task].InsistsOnExtraMember() {
+				s.Until(c.Task+" waits for an operator", func() bool {
+					return s.Number(`SELECT count(*) FROM leasehold.run_waits WHERE run_id = $1 AND $2 = ANY (operations)`,
+						s.ActiveRun(protocol.TaskID(c.Task)).String(), string(agent.RetryModel)) > 0
+				})
+				s.cli("run", "signal", c.Task, string(agent.RetryModel))
+			}
+		}
+		s.awaitHealthy("all runs end", func() bool { return s.unfinished() == 0 })
 
 		var plainAnswers, plainSound, durableSound int
 		for _, c := range durable.cases {
@@ -70,7 +81,6 @@ func TestFrameworkDoesNoWorseThanPlain(t *testing.T) {
 type transcriptCase struct {
 	Task   string `json:"task"`
 	Stream bool   `json:"stream"`
-	Stops  bool   `json:"stops"`
 }
 
 // transcripts serves the model and the tools' service of each generated transcript, whole and streamed.
@@ -87,9 +97,9 @@ func startTranscripts(t *testing.T, canStop bool) *transcripts {
 	for number := range transcripttest.Count {
 		for _, stream := range []bool{false, true} {
 			transcript, task := transcripttest.Generate(number), fmt.Sprint("transcript-", number, "-", stream)
-			transcript.Stops = transcript.Stops && canStop
+			transcript.Stops = canStop
 			all.byTask[task] = transcript
-			all.cases = append(all.cases, transcriptCase{task, stream, transcript.Stops})
+			all.cases = append(all.cases, transcriptCase{task, stream})
 		}
 	}
 	model := modeltest.Start(func(r modeltest.Request) modeltest.Reply { return all.byTask[r.Prompt()].Reply(r) })

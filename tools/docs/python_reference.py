@@ -27,6 +27,8 @@ PAGES = {
 }
 # Only asyncio calls these.
 COROUTINE_METHODS = {"Step.send", "Step.throw", "Step.close"}
+# The reference leaves out an argument whose description begins with this word.
+DEPRECATED = "Deprecated."
 
 
 def resolve(member: griffe.Object | griffe.Alias) -> griffe.Object:
@@ -46,7 +48,9 @@ def item(name: str, annotation: object, description: str) -> str:
     return f"- `{name}`{kind}: {' '.join(description.split())}".removesuffix(": ")
 
 
-def parameter_list(parameters: griffe.Parameters) -> str:
+def parameter_list(member: griffe.Class | griffe.Function) -> str:
+    text = member.docstring.value if member.docstring else ""
+    parameters = [parameter for parameter in member.parameters if f" {parameter.name}: {DEPRECATED}" not in text]
     parts: list[str] = []
     for parameter in parameters:
         match parameter.kind:
@@ -69,10 +73,10 @@ def signature(path: str, member: griffe.Object) -> str:
     if isinstance(member, griffe.Class):
         # Users get the other classes from the package, so their constructors are private.
         constructed = member.docstring and "\nArgs:" in member.docstring.value
-        return f"class {path}({parameter_list(member.parameters)})" if constructed else f"class {path}"
+        return f"class {path}({parameter_list(member)})" if constructed else f"class {path}"
     if not isinstance(member, griffe.Function):
         return path
-    call = f"{path}({parameter_list(member.parameters)})"
+    call = f"{path}({parameter_list(member)})"
     decorators = {decorator.callable_path for decorator in member.decorators}
     if "contextlib.asynccontextmanager" in decorators:
         return f"async with {call}"
@@ -89,7 +93,8 @@ def sections(member: griffe.Object, text: str) -> Iterator[str]:
                 yield section.value
             case griffe.DocstringSectionParameters() | griffe.DocstringSectionAttributes():
                 yield f"**{section.kind.value.title()}**"
-                yield "\n".join(item(part.name, part.annotation, part.description) for part in section.value)
+                current = [part for part in section.value if not part.description.startswith(DEPRECATED)]
+                yield "\n".join(item(part.name, part.annotation, part.description) for part in current)
             case griffe.DocstringSectionRaises():
                 yield "**Raises**"
                 yield "\n".join(item(str(part.annotation), None, part.description) for part in section.value)

@@ -48,10 +48,13 @@ type slip struct {
 // restart is the name of the step that calls resize without arguments.
 const restart = "restart"
 
+// extra is the name of the slip that adds a member to a write.
+const extra = "extra"
+
 func slips() []slip {
 	return []slip{
 		{"null", "pay", "}", `,"tip":null}`, true},
-		{"extra", "pay", "}", `,"why":"due"}`, true},
+		{extra, "pay", "}", `,"why":"due"}`, false},
 		{"empty", restart, "{}", "", true},
 		{"null arguments", restart, "{}", "null", true},
 		{"null choice", restart, "{}", `{"size":null}`, true},
@@ -65,7 +68,7 @@ func slips() []slip {
 	}
 }
 
-// Count is the number of transcripts that has each slip, both once and repeated, with each value of Transcript.Stops.
+// Count is the number of transcripts that has each slip, both once and repeated, among two series of calls.
 const Count = 48
 
 // step is a call that the model wants made. A wrapper skips one whose name begins with "skip", and the service rejects one
@@ -78,11 +81,15 @@ type step struct {
 	first []byte
 }
 
+func (s *step) mayFail() bool {
+	return strings.HasPrefix(s.name, "bad") || strings.HasPrefix(s.name, "skip") || s.slips > 0 && s.slip.name != extra
+}
+
 // Transcript serves one agent. Its methods may be called concurrently.
 type Transcript struct {
 	// Name describes the transcript.
 	Name string
-	// Stops says that the durable agent is to stop after a failed write.
+	// Stops says that the agent must stop after a failed write. Clear it for a plain agent.
 	Stops bool
 
 	// insists says that the model repeats its slip after it was told. Otherwise it repeats it only for the same request.
@@ -102,8 +109,8 @@ func Generate(number int) *Transcript {
 	r := rand.New(rand.NewPCG(uint64(number), 0))
 	all := slips()
 	spoil := all[number%len(all)]
-	t := &Transcript{insists: number/len(all)%2 == 1, Stops: number/len(all)/2%2 == 1, width: 2 + r.IntN(4)}
-	t.Name = fmt.Sprintf("%d %s insists=%t stops=%t", number, spoil.name, t.insists, t.Stops)
+	t := &Transcript{insists: number/len(all)%2 == 1, Stops: true, width: 2 + r.IntN(4)}
+	t.Name = fmt.Sprintf("%d %s insists=%t", number, spoil.name, t.insists)
 	for i := range 3 + r.IntN(3) {
 		t.steps = append(t.steps, newStep([]string{"pay", "resize"}[r.IntN(2)], fmt.Sprint([]string{"good", "good", "good", "bad"}[r.IntN(4)], i)))
 	}
@@ -131,6 +138,11 @@ func (t *Transcript) MayNeedOperator() bool {
 	return t.insists && slices.ContainsFunc(t.steps, func(s *step) bool { return s.slip.name != "" && !s.slip.passes })
 }
 
+// InsistsOnExtraMember is MayNeedOperator for a Python agent, whose framework tells the model of any other slip.
+func (t *Transcript) InsistsOnExtraMember() bool {
+	return t.insists && slices.ContainsFunc(t.steps, func(s *step) bool { return s.slip.name == extra })
+}
+
 // maxRequests ends a conversation that gets no further.
 const maxRequests = 25
 
@@ -139,8 +151,8 @@ func (t *Transcript) Reply(r modeltest.Request) (reply modeltest.Reply) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.asked++
-	if !t.Stops && bytes.Contains(r.Body, []byte("an earlier call of this reply")) {
-		t.faults = append(t.faults, "a call was withdrawn")
+	if bytes.Contains(r.Body, []byte("an earlier call of this reply")) && !slices.ContainsFunc(t.steps, (*step).mayFail) {
+		t.faults = append(t.faults, "a call was withdrawn without a reason")
 	}
 	t.latest, t.arrived = nil, nil
 	for _, s := range t.steps {

@@ -2,8 +2,10 @@ package schemas
 
 import (
 	"encoding/json"
+	"errors"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
@@ -16,7 +18,16 @@ func CompileForGo(schema json.RawMessage) (*Schema, error) {
 	c.AssertFormat()
 	c.AssertVocabs()
 	c.RegisterVocabulary(&jsonschema.Vocabulary{URL: "urn:go-integer", Compile: compileGoInteger})
+	c.RegisterFormat(&jsonschema.Format{Name: "date-time", Validate: checkGoTime})
 	return compile(c, schema)
+}
+
+// checkGoTime refuses a leap second and a lower-case T or Z too, which RFC 3339 allows.
+func checkGoTime(value any) error {
+	if text, isText := value.(string); isText && new(time.Time).UnmarshalText([]byte(text)) != nil {
+		return errors.New("write it as 2006-01-02T15:04:05Z")
+	}
+	return nil
 }
 
 func compileGoInteger(_ *jsonschema.CompilerContext, schema map[string]any) (jsonschema.SchemaExt, error) {

@@ -6,17 +6,12 @@ import (
 	"strings"
 )
 
-// Leniency says what Repair may do besides removing a null that its schema does not allow.
-type Leniency struct {
-	// DropsExtras removes the members that an object's schema forbids, unless one may be meant as a property.
-	DropsExtras bool
-	// FillsBlanks makes a missing required text or list empty, unless the object has a forbidden member.
-	FillsBlanks bool
-}
-
 // Repair returns a document that fits the schema, and from which encoding/json reads the same values as from value. It never
 // invents a number or a choice. It returns value itself if that fits, or cannot be repaired.
-func Repair(schema *Schema, value json.RawMessage, lenient Leniency) json.RawMessage {
+//
+// It removes a null that the schema does not allow. If lenient is set, it also removes a forbidden member that cannot be meant
+// as a property, and makes a missing text or list empty in an object without a forbidden member.
+func Repair(schema *Schema, value json.RawMessage, lenient bool) json.RawMessage {
 	if schema == nil || Check(schema, value) == nil {
 		return value
 	}
@@ -27,7 +22,7 @@ func Repair(schema *Schema, value json.RawMessage, lenient Leniency) json.RawMes
 	candidates := []json.RawMessage{repairObject(own, value, lenient), repairArray(own, value, lenient)}
 	for _, alternative := range slices.Concat(own.AnyOf, own.OneOf) {
 		// What is extra or missing for one alternative may be right for the intended one, so only nulls are removed.
-		candidates = append(candidates, Repair(alternative, value, Leniency{}))
+		candidates = append(candidates, Repair(alternative, value, false))
 	}
 	if i := slices.IndexFunc(candidates, func(c json.RawMessage) bool { return c != nil && Check(schema, c) == nil }); i >= 0 {
 		return candidates[i]
@@ -36,7 +31,7 @@ func Repair(schema *Schema, value json.RawMessage, lenient Leniency) json.RawMes
 }
 
 // repairArray returns nil unless value is an array.
-func repairArray(schema *Schema, value json.RawMessage, lenient Leniency) json.RawMessage {
+func repairArray(schema *Schema, value json.RawMessage, lenient bool) json.RawMessage {
 	var items []json.RawMessage
 	if json.Unmarshal(value, &items) != nil || items == nil {
 		return nil
@@ -53,7 +48,7 @@ func repairArray(schema *Schema, value json.RawMessage, lenient Leniency) json.R
 }
 
 // repairObject returns nil unless value is an object.
-func repairObject(schema *Schema, value json.RawMessage, lenient Leniency) json.RawMessage {
+func repairObject(schema *Schema, value json.RawMessage, lenient bool) json.RawMessage {
 	var members map[string]json.RawMessage
 	if json.Unmarshal(value, &members) != nil || members == nil {
 		return nil
@@ -62,7 +57,11 @@ func repairObject(schema *Schema, value json.RawMessage, lenient Leniency) json.
 	for name, member := range members {
 		switch property := schema.Properties[name]; {
 		case property == nil && schema.AdditionalProperties == false && len(schema.PatternProperties) == 0:
-			extras = append(extras, name)
+			if string(member) == "null" {
+				delete(members, name)
+			} else {
+				extras = append(extras, name)
+			}
 		case property != nil && string(member) == "null" && Check(property, member) != nil:
 			delete(members, name)
 		default:
@@ -70,12 +69,12 @@ func repairObject(schema *Schema, value json.RawMessage, lenient Leniency) json.
 		}
 	}
 	for _, name := range extras {
-		if lenient.DropsExtras && !mayMeanProperty(schema, name, members[name]) {
+		if lenient && !mayMeanProperty(schema, name, members[name]) {
 			delete(members, name)
 		}
 	}
 	for _, name := range schema.Required {
-		if members[name] == nil && extras == nil && lenient.FillsBlanks {
+		if members[name] == nil && extras == nil && lenient {
 			fillBlank(members, name, schema.Properties[name])
 		}
 	}

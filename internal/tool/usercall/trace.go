@@ -78,7 +78,8 @@ func (l *requestLog) noteResponse() {
 	if i < 0 {
 		i = len(l.open) - 1
 	}
-	if l.closed = nil; i >= 0 {
+	l.closed = nil
+	if i >= 0 {
 		l.closed = []request{l.open[i]}
 		l.open = slices.Delete(l.open, i, i+1)
 	}

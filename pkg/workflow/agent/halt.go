@@ -7,7 +7,7 @@ import (
 )
 
 // RetryModel is the signal that a run waits for after a [SafetyStop], or after a model has repeatedly written tool calls that
-// a Go agent framework cannot take. It lets the run send the request again. Only an operator can send it.
+// an agent framework must not get. It lets the run send the request again. Only an operator can send it.
 const RetryModel workflow.Signal[struct{}] = "retry_model"
 
 // halt is the part of a failed reply that makes the run wait for an operator before its next request. It is a stored format.

@@ -14,24 +14,26 @@ import (
 
 const noteSchema = `{"type":"object","properties":{"memo":{"type":"string"},"tip":{"type":"integer"}},"required":["memo"],"additionalProperties":false}`
 
-func TestMissingTextPassesOnlyForAFunctionWithoutEffect(t *testing.T) {
+func TestInsistenceRepairsOnlyAFunctionWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
 		tool, child string
 		passes      bool
 	}{"local": {"", "", true}, "read": {"get", "", true}, "write": {"put", "", false}, "child": {"", "get", false}} {
-		s := setupRelay(t, "chat", pays(`{}`), pays(`{}`), pays(`{}`))
-		s.Context = context.WithValue(s.Context, stepctx.ReadOnlyKey{}, stepctx.ReadOnlyCheck(func(tool string) bool { return tool == "get" }))
-		workflowtest.Send(s.Env, answeredAt, agent.RetryModel, struct{}{})
-		req := relayRequest("chat", userPays)
-		req.Functions["pay"], req.Children = c.tool, map[string]string{"pay": c.child}
-		req.Schemas = map[string]json.RawMessage{"pay": json.RawMessage(noteSchema)}
-		body, err := s.send(req)
-		if err != nil || strings.Contains(body, `{\"memo\":\"\"}`) != c.passes || (s.Elapsed() < answeredAt) != c.passes {
-			t.Errorf("%s: %s, %v after %s", name, body, err, s.Elapsed())
-		}
-		if told := s.server.Requests()[2].Last(); !strings.Contains(told, "missing property 'memo'") {
-			t.Errorf("%s: the model was told %q", name, told)
+		for arguments, problem := range map[string]string{`{}`: "missing property 'memo'", `{"memo":"","dry_run":true}`: "'dry_run' not allowed"} {
+			s := setupRelay(t, "chat", pays(arguments), pays(arguments), pays(arguments))
+			s.Context = context.WithValue(s.Context, stepctx.ReadOnlyKey{}, stepctx.ReadOnlyCheck(func(tool string) bool { return tool == "get" }))
+			workflowtest.Send(s.Env, answeredAt, agent.RetryModel, struct{}{})
+			req := relayRequest("chat", userPays)
+			req.Functions["pay"], req.Children = c.tool, map[string]string{"pay": c.child}
+			req.Schemas = map[string]json.RawMessage{"pay": json.RawMessage(noteSchema)}
+			body, err := s.send(req)
+			if err != nil || strings.Contains(body, `{\"memo\":\"\"}`) != c.passes || (s.Elapsed() < answeredAt) != c.passes {
+				t.Errorf("%s with %s: %s, %v after %s", name, arguments, body, err, s.Elapsed())
+			}
+			if told := s.server.Requests()[2].Last(); !strings.Contains(told, problem) {
+				t.Errorf("%s: the model was told %q", name, told)
+			}
 		}
 	}
 }
@@ -99,7 +101,7 @@ func TestModelsCopyOfThePlaceholderIsNoAnswer(t *testing.T) {
 		return pays(`{"memo":"rent","why":"due"}`)
 	})
 	req := relayRequest("chat", userPays)
-	req.Schemas = map[string]json.RawMessage{"pay": json.RawMessage(noteSchema)}
+	req.Functions["pay"], req.Schemas = "", map[string]json.RawMessage{"pay": json.RawMessage(noteSchema)}
 	if body, err := s.send(req); err != nil || !strings.Contains(body, "rent") || len(s.server.Requests()[2].Messages) != 3 {
 		t.Errorf("%s, %v", body, err)
 	}

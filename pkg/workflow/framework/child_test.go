@@ -28,7 +28,7 @@ var payment = workflow.Define("pay", func(ctx context.Context, run *workflow.Run
 })
 
 func newChildLoop() loop {
-	c := &framework.Conversation{Model: "main", StopAfterFailure: true}
+	c := &framework.Conversation{Model: "main"}
 	return loop{c.Client(), framework.ChildFunc(c, payment.Child)}
 }
 

@@ -33,12 +33,17 @@ func frameworks() []mutant {
 		},
 		{
 			"framework: stop", "a call follows a failed write",
-			in("agenda.go", "p.Stops && !p.done", "p.Stops && !p.served"), agent("TestOnlyAConversationThatOptsInStopsAfterAFailure"),
+			in("agenda.go", "p.Stops && !p.done", "p.Stops && !p.served"), agent("TestFailedWriteStopsTheRestOfItsReply"),
 		},
 		{
 			"framework: blank", "a write is made without a required text",
-			[]edit{{file: "pkg/workflow/agent/relay_slip.go", old: `kind == "" || !writes(ctx, kind, target)`, new: `kind == "" || !writes(ctx, kind, target) || true`}},
-			test{"./pkg/workflow/agent", "TestMissingTextPassesOnlyForAFunctionWithoutEffect"},
+			[]edit{{file: "pkg/workflow/agent/relay_slip.go", old: "insists && !q.writes[function]", new: "insists"}},
+			test{"./pkg/workflow/agent", "TestInsistenceRepairsOnlyAFunctionWithoutEffect"},
+		},
+		{
+			"framework: extra", "a framework drops a member of a write",
+			[]edit{{file: "pkg/workflow/agent/relay_slip.go", old: "if !q.writes[c.Name] {", new: "if true {"}},
+			agent("TestMemberThatTheFunctionCannotTakeIsToldToTheModel"),
 		},
 		{
 			"framework: takeover", "an agent's timeout blocks a run that has only waited",

@@ -43,7 +43,7 @@ def test_wrapper_of_a_function_for_a_model_has_its_annotations() -> None:
 
 
 def test_every_outcome_is_text_and_no_reply_is_requested_twice(env: Env, model: Server) -> None:
-    arguments = [{"cents": 5, "customer": "eve"}, {"cents": 5}, {"cents": -1}, {"cents": "many"}]
+    arguments = [{"cents": 5}, {"cents": 5, "customer": "eve"}, {"cents": -1}, {"cents": "many"}]
     model.script = [says("", *((str(i), "bank_pay", a) for i, a in enumerate(arguments))), says("Done")]
     told = start(env, lambda run: converse(run.model_url("bill", "main"), pay.for_model_with(customer="ann"))).result()
     assert isinstance(told, list)
@@ -123,21 +123,27 @@ def test_limit_holds_before_a_request(env: Env, model: Server, limit: str) -> No
     assert task.result() == ["one", "two"]
 
 
-@pytest.mark.parametrize(("stops", "sent"), [(False, [-1, 5]), (True, [-1])])
-def test_stop_after_failure_withdraws_the_later_calls(env: Env, model: Server, stops: bool, sent: list[int]) -> None:
-    calls = [(str(cents), "bank_pay", {"customer": "ann", "cents": cents}) for cents in (-1, 5)]
+@pytest.mark.parametrize(("first", "sent"), [(4, [4, 5]), (-1, [-1])])
+def test_failed_write_withdraws_the_later_calls(env: Env, model: Server, first: int, sent: list[int]) -> None:
+    calls = [(str(cents), "bank_pay", {"customer": "ann", "cents": cents}) for cents in (first, 5)]
     model.script = [says("", *calls), says("Done")]
-    task = start(env, lambda run: converse(run.model_url("bill", "main", stop_after_failure=stops), pay.for_model))
-    assert ("an earlier call of this reply" in str(task.result())) == stops
+    # The deprecated option is accepted, and changes nothing.
+    task = start(env, lambda run: converse(run.model_url("bill", "main", stop_after_failure=False), pay.for_model))
+    assert ("an earlier call of this reply" in str(task.result())) == (first < 0)
     assert [request["cents"] for _, request in env.calls] == sent
 
 
-@pytest.mark.parametrize("value", ["false", 1, None])
-def test_stop_after_failure_must_be_a_bool(env: Env, model: Server, value: bool) -> None:
-    task = start(env, lambda run: post(run.model_url("bill", "main", stop_after_failure=value)))
-    with pytest.raises(leasehold.TaskFailedError, match="stop_after_failure must be True or False"):
-        task.result()
-    assert model.requests == []
+@pytest.mark.parametrize("slips", [0, 2, 3])
+def test_framework_never_gets_a_write_with_an_extra_member(env: Env, model: Server, slips: int) -> None:
+    offer = {"function": {"name": "bank_pay", "parameters": {"properties": {"cents": {"type": "integer"}}}}}
+    model.script = [says("", ("a", "bank_pay", {"cents": 5, "dry_run": True}))] * slips
+    model.script.append(says("", ("a", "bank_pay", {"cents": 5})))
+    task = start(env, lambda run: post(run.model_url("bill", "main"), tools=[offer]))
+    if slips == 3:
+        until(lambda: "dry_run" in str(run_of(task).get("cause")))
+        task.signal("retry_model")
+    assert "dry_run" not in str(task.result())
+    assert sum("no such member" in str(request["messages"]) for request in model.requests) == min(slips, 2)
 
 
 def test_rejection_fails_the_run_and_a_retry_goes_on_from_there(env: Env, model: Server) -> None:
@@ -301,10 +307,10 @@ def test_generated_conversation_sends_each_accepted_call_once(env: Env, model: S
     for _ in range(rng.randint(2, 5)):
         cut = says("", ("a", "bank_pay", {"cents": 999}), finish="length")
         model.script += rng.choice([[], [(503, {})], [cut], [says("", ("a", "invented", {}))]])
-        # A negative amount is rejected, and once_within stops a repeat of any other.
+        # A negative amount is rejected, which ends its reply, and once_within stops a repeat of any other.
         amounts = [rng.randint(-2, 6) for _ in range(rng.randint(1, 3))]
         model.script.append(says("", *((str(i), "bank_pay", {"cents": cents}) for i, cents in enumerate(amounts))))
-        wanted += amounts
+        wanted += amounts[: next((i + 1 for i, cents in enumerate(amounts) if cents < 0), None)]
     model.script.append(says("Done"))
     replies = len(model.script)
 

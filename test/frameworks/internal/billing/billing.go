@@ -77,14 +77,13 @@ const (
 	Undone     = "undone"     // each payment has an undo
 	Structured = "structured" // the answer is a Summary
 	Deadline   = "deadline"   // the whole agent has the Timeout too
-	Stopping   = "stopping"   // a failed write stops its reply
 )
 
 // Workflow builds the agents, and returns the workflow "bills". Its prompt begins with the task's id, which selects the model's script.
 func Workflow(ctx context.Context, build Framework) (wf workflow.Definition[Job, string], err error) {
 	agents := map[Job]Agent{}
 	for _, stream := range []bool{false, true} {
-		for _, variant := range []string{"", Undone, Structured, Deadline, Stopping} {
+		for _, variant := range []string{"", Undone, Structured, Deadline} {
 			job := Job{stream, variant}
 			if agents[job], err = newAgent(ctx, build, job); err != nil {
 				return wf, err
@@ -119,7 +118,7 @@ func newAgent(ctx context.Context, build Framework, job Job) (_ Agent, err error
 			return nil, err
 		}
 	}
-	return build(ctx, &framework.Conversation{Model: "main", Local: local, StopAfterFailure: job.Variant == Stopping}, s)
+	return build(ctx, &framework.Conversation{Model: "main", Local: local}, s)
 }
 
 // StayOffline makes the process panic if it queries DNS, as a framework would that bypasses the client which it was given.

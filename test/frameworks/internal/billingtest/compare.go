@@ -131,7 +131,7 @@ func runDurable(t *testing.T, api string, transcript *transcripttest.Transcript,
 	workflowtest.Stub(env, "pay", transcript.Pay)
 	workflowtest.Stub(env, "resize", transcript.Resize)
 	workflowtest.Send(env, time.Hour, agent.RetryModel, struct{}{})
-	chat := &framework.Conversation{Model: "main", StopAfterFailure: transcript.Stops}
+	chat := &framework.Conversation{Model: "main"}
 	parts := Parts{
 		Client: chat.Client(),
 		Pay:    framework.Func(chat, workflow.Tool[transcripttest.Payment, string]{Name: "pay"}),

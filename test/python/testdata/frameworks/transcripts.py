@@ -30,7 +30,6 @@ Function = Callable[..., Awaitable[str]]
 class Case(BaseModel):
     task: str
     stream: bool
-    stops: bool
 
 
 def post(function: str, task: str, **arguments: object) -> str:
@@ -79,7 +78,7 @@ async def ask(url: str, case: Case, send_payment: Function, send_resizing: Funct
 
 @app.workflow
 async def settle(run: leasehold.Run, case: Case) -> str:
-    url = run.model_url("settle", "main", stop_after_failure=case.stops)
+    url = run.model_url("settle", "main")
     return await ask(url, case, pay.for_model_with(task=case.task), resize.for_model_with(task=case.task))
 
 

@@ -131,4 +131,5 @@ class Conversation:
             "beta": posted.beta,
             "functions": functions,
             "withheld": withheld,
+            "closed": offers.closed(body, self._tools.parameters),
         }

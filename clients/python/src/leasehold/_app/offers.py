@@ -38,14 +38,23 @@ def withheld(body: dict[str, Any], parameters: Mapping[str, Collection[str]]) ->
     """Return the parameters that the request does not offer. `parameters` has those of the app's tools, by function."""
     found: dict[str, list[str]] = {}
     for entry in _entries(body):
-        inner = entry.get("function") or entry
-        schema = inner.get("parameters") or inner.get("input_schema") or {}
+        schema = _schema(entry)
         offered = schema.get("properties") or {}
         own = parameters.get(_name(entry), ())
         # A wrapper with other parameters could pass any of them on.
         if own and not schema.get("additionalProperties") and all(name in own for name in offered):
             found[_name(entry)] = [name for name in own if name not in offered]
     return found
+
+
+def closed(body: dict[str, Any], functions: Collection[str]) -> dict[str, object]:
+    """Return the offered schemas of `functions`, which have a signature. A framework may drop any other argument."""
+    return {_name(entry): _schema(entry) for entry in _entries(body) if _name(entry) in functions}
+
+
+def _schema(entry: dict[str, Any]) -> dict[str, Any]:
+    inner = entry.get("function") or entry
+    return inner.get("parameters") or inner.get("input_schema") or {}
 
 
 def _entries(body: dict[str, Any]) -> list[dict[str, Any]]:

@@ -233,7 +233,7 @@ class Run:
             local: The offered functions that are no tools, and are safe to repeat.
             max_turns: After that many requests, the run waits for an operator.
             max_tokens: After that many tokens, the run waits for an operator.
-            stop_after_failure: Withdraw a call unless every earlier write of the same reply has succeeded.
+            stop_after_failure: Deprecated. It has no effect, because a failed write always stops its reply.
 
         Example:
             url = run.model_url(f"triage-{order.id}", "main", max_turns=10)
@@ -246,17 +246,13 @@ class Run:
         for field, limit in [("max_turns", max_turns), ("max_tokens", 1 if max_tokens is None else max_tokens)]:
             if type(limit) is not int or not 0 < limit < 2**53:
                 raise permanent_bug("an option is invalid", f"{origin.what}: {field} must be a positive integer")
-        if type(stop_after_failure) is not bool:
-            raise permanent_bug("an option is invalid", f"{origin.what}: stop_after_failure must be True or False")
         if name in self._conversations:
             self._execution.refuse(
                 origin,
                 f"{origin.what} is opened twice. "
                 f'Name each conversation after its subject, such as run.model_url(f"{name}-{{item.id}}", ...)',
             )
-        options = wire.ModelOptions(
-            model=model, max_turns=max_turns, max_tokens=max_tokens, stop_after_failure=stop_after_failure
-        )
+        options = wire.ModelOptions(model=model, max_turns=max_turns, max_tokens=max_tokens)
         self._conversations[name] = Conversation(self._execution, origin, name, options, self._catalogue, list(local))
         return self._relay.open(self._conversations[name])
 

@@ -123,8 +123,8 @@ class Tool[**P, T]:
         """The tool as an async function for an agent framework. It returns every outcome as text for the model.
 
         It has the tool's name, docstring, parameters, options and undo. A dot in the name becomes an underscore. The
-        calls of one reply are sent one at a time, in its order. A failed one stops the next only if `run.model_url` has
-        `stop_after_failure`. If the framework calls functions in its own threads, take `for_model` inside the workflow.
+        calls of one reply are sent one at a time, in its order. A failed write stops the rest of its reply. If the
+        framework calls functions in its own threads, take `for_model` inside the workflow.
 
         Example:
             tools = [charge.for_model, ship.for_model]

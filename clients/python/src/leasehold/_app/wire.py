@@ -87,7 +87,6 @@ class ModelOptions(TypedDict):
     model: str
     max_turns: int
     max_tokens: int | None
-    stop_after_failure: bool
 
 
 class ModelCall(ModelOptions):
@@ -97,6 +96,7 @@ class ModelCall(ModelOptions):
     beta: str
     functions: dict[str, str]
     withheld: dict[str, list[str]]
+    closed: dict[str, object]
 
 
 class ListedTool(TypedDict):
