@@ -40,9 +40,9 @@ var harmless = map[string]string{
 	"they read a response, and a correction must apply to open operations": `answers remote_id result remote_id_is_path replay_header poll
 		errors error_means require_row rejects query.found query.more query.missing_is_absent query.answers query.remote_id query.result
 		cancel.answers cancel.remote_id cancel.result`,
-	"each process has its own sessions, and doctor reports a shared one": "server.process_per_tenant server.max_sessions",
-	"only an operator's audit uses it":                                   "list",
-	"the operation keeps what it was planned with":                       "capabilities.on_cancel capabilities.rejects_mismatch",
+	"each process has its own sessions":            "server.process_per_tenant server.max_sessions",
+	"only an operator's audit uses it":             "list",
+	"the operation keeps what it was planned with": "capabilities.on_cancel capabilities.rejects_mismatch",
 }
 
 func TestEveryToolSettingIsClassed(t *testing.T) {

@@ -18,9 +18,6 @@ func sendViolations() []violation {
 			setEntry("claim", `created_at = now() - interval '20 minutes'`),
 			setOp(`first_send_at = now() - interval '20 minutes', dispatch_until = now() - interval '10 minutes', last_send_until = now() - interval '10 minutes'`),
 		)},
-		{code: "mcp-session-shared", make: onSucceeded, subject: "web.click", sql: []string{
-			setOp(`tool_name = 'web.click'`), setEntry("result", `evidence = '{"answer":{"shared_session":true}}'`),
-		}},
 		{code: "send-before-row", make: onSucceeded, subject: "op", sql: redate(`first_send_at + interval '1 millisecond'`)},
 		{code: "send-window", name: "a longer one", make: onSucceeded, subject: "op", sql: []string{setOp(`last_send_until = last_send_until + interval '2 hours'`)}},
 		{code: "send-window", name: "over before it began", make: onSucceeded, subject: "op", sql: []string{setOp(`last_send_until = first_send_at`)}},

@@ -112,7 +112,6 @@ type exchange struct {
 	took      time.Duration
 	written   bool
 	inSession bool // the request carried an HTTP session id
-	shared    bool // another tenant has used the session
 	readOnly  bool
 	result    *mcp.CallToolResult
 	err       error
@@ -144,7 +143,6 @@ func (a *adapter) exchangeChecked(ctx context.Context, tool string, args any, re
 		return x
 	}
 	x.inSession = it.ID() != ""
-	x.shared = a.server.noteTenant(it, tenantOf(req))
 	meta := mcp.Meta{}
 	if req.OperationID != "" { // a list belongs to no operation
 		meta = mcp.Meta{

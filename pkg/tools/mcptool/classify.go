@@ -153,8 +153,6 @@ type evidence struct {
 	Cut     bool            `json:"result_cut,omitempty"`
 	Began   time.Time       `json:"began,omitzero"`
 	Took    float64         `json:"took_ms"`
-	// Shared is set if another tenant has used the session. The check mcp-session-shared of `leasehold doctor` reads it.
-	Shared bool `json:"shared_session,omitempty"`
 }
 
 const keptResult = 4 << 10
@@ -163,7 +161,7 @@ const keptResult = 4 << 10
 func (a *adapter) finish(x exchange, o tools.Outcome, brief bool) tools.Outcome {
 	verdict.MarkJob(&o, a.caps)
 	known := a.server.known
-	e := evidence{Tool: x.tool, Status: x.status, Shared: x.shared, Took: float64(x.took.Microseconds()) / 1000}
+	e := evidence{Tool: x.tool, Status: x.status, Took: float64(x.took.Microseconds()) / 1000}
 	if !brief {
 		e.Written, e.Began = &x.written, x.began.UTC()
 	}

@@ -77,8 +77,7 @@ type Server struct {
 	// MaxAnswer is how many bytes one message of the server may have.
 	MaxAnswer int `yaml:"max_answer"`
 
-	// ProcessPerTenant, if true, starts Command once for each tenant. Otherwise tenants share a process. `leasehold
-	// doctor` warns of the sharing if the field is nil, but not if it is false.
+	// ProcessPerTenant, if false, lets all tenants share one process of Command. By default each has its own.
 	ProcessPerTenant *bool `json:",omitempty" yaml:"process_per_tenant"`
 	// MaxSessions is how many tenants, besides the default one, keep a session. Above that number, idle sessions are
 	// closed. Zero means 100 if URL is set, and 16 if Command is set.

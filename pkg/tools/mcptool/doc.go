@@ -6,8 +6,8 @@
 // the transport, because SDK errors do not tell. A server's readOnlyHint lowers a
 // tool's risk only with [Config.TrustAnnotations]. No other annotation ever does.
 //
-// Each tenant has its own HTTP session, and its own process with
-// [Server.ProcessPerTenant]. A run cannot rely on a session's state: its next call
+// Each tenant has its own HTTP session or process, unless
+// [Server.ProcessPerTenant] is false. A run cannot rely on a session's state: its next call
 // may use another session.
 //
 // The server may still execute a message twice. A malformed or oversized response

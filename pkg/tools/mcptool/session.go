@@ -91,7 +91,6 @@ type session struct {
 	broken       atomic.Bool   // the session must not be used for another call
 	refusesPings atomic.Bool
 	catalog      atomic.Pointer[catalog]
-	firstTenant  atomic.Pointer[string]
 }
 
 var errClosed = verdict.OwnError("the tool was closed")

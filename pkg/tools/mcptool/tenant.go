@@ -39,7 +39,7 @@ type slot struct {
 
 // separatesTenants reports whether each tenant gets its own session.
 func (s Server) separatesTenants() bool {
-	return s.URL != "" || s.ProcessPerTenant != nil && *s.ProcessPerTenant
+	return s.URL != "" || s.ProcessPerTenant == nil || *s.ProcessPerTenant
 }
 
 func (s Server) maxSessions() int {
@@ -146,15 +146,4 @@ func (sl *slot) close() {
 	if it != nil {
 		_ = it.Close()
 	}
-}
-
-// noteTenant records a tenant's use of a session, and reports whether the session may have another tenant's state. It returns
-// false if process_per_tenant is set, because tenants are then either separated or deliberately share the session.
-func (s *shared) noteTenant(it *session, tenant string) bool {
-	stateless := s.server.URL != "" && it.ID() == ""
-	if tenant == "" || stateless || s.server.ProcessPerTenant != nil {
-		return false
-	}
-	it.firstTenant.CompareAndSwap(nil, &tenant)
-	return *it.firstTenant.Load() != tenant
 }

@@ -46,18 +46,11 @@ func expectSessions(t *testing.T, send func(context.Context, tools.Request) tool
 	}
 }
 
-func markedShared(o tools.Outcome) bool {
-	return strings.Contains(string(o.Answer), `"shared_session":true`)
-}
-
 func TestEachTenantHasItsOwnHTTPSession(t *testing.T) {
 	t.Parallel()
 	a := sessionTool(t, serve(t, answerWithSession), "")
 	expectSessions(t, a.Call, "a b a", "s1 s2 s1")
 	expectSessions(t, a.(tools.Querier).Query, "a b a", "s1 s2 s1")
-	if o := a.Call(within(t), requestOf("b")); markedShared(o) {
-		t.Errorf("the evidence is %s", o.Answer)
-	}
 }
 
 func TestLeastRecentlyUsedSessionIsEvicted(t *testing.T) {
@@ -101,9 +94,9 @@ func TestSessionIsNotEvictedWhileItsCallMayRun(t *testing.T) {
 	expectSessions(t, a.Call, "c a", "s3 s1")
 }
 
-func TestProcessForEachTenantIsOptIn(t *testing.T) {
+func TestTenantsShareAProcessOnlyIfThatIsConfigured(t *testing.T) {
 	t.Parallel()
-	for setting, want := range map[string]int{"": 1, "process_per_tenant: false, ": 1, "process_per_tenant: true, ": 2} {
+	for setting, want := range map[string]int{"": 2, "process_per_tenant: false, ": 1, "process_per_tenant: true, ": 2} {
 		section, calls := stdio(t, "good", "")
 		a, _, err := mcptool.Factory().New("effect", decode(t, strings.Replace(section, "{", "{"+setting, 1)), tools.Deps{})
 		if err != nil {
@@ -111,7 +104,7 @@ func TestProcessForEachTenantIsOptIn(t *testing.T) {
 		}
 		for _, tenant := range []string{"a", "a", "b"} {
 			o := a.Call(within(t), requestOf(tenant))
-			if o.Kind != tools.Succeeded || markedShared(o) != (setting == "" && tenant == "b") {
+			if o.Kind != tools.Succeeded {
 				t.Errorf("%q, tenant %s: %s %s", setting, tenant, o.Kind, o.Answer)
 			}
 		}

@@ -51,7 +51,7 @@ type Row struct{ Subject, Detail string }
 func Checks() []Check {
 	return slices.Concat(runChecks(), historyChecks(), leaseChecks(), wakeChecks(), eventChecks(), slotChecks(), operationChecks(),
 		ledgerChecks(), sendChecks(), resendChecks(), repeatChecks(), evidenceChecks(), unknownChecks(), clockChecks(),
-		scheduleChecks(), ruleChecks(), sessionChecks(), horizonChecks(), catalogueChecks(), privilegeChecks())
+		scheduleChecks(), ruleChecks(), horizonChecks(), catalogueChecks(), privilegeChecks())
 }
 
 // cancelUndoes ends each action that recommends a cancellation.
