@@ -22,8 +22,8 @@ func (e *env) operationAmend() *cobra.Command {
 		Long: `Replace the request of a prepared operation. One transaction cancels it and
 creates the next effect version with the new request. The run waits for the new
 operation, which needs its own approval if the old one did. Operations that have
-been sent cannot be amended, except a call of a function tool of which no attempt
-was executed.`,
+been sent cannot be amended, except if no attempt was executed, and the tool is a
+function or the request does not fit its MCP server's schema.`,
 		Example: `  leasehold operation show default/0190…/charge/1 -o json | jq '.request | .amount = 1200' > charge.json
   leasehold operation amend default/0190…/charge/1 --request charge.json --reason "amount was in cents"`,
 		Args: exactArgs("OPERATION"),

@@ -2,12 +2,14 @@ package config
 
 import (
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // checkPattern checks the settings that depend on whether an entry is a pattern.
@@ -151,6 +153,23 @@ func (c *Config) Tool(name string) (Tool, bool) {
 		}
 	}
 	return Tool{}, false
+}
+
+// stricterOverrides returns the server's names of the overrides of an entry that have a rule which the entry lacks.
+func (c *Config) stricterOverrides(entry Tool, byKind map[string]tools.Factory, deps tools.Deps) (names []string) {
+	for _, t := range c.Tools {
+		if t.pattern != entry.Name {
+			continue
+		}
+		// Building the two tools reports their errors.
+		base, _ := describe(entry, byKind, deps)
+		own, _ := describe(t, byKind, deps)
+		if own.Approval && !base.Approval || own.SeparateApprover && !base.SeparateApprover || own.SecondPerson && !base.SecondPerson ||
+			own.OnceWithinMS > base.OnceWithinMS || own.OnceWithinMS > 0 && own.IntentKey != base.IntentKey || !reflect.DeepEqual(t.Data, entry.Data) {
+			names = append(names, strings.TrimPrefix(t.Name, strings.TrimSuffix(entry.Name, "*")))
+		}
+	}
+	return names
 }
 
 // IsOverride reports whether t is one of the overrides of a server's entry.

@@ -110,6 +110,7 @@ func build(c *Config, t Tool, byKind map[string]tools.Factory, deps tools.Deps) 
 	if err != nil {
 		return tools.Tool{}, err
 	}
+	deps.HasInputSchema, deps.StricterOverrides = t.InputSchema != "", c.stricterOverrides(t, byKind, deps)
 	adapter, promise, err := f.New(t.Name, settings, deps)
 	if err != nil {
 		return tools.Tool{}, err

@@ -27,7 +27,7 @@ type Tool struct {
 	Kind string
 	// What the tool does, for an agent's model. MCP tools default to their own.
 	Description string
-	// JSON Schema that requests must fit. Without it, a model sees an MCP tool's own.
+	// JSON Schema that requests must fit. Without it, an MCP tool's own applies.
 	InputSchema Document `yaml:"input_schema"`
 	// Offer the tool to outside agents at `/mcp`. It needs `once_within` or `read_only`.
 	Expose bool

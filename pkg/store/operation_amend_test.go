@@ -194,6 +194,24 @@ func TestAmendReplacesAnUnknownOperationOnlyIfAnAppExecutedNoAttempt(t *testing.
 	b.requireHealthy()
 }
 
+func TestAmendReplacesARequestThatMissesTheServersSchema(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	for ended, want := range map[string]error{"misfit": nil, "unmatched_rule": protocol.ErrNotAllowed} {
+		op := h.plan(ended, ended, deterministicID)
+		r := result(b.claim(ended, 1, time.Minute)[0], protocol.OperationUnknown)
+		r.Basis, r.Result, r.RemoteID, r.Evidence = "not_sent", nil, "", json.RawMessage(`{"detail":"not sent","ended":"`+ended+`"}`)
+		if o := b.complete(r); o.Err != nil {
+			t.Fatal(o.Err)
+		}
+		if _, err := b.operator.AmendOperation(b.ctx, amendment(op, `{"n":2}`)); !errors.Is(err, want) {
+			t.Errorf("%s: %v, want %v", ended, err, want)
+		}
+	}
+	b.requireHealthy()
+}
+
 // The effect exists under the amended version, so the resumed run must not register version 1.
 func TestResumedRunCannotRepeatAnAmendedOperation(t *testing.T) {
 	t.Parallel()

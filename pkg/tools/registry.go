@@ -15,6 +15,11 @@ import (
 // Deps holds the dependencies passed to an adapter's constructor.
 type Deps struct {
 	Logger *slog.Logger
+	// HasInputSchema is set if the tool's entry has an input_schema, which its requests have passed.
+	HasInputSchema bool
+	// StricterOverrides names, for an entry such as "fs.*", the overrides that add an approval, a window against repeats or
+	// a data policy. The names lack the prefix. While the service lacks one of them, the entry must send no write.
+	StricterOverrides []string
 }
 
 // Factory creates adapters of one kind, such as "http". Add it to

@@ -8,12 +8,14 @@ import (
 
 // The values of tools.Ending.
 const (
-	endedAmbiguously   = "ambiguous"
-	endedWithoutRoute  = "no_route"
-	endedByTimeout     = "timeout"
-	endedWithBadResult = "bad_result"
-	endedWithBug       = "bug"
-	endedWithError     = "error"
+	endedAmbiguously       = "ambiguous"
+	endedWithoutRoute      = "no_route"
+	endedWithMisfit        = "misfit"
+	endedWithUnmatchedRule = "unmatched_rule"
+	endedByTimeout         = "timeout"
+	endedWithBadResult     = "bad_result"
+	endedWithBug           = "bug"
+	endedWithError         = "error"
 )
 
 // endingOf returns the words that tell in a summary how the last attempt of an unknown call ended, or "".
@@ -23,6 +25,10 @@ func endingOf(o dbquery.OperationFacts) string {
 		return " (it reached the tool's timeout)"
 	case endedWithoutRoute:
 		return " (it gets a 404 or 405 without JSON, as from a gateway)"
+	case endedWithMisfit:
+		return " (its request does not fit the server's schema)"
+	case endedWithUnmatchedRule:
+		return " (an exclusion or override of its entry names a tool that the server does not list)"
 	case endedWithBadResult:
 		return " (its function returned a value that cannot be stored)"
 	case endedWithBug:
@@ -42,6 +48,10 @@ func endingAdvice(o dbquery.OperationFacts) string {
 		return " If its calls need longer, raise the tool's timeout setting."
 	case o.Ended == endedAmbiguously:
 		return " To decide such calls automatically, add a rule to the tool's answers, which means rejected or succeeded."
+	case o.Ended == endedWithMisfit:
+		return " Correct the request with leasehold operation amend. If the server's schema is wrong, give the tool an input_schema."
+	case o.Ended == endedWithUnmatchedRule:
+		return " Correct or remove that name in exclude or overrides: leasehold tool list --discover shows the server's names."
 	case o.Ended == endedWithBadResult:
 		return " Change the function to return a value that JSON can hold. The last response names what does not fit."
 	case o.Ended == endedWithBug:

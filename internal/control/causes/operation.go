@@ -45,6 +45,8 @@ func operationCause(f dbquery.RunFacts, o dbquery.OperationFacts) *store.Cause {
 	case f.Gate == "open" && !o.DueAt.IsZero() && f.Now.Sub(later(o.DueAt, o.Pause.Until)) >= patience:
 		return newCause(store.CauseNoReconciler, later(o.DueAt, o.Pause.Until), "no reconciler has checked the call to "+o.Tool,
 			"Check that a reconciler runs, has this tool and keeps up."+leftOut)
+	case unknown && f.Gate == "open" && (o.Ended == endedWithMisfit || o.Ended == endedWithUnmatchedRule):
+		return cause(store.CauseRetrying, "call to "+o.Tool+" is not sent"+endingOf(o), "The call is checked again after each backoff."+endingAdvice(o))
 	case unknown && f.Gate == "open" && isBusy(o):
 		return cause(store.CauseLimit, "call to "+o.Tool+" waits because its resource is busy",
 			"Only this call waits, and no action is needed. It is resent until the resource is free.")

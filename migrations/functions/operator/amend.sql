@@ -2,13 +2,14 @@
 -- request is a new operation. The step's earlier operations must be final, or are cancelled unsent
 -- in the same commit.
 
--- is_turned_away reports whether a tool that is a Go or Python function has declined every attempt of an unknown operation
--- without executing it, and the run still waits for the call. After a deploy, the function may never accept that request, so an
--- operator may amend it like an unsent one. An amendment cannot race with a resend: this function is false while a resend is in
--- flight, and no resend starts once the amendment has made the operation final.
+-- is_turned_away reports whether no attempt of an unknown operation was executed, the run still waits for the call, and the tool
+-- may never accept its request. That is so for a Go or Python function after a deploy, and if the request does not fit the
+-- service's own schema. An operator may amend such a request like an unsent one. An amendment cannot race with a resend: this
+-- function is false while a resend is in flight, and no resend starts once the amendment has made the operation final.
 CREATE OR REPLACE FUNCTION leasehold.is_turned_away(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-  SELECT p.status = 'unknown' AND p.capabilities ? 'signature' AND p.settled_at IS NULL
+  SELECT p.status = 'unknown' AND p.settled_at IS NULL
+     AND (p.capabilities ? 'signature' OR EXISTS (SELECT FROM last_send_entry(p.operation_id) e WHERE e.evidence ->> 'ended' = 'misfit'))
      AND none_executed(p.operation_id) AND NOT seen_succeeded(p.operation_id)
      AND EXISTS (SELECT FROM agent_runs r WHERE r.run_id = p.run_id AND run_wants(r, p))
 $$;

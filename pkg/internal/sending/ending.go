@@ -36,7 +36,7 @@ type window struct {
 func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took time.Duration) {
 	timeout := toolcall.Timeout(tool)
 	switch {
-	case o.Ended == tools.EndedAmbiguously && o.Kind == tools.Unknown,
+	case o.Ended == tools.EndedAmbiguously && o.Kind == tools.Unknown, isWithheld(*o), o.Ended == tools.EndedWithMisfit && o.Kind == tools.Rejected,
 		o.Ended == tools.EndedWithoutRoute && (o.Kind == tools.Rejected || o.Kind == tools.NotExecuted):
 	case ctx.Err() != nil, o.Kind != tools.Unknown && o.Kind != tools.NotExecuted:
 		o.Ended = ""

@@ -70,11 +70,17 @@ func isBusy(o tools.Outcome) bool {
 	return o.Kind == tools.NotExecuted && statusOf(o) == http.StatusLocked
 }
 
+// isWithheld reports whether the adapter has kept a request from a service that is up, until that request or the tool's
+// entry is corrected.
+func isWithheld(o tools.Outcome) bool {
+	return o.Kind == tools.NotSent && (o.Ended == tools.EndedWithMisfit || o.Ended == tools.EndedWithUnmatchedRule)
+}
+
 // requestScoped reports whether an unexecuted request should back off alone
 // instead of pausing its tool.
 func requestScoped(o tools.Outcome, attempt int) bool {
 	if o.Kind != tools.NotExecuted {
-		return false
+		return isWithheld(o)
 	}
 	if o.Ended == tools.EndedWithoutRoute { // the route may be missing only for this request's URL
 		return true

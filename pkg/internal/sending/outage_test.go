@@ -76,6 +76,8 @@ func TestMissingRoutePausesNothingAndAmbiguousResponsesDo(t *testing.T) {
 		pauses  bool
 	}{
 		{tools.Outcome{Kind: tools.NotExecuted, Ended: tools.EndedWithoutRoute, RetryAfter: time.Second, Answer: []byte(`{"status":404}`)}, false},
+		{tools.Outcome{Kind: tools.NotSent, Ended: tools.EndedWithMisfit}, false},
+		{tools.Outcome{Kind: tools.NotSent, Ended: tools.EndedWithUnmatchedRule}, false},
 		{tools.Outcome{Kind: tools.Unknown, Ended: tools.EndedAmbiguously, Answer: []byte(`{"status":200}`)}, true},
 	} {
 		tool, p := returning(c.outcome), newPauses()

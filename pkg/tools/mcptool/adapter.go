@@ -33,6 +33,11 @@ type adapter struct {
 	caps   tools.Capabilities
 	server *shared
 	close  sync.Once
+
+	// hasOwnSchema is set if the entry's input_schema replaces the server's.
+	hasOwnSchema bool
+	// ruled has the tools that a pattern's entry excludes, or gives stricter rules than its own. It is nil for other entries.
+	ruled []string
 }
 
 // querier adds Query to adapter. It is a separate type because having the method declares the
@@ -66,7 +71,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		}
 		return o
 	}
-	x := a.exchangeChecked(ctx, a.remoteName(req), args, req, a.cfg.inPattern)
+	x := a.exchangeChecked(ctx, a.remoteName(req), args, req, true)
 	o := a.judgeCall(x, req.Attempt)
 	return a.finish(x, o, verdict.Brief(ctx, req, o))
 }

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 
+	"github.com/modelcontextprotocol/go-sdk/jsonrpc"
 	"github.com/modelcontextprotocol/go-sdk/mcp"
 )
 
@@ -17,16 +19,23 @@ const catalogMaxAge = 10 * time.Second
 type catalog struct {
 	tools    map[string]*mcp.Tool
 	listedAt time.Time
+	// schemas maps a schemaKey to its *schemas.Schema, which is compiled at its first use.
+	schemas sync.Map
 }
 
-// catalog returns the session's tools by name. It lists them again unless a recent list has the
-// wanted tool.
-func (s *shared) catalog(ctx context.Context, it *session, wanted string) (map[string]*mcp.Tool, error) {
-	if c := it.catalog.Load(); c != nil && c.tools[wanted] != nil && time.Since(c.listedAt) < catalogMaxAge {
-		return c.tools, nil
+func (c *catalog) isRecent() bool { return c != nil && time.Since(c.listedAt) < catalogMaxAge }
+
+// catalog returns the session's tools. It lists them again unless a recent list has the wanted tool.
+func (s *shared) catalog(ctx context.Context, it *session, wanted string) (*catalog, error) {
+	if c := it.catalog.Load(); c.isRecent() && c.tools[wanted] != nil {
+		return c, nil
 	}
 	c := &catalog{tools: map[string]*mcp.Tool{}, listedAt: time.Now()}
 	found, err := await(ctx, s, "wait for the list", func() ([]*mcp.Tool, error) { return list(ctx, it.ClientSession) })
+	if listsNothing(err) {
+		it.catalog.Store(c)
+		return nil, fmt.Errorf("list the server's tools: %w", err)
+	}
 	if err != nil {
 		// Drop the session, because an HTTP server can report an expired session with any error. Calls in flight may
 		// still finish.
@@ -41,31 +50,13 @@ func (s *shared) catalog(ctx context.Context, it *session, wanted string) (map[s
 		}
 	}
 	it.catalog.Store(c)
-	s.warnUnlisted(ctx, c.tools)
-	return c.tools, nil
+	return c, nil
 }
 
-// expect records the tools that an override or an exclusion names, so that warnUnlisted can check that the server has
-// them.
-func (s *shared) expect(names ...string) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, name := range names {
-		s.expected[name] = true
-	}
-}
-
-// warnUnlisted logs, once, each tool that an override or an exclusion names but the server lacks. If the name is a typo,
-// the intended tool is still offered with the pattern's general settings.
-func (s *shared) warnUnlisted(ctx context.Context, listed map[string]*mcp.Tool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for name := range s.expected {
-		if listed[name] == nil && s.log != nil {
-			s.log.WarnContext(ctx, "an override or exclusion names a tool that the MCP server does not list", "tool", name)
-			delete(s.expected, name)
-		}
-	}
+// listsNothing reports whether err says that the server has no method to list its tools.
+func listsNothing(err error) bool {
+	refusal := protocolError(err)
+	return refusal != nil && refusal.Code == jsonrpc.CodeMethodNotFound
 }
 
 func annotatedReadOnly(t *mcp.Tool) bool { return t.Annotations != nil && t.Annotations.ReadOnlyHint }

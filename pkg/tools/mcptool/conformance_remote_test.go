@@ -149,6 +149,8 @@ func (r *remote) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	case m.Method == "initialize":
 		w.Header().Set("Mcp-Session-Id", "s")
 		answerJSON(w, initialized(m.ID))
+	case m.Method == "tools/list":
+		answerJSON(w, noTools(m.ID))
 	case m.Method != "tools/call":
 		w.WriteHeader(http.StatusAccepted)
 	case m.Params.Name == "find":

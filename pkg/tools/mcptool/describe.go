@@ -35,11 +35,11 @@ func (a *adapter) Describe(ctx context.Context) (protocol.ToolDescription, error
 	case err != nil:
 		return protocol.ToolDescription{}, errors.New(a.server.known.Line(err.Error()))
 	case a.cfg.Tool == "":
-		return a.describeAll(listed), nil
-	case listed[a.cfg.Tool] == nil || slices.Contains(a.cfg.Exclude, a.cfg.Tool):
+		return a.describeAll(listed.tools), nil
+	case listed.tools[a.cfg.Tool] == nil || slices.Contains(a.cfg.Exclude, a.cfg.Tool):
 		return protocol.ToolDescription{}, fmt.Errorf("the server's tool %q: %w", a.cfg.Tool, protocol.ErrNotFound)
 	}
-	return a.describe(listed[a.cfg.Tool]), nil
+	return a.describe(listed.tools[a.cfg.Tool]), nil
 }
 
 // describeAll describes a pattern. It omits the tools whose names the ledger does not accept.

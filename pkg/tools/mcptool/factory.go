@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -51,11 +52,10 @@ func newAdapter(servers *pool, name string, cfg Config, deps tools.Deps) (tools.
 	if err != nil {
 		return nil, tools.Capabilities{}, err
 	}
-	server.expect(cfg.Exclude...)
-	if cfg.inPattern && cfg.Tool != "" {
-		server.expect(cfg.Tool)
+	a := &adapter{name: name, cfg: cfg, caps: caps, server: server, hasOwnSchema: deps.HasInputSchema}
+	if cfg.inPattern && cfg.Tool == "" {
+		a.ruled = slices.Concat(cfg.Exclude, deps.StricterOverrides)
 	}
-	a := &adapter{name: name, cfg: cfg, caps: caps, server: server}
 	switch {
 	case cfg.Query != nil && cfg.List != nil:
 		return querierLister{querier{a}, lists{a}}, caps, nil

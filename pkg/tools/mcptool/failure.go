@@ -17,9 +17,7 @@ import (
 
 // judgeFailure classifies a call that returned no result.
 func (a *adapter) judgeFailure(x exchange, attempt int) tools.Outcome {
-	if _, ok := errors.AsType[notOffered](x.err); ok {
-		o := verdict.Plain(tools.Rejected, "not sent: "+x.err.Error())   // it names only the tool
-		o.Result, _ = json.Marshal(map[string]string{"error": o.Detail}) // strings always encode
+	if o, refused := judgeUnadmitted(x); refused {
 		return o
 	}
 	refusal := protocolError(x.err)

@@ -3,11 +3,9 @@ package mcptool
 import (
 	"bytes"
 	"cmp"
-	"context"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -50,31 +48,4 @@ func withImages(doc json.RawMessage, content []mcp.Content) json.RawMessage {
 	members["$images"], _ = json.Marshal(images) // they were decoded from JSON
 	doc, _ = json.Marshal(members)
 	return doc
-}
-
-// notOffered is the reason why a call to a tool of a pattern is rejected without being sent.
-type notOffered struct{ error }
-
-// admit refuses a call to a tool of a pattern if the tool is excluded, is not listed by the server, or is no longer
-// trusted to be read-only as req assumes. Otherwise it reports whether the tool is trusted to be read-only.
-//
-// A pattern lets any tool name reach the adapter. If an unlisted name were sent, the server's error could look like a
-// failed effect. The server could also accept that name as another spelling of an excluded or overridden tool.
-func (a *adapter) admit(ctx context.Context, it *session, tool string, req tools.Request) (readOnly bool, err error) {
-	if slices.Contains(a.cfg.Exclude, tool) {
-		return false, notOffered{fmt.Errorf("the tool %q is excluded in the configuration", tool)}
-	}
-	listed, err := a.server.catalog(ctx, it, tool)
-	if err != nil {
-		return false, err
-	}
-	if listed[tool] == nil {
-		return false, notOffered{fmt.Errorf("the server has no tool %q", tool)}
-	}
-	readOnly = a.caps.ReadOnly || a.caps.TrustAnnotations && annotatedReadOnly(listed[tool])
-	if req.AnnotatedReadOnly && !readOnly {
-		// The operation was registered as read-only, so it could be resent at any time, but the tool may now have an effect.
-		return false, notOffered{fmt.Errorf("the tool %q is no longer trusted to be read-only", tool)}
-	}
-	return readOnly, nil
 }

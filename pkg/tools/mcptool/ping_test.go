@@ -29,7 +29,7 @@ func TestCallAfterARestartGetsANewSession(t *testing.T) {
 			case m.Method == "tools/call":
 				effects.Add(1)
 				answerJSON(w, result(m.ID, `{}`))
-			case m.Method == "ping":
+			case m.Method == "ping", m.Method == "tools/list":
 				answerJSON(w, failure(m, -32601)) // this too shows that the session exists
 			default:
 				w.WriteHeader(http.StatusAccepted)

@@ -62,10 +62,9 @@ type shared struct {
 
 	perTenant bool // each tenant has its own slot
 
-	mu       sync.Mutex
-	expected map[string]bool // guarded by mu; see expect
-	slots    []*slot         // guarded by mu; the least recently used is first
-	closed   bool            // guarded by mu
+	mu     sync.Mutex
+	slots  []*slot // guarded by mu; the least recently used is first
+	closed bool    // guarded by mu
 
 	// ending counts the goroutines that open or close sessions, and calls whose caller has stopped
 	// waiting.
@@ -73,7 +72,7 @@ type shared struct {
 }
 
 func newShared(s Server, log *slog.Logger) (*shared, error) {
-	it := &shared{server: s, log: log, known: &secret.Redactor{}, expected: map[string]bool{}}
+	it := &shared{server: s, log: log, known: &secret.Redactor{}}
 	if s.URL != "" {
 		var err error
 		if it.client, err = httpclient.New(s.clientSettings(), it.known, sendonce.Options{}); err != nil {

@@ -69,6 +69,11 @@ func initialized(id json.RawMessage) string {
 	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"result":{"protocolVersion":"2025-11-25","capabilities":{"tools":{}},"serverInfo":{"name":"t","version":"1"}}}`, id)
 }
 
+// noTools is the response to tools/list of a server that lists none of its tools.
+func noTools(id json.RawMessage) string {
+	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"result":{"tools":[]}}`, id)
+}
+
 func result(id json.RawMessage, value string) string {
 	return fmt.Sprintf(`{"jsonrpc":"2.0","id":%s,"result":{"content":[],"structuredContent":%s}}`, id, value)
 }
@@ -92,6 +97,9 @@ func serveStdio(mode, calls string) {
 					os.Exit(5)
 				}
 			}
+			continue
+		case "tools/list":
+			fmt.Println(noTools(m.ID))
 			continue
 		case "tools/call":
 		default:
@@ -200,6 +208,8 @@ func serve(t *testing.T, answer func(n int, m message, w http.ResponseWriter, r 
 			s.mu.Unlock()
 			w.Header().Set("Content-Type", "application/json")
 			_, _ = io.WriteString(w, initialized(m.ID))
+		case "tools/list":
+			answerJSON(w, noTools(m.ID))
 		case "tools/call":
 			s.mu.Lock()
 			s.calls = append(s.calls, m)

@@ -79,6 +79,8 @@ func TestVersionIsNegotiatedAgainAfterServerUpgrade(t *testing.T) {
 			fmt.Fprint(w, rpcError(m, -32022, "Unsupported protocol version"))
 		case m.Method == "initialize":
 			answerJSON(w, initialized(m.ID))
+		case m.Method == "tools/list":
+			answerJSON(w, noTools(m.ID))
 		case m.Method == "tools/call":
 			answerJSON(w, result(m.ID, `{}`))
 		default:

@@ -51,13 +51,12 @@ func expect(t *testing.T, o tools.Outcome, want tools.Kind) {
 	}
 }
 
-func TestEverythingServerSucceedsAndRejects(t *testing.T) {
+func TestEverythingServerGetsOnlyRequestsThatFit(t *testing.T) {
 	t.Parallel()
 	command := filepath.Join(install(t), "mcp-server-everything")
 	of := func(name string) tools.Adapter {
 		return tool(t, func(c *mcptool.Config) {
 			c.Server.Command, c.Tool = command, name
-			c.Errors = []mcptool.ErrorRule{{Contains: []string{"Input validation error"}, Means: "rejected"}}
 		})
 	}
 	o := call(t, of("echo"), `{"message":"hello"}`)
@@ -66,7 +65,7 @@ func TestEverythingServerSucceedsAndRejects(t *testing.T) {
 		t.Errorf("the echo is %s", o.Result)
 	}
 	expect(t, call(t, of("no-such-tool"), `{}`), tools.Unknown)
-	expect(t, call(t, of("echo"), `{"message":5}`), tools.Rejected)
+	expect(t, call(t, of("echo"), `{"message":5}`), tools.NotSent) // it does not fit the server's schema
 }
 
 func TestFilesystemServerWritesAndRejectsOutsidePaths(t *testing.T) {
