@@ -136,7 +136,7 @@ func (e *env) console(ctx context.Context, f consoleFlags) error {
 			log.WarnContext(ctx, "cannot export the run's root span", "run_id", id, "error", err)
 		})
 	}
-	o.Control = control.New(st, control.Options{Tools: list, Config: e.policyConfig, Cancelled: cancelled, Logger: log})
+	o.Control = control.New(st, control.Options{Tools: list, Factories: e.program.Tools, Config: e.policyConfig, Cancelled: cancelled, Logger: log})
 	c, err := console.New(o)
 	if err != nil {
 		return err

@@ -86,6 +86,7 @@ type ledger interface {
 // service returns the control layer of a single command.
 func (e *env) service(st *store.Store) *control.Service {
 	return control.New(st, control.Options{
+		Factories:  e.program.Tools,
 		Config:     e.policyConfig,
 		LacksTools: e.lacksTools(),
 		Cancelled:  func(ctx context.Context, id protocol.RunID) { e.traceCancel(ctx, st, id) },

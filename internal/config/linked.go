@@ -30,8 +30,8 @@ func withLinkedTools(list []Tool, factories []tools.Factory, p *problems) []Tool
 	return list
 }
 
-// inputTypes returns the input type of each function tool.
-func inputTypes(factories []tools.Factory) map[string]engine.InputType {
+// InputTypes returns the input type of each function tool.
+func InputTypes(factories []tools.Factory) map[string]engine.InputType {
 	inputs := map[string]engine.InputType{}
 	for _, f := range factories {
 		if f.Tool != "" {

@@ -19,7 +19,7 @@ import (
 // Report returns the safety settings that a process with the given tools reports to the database.
 func (c *Config) Report(ctx context.Context, role Role, capabilities map[string]tools.Capabilities, factories []tools.Factory) (rules.Report, error) {
 	r := rules.Report{Role: string(role), Tools: map[string]rules.Tool{}, Senders: map[string]rules.Sender{}}
-	r.Inputs = inputTypes(factories)
+	r.Inputs = InputTypes(factories)
 	var err error
 	for _, t := range c.Tools {
 		own := c.ReportedRules(t, capabilities[t.Name])

@@ -18,12 +18,15 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // Options configures a Service. All fields are optional.
 type Options struct {
 	// Tools are the configured tools.
 	Tools []Tool
+	// Factories are the tools that are linked into the program.
+	Factories []tools.Factory
 	// Config returns the configuration that holds the tools' data policies.
 	Config func() (*config.Config, error)
 	// LacksTools is set if the Python app could not be imported. Config may then omit the app's undo tools. It may also

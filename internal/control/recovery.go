@@ -10,6 +10,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -236,6 +237,9 @@ func (s *Service) answer(ctx context.Context, a RecoveryAnswer, subject dbquery.
 	if err == nil && result != nil {
 		result, err = s.protectResult(ctx, id, result)
 	}
+	if err == nil && a.Answer == answerRefused {
+		subject.Misfit, err = s.missesInputType(ctx, subject)
+	}
 	if err != nil {
 		return err
 	}
@@ -251,4 +255,18 @@ func (s *Service) answer(ctx context.Context, a RecoveryAnswer, subject dbquery.
 		return fmt.Errorf("%w: a request may still be in flight: answer again later", protocol.ErrNotAllowed)
 	}
 	return fmt.Errorf("%w: it has changed since it was shown", protocol.ErrNotAllowed)
+}
+
+// missesInputType reports whether a call's tool is a Go function of this program, and cannot decode its request.
+func (s *Service) missesInputType(ctx context.Context, call dbquery.Subject) (bool, error) {
+	input := config.InputTypes(s.options.Factories)[call.Tool]
+	if input == nil {
+		return false, nil
+	}
+	op, err := s.store.GetOperation(ctx, call.Operation())
+	if err != nil {
+		return false, err
+	}
+	_, misfit := input.Signature(op.Request)
+	return misfit != nil, nil
 }

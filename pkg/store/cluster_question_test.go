@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -370,4 +371,22 @@ func TestRejectionAfterALossFailsACallOnlyIfItCoversTheLostSend(t *testing.T) {
 		}
 	}
 	b.requireHealthy()
+}
+
+func TestRefusedCallThatFitsNoSchemaIsMarkedAsAMisfit(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	b.reportTools("worker", requiring("new"))
+	h := b.running()
+	misfit := h.operation("s", "pay", classNone, `{}`)
+	misfit.Hold = "schema,"
+	h.planWith(misfit, "")
+	fitting := b.running().plan("s", "mail", classNone)
+	b.startRecovery()
+	for id, want := range map[protocol.OperationID]bool{misfit.ID: true, fitting.ID: false} {
+		b.answer(string(id), "refused")
+		if o := b.shown(id); o.Status != protocol.OperationFailedFinal || rejection.IsMisfit(o.Result) != want {
+			t.Errorf("%s is %s, with the result %s", id, o.Status, o.Result)
+		}
+	}
 }

@@ -38,6 +38,9 @@ type Subject struct {
 	// TimingUncertain is set if a timeout or a race may have led the family along another path than in the lost period.
 	TimingUncertain bool `json:"timing_uncertain,omitempty"`
 
+	// Misfit is set for an answer if the call's request does not fit the input type of its Go tool.
+	Misfit bool `json:"-" db:"-"`
+
 	// The other fields are about a call. Only control.Service.DescribeCalls sets them.
 	Request json.RawMessage `json:"request,omitempty" db:"-"`
 	// Found is the result that a list or a lookup has stored.
@@ -83,7 +86,7 @@ func (d Recovery) FoundResults(ctx context.Context, ids []protocol.OperationID) 
 	return found, err
 }
 
-const answerSubjectSQL = `SELECT leasehold.answer_question($1, $2, $3, $4, nullif($5::text, '')::jsonb, $6, $7)`
+const answerSubjectSQL = `SELECT leasehold.answer_question($1, $2, $3, $4, nullif($5::text, '')::jsonb, $6, $7, $8)`
 
 // AnswerSubject returns an outcome of answer_question. result may be nil.
 func (d Recovery) AnswerSubject(ctx context.Context, s Subject, answer string, result json.RawMessage, actor, reason string) (string, error) {
@@ -91,7 +94,7 @@ func (d Recovery) AnswerSubject(ctx context.Context, s Subject, answer string, r
 	if err != nil {
 		return "", err
 	}
-	call := dbcall.Retried("answer a question", answerSubjectSQL, s.Kind, s.ID, s.Version, answer, stored, actor, reason)
+	call := dbcall.Retried("answer a question", answerSubjectSQL, s.Kind, s.ID, s.Version, answer, stored, actor, reason, s.Misfit)
 	call.Idempotent = false // a repeat would report a conflict
 	return first(queryRecovery(ctx, d, call, pgx.RowTo[string]))
 }

@@ -75,15 +75,26 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_lookups TO leasehold_reconciler;
 
+-- earlier_version_ids returns the ids of the lower versions of p's step, unless the ledger has a send of them. The code's version may
+-- have been raised in the lost history, which then made the call under such an id. It returns the ten nearest at most, because a
+-- version can be any number.
+CREATE OR REPLACE FUNCTION leasehold.earlier_version_ids(p leasehold.tool_operations) RETURNS text[]
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+  SELECT ARRAY(
+    SELECT e.id FROM generate_series(p.effect_version - 1, greatest(p.effect_version - 10, 1), -1) AS v(version),
+                     operation_id_of(split_part(p.operation_id, '/', 1), p.run_id, p.step_id, v.version) AS e(id)
+    WHERE NOT EXISTS (SELECT FROM find_operation(e.id) o WHERE o.status <> 'cancelled') ORDER BY v.version DESC)
+$$;
+
 -- read_lookup lets a reconciler use read_held_call, but only for a call with the hold 'lookup'. lookup_readers does the same
 -- for result_readers.
 CREATE OR REPLACE FUNCTION leasehold.read_lookup(p_id text, p_senders jsonb) RETURNS TABLE (
   task_id text, status text, run_id uuid, step_id text, request_digest text, request_body jsonb, capabilities jsonb, remote_id text,
   registered_incarnation bigint, registered_epoch bigint, earliest_send timestamptz, settle_left_ms bigint,
-  fixed boolean, settled boolean, other_sender boolean, lacks_data_rule boolean
+  fixed boolean, settled boolean, other_sender boolean, lacks_data_rule boolean, earlier_ids text[]
 )
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT c.* FROM tool_operations o, read_held_call(p_id, for_tool(p_senders, o.tool_name)) c
+  SELECT c.*, earlier_version_ids(o) FROM tool_operations o, read_held_call(p_id, for_tool(p_senders, o.tool_name)) c
   WHERE o.operation_id = p_id AND o.status IN ('prepared','unknown') AND has_hold(p_id, 'lookup')
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_lookup TO leasehold_reconciler;
@@ -95,8 +106,9 @@ $$ SELECT * FROM result_readers(p_id) WHERE has_hold(p_id, 'lookup') $$;
 GRANT EXECUTE ON FUNCTION leasehold.lookup_readers TO leasehold_reconciler;
 
 -- record_lookup stores the outcome of a lookup. p_until is the time that take_lookups returned. If the lookup's due
--- time has changed since, nothing is stored. p_kind is a tools.Kind. p_conclusive says that the lookup began after
--- lost_sends_end. p_result is the effect's result, or null if the workflow could not use that result.
+-- time has changed since, nothing is stored. p_kind is a tools.Kind, or 'earlier_version' if the service has something under
+-- one of earlier_version_ids. p_conclusive says that the lookup began after lost_sends_end.
+-- p_result is the effect's result, or null if the workflow could not use that result.
 CREATE OR REPLACE FUNCTION leasehold.record_lookup(
   p_id text, p_until timestamptz, p_kind text, p_conclusive boolean, p_remote_id text, p_result jsonb, p_evidence jsonb, p_senders jsonb
 ) RETURNS void
@@ -123,7 +135,7 @@ BEGIN
                                   OR try_resource(v_op.tool_name, v_op.resource_key)) THEN
     PERFORM return_to_recovery(v_op);
     v_finding := record_find(v_op, p_remote_id, p_result, v_sender);
-  ELSIF p_kind IN ('rejected','key_conflict') THEN
+  ELSIF p_kind IN ('rejected','key_conflict','earlier_version') THEN
     PERFORM return_to_recovery(v_op);
     v_finding := replace(p_kind, '_', ' ');
   ELSIF p_kind <> 'absent' THEN

@@ -196,7 +196,8 @@ $$;
 GRANT EXECUTE ON FUNCTION leasehold.found_results TO leasehold_operator, leasehold_auditor;
 
 -- answer_question applies an operator's answer to the question about p_subject. If the subject is a call, p_result is
--- the result to give its workflow, or null. The function returns one of:
+-- the result to give its workflow, or null. p_misfit says that its request does not fit its Go tool's input type.
+-- The function returns one of:
 --   ok           the answer was applied
 --   conflict     the question has changed, or does not allow this answer
 --   proposed     a second operator must confirm the answer
@@ -204,7 +205,7 @@ GRANT EXECUTE ON FUNCTION leasehold.found_results TO leasehold_operator, leaseho
 --   behind       another operation has the call's intent or its resource
 --   not_allowed  decide_operation has refused the answer
 CREATE OR REPLACE FUNCTION leasehold.answer_question(
-  p_kind text, p_subject text, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text
+  p_kind text, p_subject text, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text, p_misfit boolean DEFAULT false
 ) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '10s' AS $$
@@ -218,7 +219,7 @@ BEGIN
   END IF;
   PERFORM enter_gate(false);
   IF p_kind = 'call' THEN
-    v_outcome := answer_call(lock_bound_operation(p_subject), p_version, p_answer, p_result, p_actor, p_reason);
+    v_outcome := answer_call(lock_bound_operation(p_subject), p_version, p_answer, p_result, p_actor, p_reason, p_misfit);
   ELSIF p_kind = 'task' AND EXISTS (SELECT FROM task_question(p_subject) q WHERE question_version(q.finding) = p_version AND p_answer = ANY (q.answers)) THEN
     PERFORM release_family(family_tasks(p_subject));
     PERFORM wake_deferred_successes(ARRAY[p_subject]);
@@ -240,7 +241,7 @@ GRANT EXECUTE ON FUNCTION leasehold.answer_question TO leasehold_operator;
 
 -- answer_call is answer_question for the locked operation p.
 CREATE OR REPLACE FUNCTION leasehold.answer_call(
-  p leasehold.tool_operations, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text
+  p leasehold.tool_operations, p_version text, p_answer text, p_result jsonb, p_actor text, p_reason text, p_misfit boolean
 ) RETURNS text
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -252,6 +253,12 @@ BEGIN
   SELECT * INTO q FROM call_question(p) x WHERE question_version(x.finding, p) = p_version AND p_answer = ANY (x.answers);
   IF NOT FOUND THEN
     RETURN 'conflict';
+  END IF;
+  -- A request that does not fit its tool was refused for a bug, and not by the service's decision. With this result, as with that of
+  -- a function tool (pkg/internal/rejection), a run that returns the error is blocked, and starts no undo.
+  IF p_answer = 'refused'
+     AND (p_misfit OR EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = p.operation_id AND h.misfits IS NOT NULL)) THEN
+    p_result := '{"error": "the request does not fit the tool", "$misfit": "request"}';
   END IF;
   IF p_answer = 'happened' THEN
     p_result := coalesce(p_result, (found_effect(p)).result);
