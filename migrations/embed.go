@@ -13,6 +13,7 @@
 //   - Up may run under load. It waits at most 100 ms for a table lock, then rolls back and retries.
 //   - Up leaves exactly the embedded functions and triggers, apart from those of users. It drops no object of a user, and
 //     does not wait for older programs to stop.
+//   - Up and [ApplyRoles] change nothing while a login of one installation could act in another on the same server.
 //   - The wait for another migration is bounded, and its error names the lock holder.
 //
 // # Limitations

@@ -99,7 +99,9 @@ BEGIN
   IF NOT pg_has_role(%[2]s, '%[3]s', 'MEMBER') THEN
     GRANT %[3]s TO %[1]s;
   END IF;
-  IF NOT has_database_privilege(%[2]s, current_database(), 'CONNECT') THEN
+  -- Grant it even if PUBLIC has it: the grant says which installation the login belongs to.
+  IF NOT EXISTS (SELECT FROM pg_database d, aclexplode(d.datacl) a, pg_roles l
+                 WHERE d.datname = current_database() AND a.privilege_type = 'CONNECT' AND l.oid = a.grantee AND l.rolname = %[2]s) THEN
     PERFORM pg_advisory_xact_lock(465725516142); -- one of two concurrent grants on a database would fail
     EXECUTE format('GRANT CONNECT ON DATABASE %%I TO %%I', current_database(), %[2]s);
   END IF;

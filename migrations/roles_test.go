@@ -126,6 +126,7 @@ func TestApplyRolesNamesMissingPrivileges(t *testing.T) {
 	dsn := migrated(t)
 	root := connect(t, dsn)
 	mustExec(t, root, `CREATE ROLE lacking LOGIN PASSWORD '`+secret+`'`)
+	mustExec(t, root, fmt.Sprintf(`GRANT CONNECT ON DATABASE %s TO lacking`, root.Config().Database))
 	logins := []migrations.Login{{Name: "lacking_worker", Group: "worker"}}
 	apply := func() ([]migrations.RoleChange, error) {
 		return migrations.ApplyRoles(t.Context(), as(t, dsn, "lacking", secret), logins)

@@ -49,7 +49,11 @@ func (w Without) roleSteps(logins []Login) ([]step, error) {
 	if err != nil {
 		return nil, err
 	}
-	steps := []step{{"group roles and schema", w.apply(src).roles.text}, {"function and table grants", grantsOf(src)}}
+	steps := []step{
+		{"other installations", separation(logins).text},
+		{"group roles and schema", w.apply(src).roles.text},
+		{"function and table grants", grantsOf(src)},
+	}
 	for _, l := range logins {
 		steps = append(steps, step{"login " + l.Name + " of role " + l.Group, l.script()})
 	}

@@ -195,11 +195,13 @@ CREATE TABLE IF NOT EXISTS leasehold.schema_digest (
 );
 GRANT SELECT ON leasehold.schema_digest TO PUBLIC`
 
-// roles runs roles.sql.
+// roles runs separation.sql and roles.sql.
 func (r run) roles(ctx context.Context) error {
 	return r.transaction(ctx, func(conn *pgx.Conn) error {
-		if err := runScript(ctx, conn, r.want.roles); err != nil {
-			return err
+		for _, s := range []script{separation(nil), r.want.roles} {
+			if err := runScript(ctx, conn, s); err != nil {
+				return err
+			}
 		}
 		return asOwner(ctx, conn, script{name: "digest table", text: createDigestSQL})
 	})

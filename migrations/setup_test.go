@@ -72,6 +72,7 @@ func database(t *testing.T) string {
 	name := fmt.Sprintf("empty_%d", databases.Add(1))
 	admin := connect(t, cluster.DSN("postgres", localpg.Superuser))
 	mustExec(t, admin, "CREATE DATABASE "+name)
+	mustExec(t, admin, "REVOKE CONNECT ON DATABASE "+name+" FROM PUBLIC") // the server has many installations
 	return cluster.DSN(name, localpg.Superuser)
 }
 

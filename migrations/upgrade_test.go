@@ -11,6 +11,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/leasehold/leasehold/internal/db/localpg"
+	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 	"github.com/leasehold/leasehold/migrations"
 )
 
@@ -128,7 +130,10 @@ func TestUpAddsNewColumnsToTheArchiveTables(t *testing.T) {
 
 func TestUpLeavesThePrivilegesOfOtherLogins(t *testing.T) {
 	t.Parallel()
-	dsn := migrated(t)
+	dsn := pgtest.NewOwned(t).DSN("shop", localpg.Superuser) // the only installation of its server
+	if _, err := migrations.Up(t.Context(), dsn, migrations.Options{}); err != nil {
+		t.Fatal(err)
+	}
 	conn := connect(t, dsn)
 	mustExec(t, conn, "CREATE ROLE other_application LOGIN PASSWORD '"+secret+"'")
 	mustExec(t, connect(t, as(t, dsn, "other_application", secret)), "CREATE TEMPORARY TABLE scratch (n int)")

@@ -33,7 +33,12 @@ func TestServersExitOnceALaterReleaseShutsThemOut(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
-			db := pgtest.New(t)
+			var db *pgtest.DB
+			if test.name == "serve" { // its logins are refused while they could reach the databases of other tests
+				db = pgtest.NewPrivate(t, nil)
+			} else {
+				db = pgtest.New(t)
+			}
 			ctx, stop := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer stop()
 			for _, when := range []string{"running", "starting"} {

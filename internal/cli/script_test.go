@@ -5,6 +5,7 @@ package cli_test
 import (
 	"context"
 	"os/exec"
+	"path"
 	"testing"
 	"time"
 
@@ -26,7 +27,12 @@ func TestCommandScripts(t *testing.T) {
 		Dir: "testdata",
 		Setup: func(env *testscript.Env) error {
 			tt := env.T().(interface{ FailNow() }).(testing.TB)
-			db := pgtest.New(tt)
+			var db *pgtest.DB
+			if path.Base(tt.Name()) == "roles" { // a new login is refused while it could reach the databases of other tests
+				db = pgtest.NewPrivate(tt, nil)
+			} else {
+				db = pgtest.New(tt)
+			}
 			env.Setenv("PATH", bin+":"+env.Getenv("PATH"))
 			env.Setenv("LEASEHOLD_DATABASE_DSN", db.DSN("operator"))
 			env.Setenv("LEASEHOLD_DATABASE_ROLES_MIGRATOR_DSN", db.DSN(""))

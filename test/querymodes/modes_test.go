@@ -22,8 +22,8 @@ const root = "../.."
 
 // exempt has the reason for each statement that no role sends in the mode of its DSN.
 var exempt = map[string]string{
-	"dbquery.loginFactsSQL":      "the migrator connects directly",
-	"dbquery.loginStatementsSQL": "the migrator connects directly",
+	"dbquery.loginFactsSQL": "the migrator connects directly",
+	"dbquery.dropLoginsSQL": "the migrator connects directly",
 }
 
 // In this mode, pgx does not know the types of parameters. The release tier checks the other modes.

@@ -22,7 +22,7 @@ func (d *Database) Checklist(ctx context.Context, cfg *config.Config, environmen
 		}
 	}
 	c := cfg.Console
-	add(facts.PublicMayConnect, "PUBLIC", "every login of the server may connect, also those of another Leasehold database. Fix: "+d.revokePublic())
+	add(facts.PublicMayConnect, "PUBLIC", "every login of the server may connect, also one that is given a Leasehold role by hand. Fix: "+d.revokePublic())
 	add(len(facts.Logins) > 0, "logins", "another secret still opens the database, as "+strings.Join(facts.Logins, ", ")+". Fix: leasehold serve drop-logins")
 	for _, pair := range environment.Tools() {
 		name, value, _ := strings.Cut(pair, "=")

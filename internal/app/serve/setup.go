@@ -10,7 +10,6 @@ import (
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/db/dbconn"
-	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/migrations"
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -45,11 +44,15 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	if suffix, found := strings.CutPrefix(d.owner.User, facts.User+"."); found && d.derived != nil && d.suffix == "" {
 		return fmt.Errorf("this pooler needs a suffix after each login's name: add --set database.login_suffix=.%s, or put that key in the configuration", suffix)
 	}
-	if err := d.checkUpgrade(ctx); err != nil {
-		return err
+	upgrades := d.needsUpgrade(ctx)
+	if upgrades && d.BeforeUpgrade != nil {
+		if err := d.BeforeUpgrade(ctx); err != nil {
+			return err
+		}
 	}
 	// An ordinary start writes nothing, so that the console also comes up while the server cannot commit.
-	lacksLogins := d.derived != nil && d.checkLogins(ctx) != nil
+	// A restored database lacks its logins' grants, without which an upgrade would take them for another installation's.
+	lacksLogins := d.derived != nil && (upgrades || d.checkLogins(ctx) != nil)
 	if lacksLogins {
 		// Create the logins before migrating. Creating them needs more privileges than the migration does, so this order reports all
 		// missing privileges in one error. Do not grant the watchdog's privilege yet: the migration finds out whether the server allows it.
@@ -76,9 +79,6 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 		log.WarnContext(ctx, "features that need more privileges are left out; see docs/operations/managed.md",
 			"without_watchdog", without.Watchdog, "without_wal", without.WAL)
 	}
-	if facts.PublicMayConnect {
-		log.WarnContext(ctx, "every login of the server may connect to this database", "fix", d.revokePublic())
-	}
 	if lacksLogins || d.derived != nil && report.Functions {
 		if err := d.createLogins(ctx, without); err != nil {
 			return err
@@ -87,16 +87,11 @@ func (d *Database) setUp(ctx context.Context, log *slog.Logger) error {
 	return d.checkLogins(ctx)
 }
 
-// checkUpgrade calls BeforeUpgrade if an earlier release has installed the database.
-func (d *Database) checkUpgrade(ctx context.Context) error {
-	if d.BeforeUpgrade == nil {
-		return nil
-	}
+// needsUpgrade reports whether an earlier release has installed the database.
+func (d *Database) needsUpgrade(ctx context.Context) bool {
 	// A login that cannot read the version yet gets its privileges from the migration.
-	if state, err := migrations.Status(ctx, d.ownerDSN.Reveal()); err == nil && (state.Version == 0 || state.Current() || state.Newer()) {
-		return nil
-	}
-	return d.BeforeUpgrade(ctx)
+	state, err := migrations.Status(ctx, d.ownerDSN.Reveal())
+	return err != nil || state.Version > 0 && !state.Current() && !state.Newer()
 }
 
 // CheckNotTooOld returns migrations.ErrProgramOld if a newer release has shut this program out of the database. It
@@ -114,8 +109,7 @@ func (d *Database) createLogins(ctx context.Context, without migrations.Without)
 	_, err := without.ApplyRoles(ctx, d.ownerDSN.Reveal(), d.derived)
 	switch {
 	case err == nil:
-		// Grant CONNECT to each login, so that it still works if an operator revokes CONNECT from PUBLIC, as setUp advises.
-		return dbquery.AllowConnect(ctx, d.ownerDSN.Reveal(), d.derivedNames())
+		return nil
 	case strings.Contains(err.Error(), "plaintext password"): // Neon gives this refusal no SQLSTATE of its own
 		return fmt.Errorf("%w. To send the passwords as text, add --set database.plain_passwords=true, or put that key in the configuration", err)
 	}

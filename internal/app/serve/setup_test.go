@@ -45,7 +45,8 @@ func TestSecondDatabaseOfAServerNeedsOneRoundOfGrants(t *testing.T) {
 	t.Parallel()
 	db := pgtest.NewOwned(t)
 	mustSetUp(t, db.OwnerDSN(), config.Database{})
-	db.Administer(t, "CREATE ROLE second LOGIN PASSWORD '"+db.Password()+"'", "CREATE DATABASE second OWNER second")
+	db.Administer(t, "CREATE ROLE second LOGIN PASSWORD '"+db.Password()+"'", "CREATE DATABASE second OWNER second",
+		"REVOKE CONNECT ON DATABASE shop FROM PUBLIC")
 	_, err := setUp(t, db.DSN("second", "second"), config.Database{})
 	advice := regexp.MustCompile(`as an administrator, run: (.*;)`).FindStringSubmatch(fmt.Sprint(err))
 	if advice == nil {

@@ -44,41 +44,27 @@ func ReadLoginFacts(ctx context.Context, dsn, prefix string) (f LoginFacts, err 
 	return f, err
 }
 
-// These statements take no parameters, so the server quotes the database (1) and the login (2).
-const (
-	allowConnectFormat = `GRANT CONNECT ON DATABASE %1$I TO %2$I;`
-	dropLoginFormat    = `REVOKE CONNECT ON DATABASE %1$I FROM %2$I; DROP ROLE %2$I;`
-)
-
-// loginStatementsSQL builds a script that applies the format $1 to each login in $2. The script first takes an advisory
-// lock, because PostgreSQL fails one of two concurrent grants on a database. The lock's key is "login" in ASCII. The
+// dropLoginsSQL builds a script that drops each login in $1, because those statements take no parameters. The script first takes an
+// advisory lock, because PostgreSQL fails one of two concurrent grants on a database. The lock's key is "login" in ASCII. The
 // script that creates a login (migrations/login.go) takes the same lock.
-const loginStatementsSQL = `-- name: LoginStatements
-SELECT 'SELECT pg_advisory_xact_lock(465725516142);' || coalesce(string_agg(format($1::text, current_database(), name), ''), '')
-FROM unnest($2::text[]) AS name`
-
-// AllowConnect lets logins connect to the database, even if PUBLIC may not.
-func AllowConnect(ctx context.Context, ownerDSN string, logins []string) error {
-	return changeLogins(ctx, ownerDSN, allowConnectFormat, logins)
-}
+const dropLoginsSQL = `-- name: DropLogins
+SELECT 'SELECT pg_advisory_xact_lock(465725516142);'
+  || coalesce(string_agg(format('REVOKE CONNECT ON DATABASE %1$I FROM %2$I; DROP ROLE %2$I;', current_database(), name), ''), '')
+FROM unnest($1::text[]) AS name`
 
 // DropLogins drops all the logins, or none.
 func DropLogins(ctx context.Context, ownerDSN string, logins []string) error {
-	return changeLogins(ctx, ownerDSN, dropLoginFormat, logins)
-}
-
-func changeLogins(ctx context.Context, dsn, format string, logins []string) error {
-	conn, err := dbconn.Connect(ctx, dsn)
+	conn, err := dbconn.Connect(ctx, ownerDSN)
 	if err != nil {
 		return err
 	}
 	defer func() { _ = conn.Close(context.WithoutCancel(ctx)) }()
 	var statements string
-	if err = conn.QueryRow(ctx, loginStatementsSQL, format, logins).Scan(&statements); err == nil {
+	if err = conn.QueryRow(ctx, dropLoginsSQL, logins).Scan(&statements); err == nil {
 		_, err = conn.Exec(ctx, statements)
 	}
 	if err != nil {
-		return fmt.Errorf("change logins: %w", err)
+		return fmt.Errorf("drop logins: %w", err)
 	}
 	return nil
 }
