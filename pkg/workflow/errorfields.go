@@ -2,9 +2,13 @@ package workflow
 
 import (
 	"encoding/json"
+	"encoding/json/jsontext"
+	"net/url"
 	"reflect"
 	"strings"
 	"time"
+
+	"github.com/leasehold/leasehold/internal/text/redact"
 )
 
 // The fields of an error are copied by reflection, because workflow code may branch on unexported fields and on wrapped
@@ -16,7 +20,12 @@ const (
 	maxFieldDepth  = 8
 )
 
-type fieldEncoder struct{ values, depth int }
+type fieldEncoder struct {
+	values, depth int
+	// masks is set if the error's message is masked. Its fields then are too, because they have the same values, and a replay
+	// can rebuild the message from them. The fields of other errors are data that the workflow may need.
+	masks bool
+}
 
 func encodeFields(err error) json.RawMessage { return new(fieldEncoder).fieldsOf(err) }
 
@@ -24,7 +33,33 @@ func (e *fieldEncoder) fieldsOf(err error) json.RawMessage {
 	if name := typeName(reflect.TypeOf(err)); strings.HasPrefix(name, "*errors.") || strings.HasPrefix(name, "*fmt.") {
 		return nil // message and causes are all they have
 	}
+	message := err.Error()
+	e.masks = e.masks || redact.Error(message) != message
 	return e.encode(reflect.ValueOf(err), true)
+}
+
+// masked returns v, or a copy without the values that [redact.Error] removes from a message.
+func (e *fieldEncoder) masked(v reflect.Value) reflect.Value {
+	switch v.Type() {
+	case reflect.TypeFor[url.URL](): // an SDK's error can hold its whole request
+		u, _ := reflect.TypeAssert[url.URL](v)
+		u.RawQuery = redact.Query(u.RawQuery)
+		return reflect.ValueOf(u)
+	case reflect.TypeFor[json.UnmarshalTypeError]():
+		if wrong, _ := reflect.TypeAssert[json.UnmarshalTypeError](v); wrong.Field != "" {
+			wrong.Value, _, _ = strings.Cut(wrong.Value, " ")
+			wrong.Field = redact.Mark
+			return reflect.ValueOf(wrong)
+		}
+	case reflect.TypeFor[jsontext.Pointer]():
+		if e.masks {
+			return reflect.ValueOf(jsontext.Pointer(redact.Mark))
+		}
+	}
+	if e.masks && v.Kind() == reflect.String {
+		return reflect.ValueOf(redact.Error(v.String())).Convert(v.Type())
+	}
+	return v
 }
 
 // encode returns v as JSON, or nil if v is not recorded. It follows pointers and maps only in exported fields. Unexported ones
@@ -40,6 +75,7 @@ func (e *fieldEncoder) encode(v reflect.Value, exported bool) json.RawMessage {
 	if e.values > maxFieldValues || e.depth > maxFieldDepth {
 		return nil
 	}
+	v = e.masked(v)
 	switch kind := v.Kind(); {
 	case isLeaf(v.Type()):
 		return marshalOrNil(v.Convert(plainType(v.Type())).Interface())

@@ -9,6 +9,8 @@ import (
 	"io/fs"
 	"reflect"
 	"slices"
+
+	"github.com/leasehold/leasehold/internal/text/redact"
 )
 
 // errorRecord is an error in the journal, with what errors.Is and errors.As need on replay.
@@ -63,7 +65,7 @@ func recordError(err error, depth int, fields func(error) json.RawMessage) *erro
 	if isNilPointer(err) {
 		return rec
 	}
-	rec.Message, rec.Fields = err.Error(), fields(err)
+	rec.Message, rec.Fields = redact.Error(err.Error()), fields(err)
 	if e, ok := err.(matcher); ok {
 		for _, standard := range standardErrors() {
 			if e.Is(standard) {
@@ -111,7 +113,8 @@ func (rec *errorRecord) describes(err error) bool {
 	// Both are empty for an error without fields.
 	a, _ := normalize(rec.Fields)
 	b, _ := normalize(other.Fields)
-	return rec.Message == other.Message && bytes.Equal(a, b)
+	// An older journal has the message without masks.
+	return redact.Error(rec.Message) == other.Message && bytes.Equal(a, b)
 }
 
 // replay turns the record into an error. known is [Options.Errors].

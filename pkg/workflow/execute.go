@@ -59,7 +59,7 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 		return Outcome{Kind: Retry, Err: err}
 	}
 	result, err := invoke(ctx, wf, run)
-	err = run.withoutSecrets(err)
+	err = run.publishable(err)
 	stopped, misuse := run.close()
 	defer run.addDetail(&out)
 	if state.DryRun && !run.busy.Load() {

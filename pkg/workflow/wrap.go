@@ -67,7 +67,7 @@ func (w wrapped) Run(ctx context.Context, run *Run) (result any, err error) {
 		case p != nil && !executed:
 			err = panicError(p)
 		case p != nil && run.state.Logger != nil:
-			run.state.Logger.ErrorContext(ctx, "middleware panicked", "run_id", run.RunID(), "error", run.withoutSecrets(panicError(p)))
+			run.state.Logger.ErrorContext(ctx, "middleware panicked", "run_id", run.RunID(), "error", run.publishable(panicError(p)))
 		}
 	}()
 	w.around(ctx, run, func(values context.Context) error {
@@ -89,7 +89,7 @@ func (r *Run) reportedError(err error) error {
 	if _, continues := errors.AsType[*continuation](err); continues {
 		return nil
 	}
-	return r.withoutSecrets(err)
+	return r.publishable(err)
 }
 
 // withValues is a context with the values of a second one, which take precedence.

@@ -9,6 +9,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/text/textfmt"
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -100,8 +101,10 @@ func auditTool(ctx context.Context, st *control.Service, name string, l tools.Li
 		}
 		return flush()
 	})
-	if err != nil && secrets.Text(err.Error()) != err.Error() {
-		err = errors.New(secrets.Text(err.Error()))
+	if err != nil {
+		if text := redact.Error(secrets.Text(err.Error())); text != err.Error() {
+			err = errors.New(text)
+		}
 	}
 	err = errors.Join(err, flush())
 	return out, err

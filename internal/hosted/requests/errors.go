@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/hosted/relay"
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -39,7 +40,7 @@ func (*functionError) LeaseholdJournalName() string {
 }
 
 func (r *raised) ofFunction() error {
-	return r.mark(&functionError{r.Type, r.Message, r.Traceback, r.Bug})
+	return r.mark(&functionError{r.Type, r.Message, redact.Error(r.Traceback), r.Bug})
 }
 
 // workflowError is an exception that the workflow did not catch. It wraps the step errors that caused it, so that a task retry
@@ -56,7 +57,7 @@ func (e *workflowError) AppBug() string       { return e.bug }
 
 func (r *raised) ofWorkflow(returned map[int]error) error {
 	summary := &functionError{Type: r.Type, Message: r.Message}
-	e := &workflowError{text: summary.Error(), traceback: r.Traceback, bug: r.Bug}
+	e := &workflowError{text: summary.Error(), traceback: redact.Error(r.Traceback), bug: r.Bug}
 	for _, ref := range r.Causes {
 		e.causes = append(e.causes, returned[ref])
 	}

@@ -1,6 +1,7 @@
 package apphost_test
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -52,6 +53,21 @@ func TestExceptionOfTheWorkflowIsRetriedUnlessPermanent(t *testing.T) {
 	s.execution().play(`> {"op":"raise","raised":{"type":"OSError","message":"down","unexplained":true}}`)
 	s.execution().play(`> {"op":"raise","raised":{"type":"PermanentError","message":"no","traceback":"shop.py:3","permanent":true}}`)
 	s.awaitRun(`{"status":"failed","attempts":2,"failure":{"error":"PermanentError: no","traceback":"shop.py:3"}}`)
+}
+
+func TestExceptionsKeepNoQueryValue(t *testing.T) {
+	const raised = `"raised":{"type":"HTTPError","message":"401 for /v1?key=hunter2","traceback":"HTTPError: 401 for /v1?key=hunter2","permanent":true}}`
+	s := setup(t)
+	s.execution().play(`
+		> {"op":"do","ref":1,"id":"a","alone":true}
+		< {"op":"execute","ref":1}
+		> {"op":"result","ref":1,` + raised + `
+		< {"op":"reply","ref":1,"error":{"type":"HTTPError"}}
+		> {"op":"raise",` + raised)
+	s.awaitRun(`{"status":"failed","failure":{"error":"HTTPError: 401 for /v1?key=***","traceback":"HTTPError: 401 for /v1?key=***"}}`)
+	if journal := s.Text(`SELECT string_agg(payload::text, ' ') FROM leasehold.run_journal`); strings.Contains(journal, "hunter2") {
+		t.Errorf("the journal has %s", journal)
+	}
 }
 
 func TestRaisedRejectionFailsTheRunAtOnce(t *testing.T) {

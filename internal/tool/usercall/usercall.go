@@ -3,19 +3,23 @@
 package usercall
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"net/http/httptrace"
 	"slices"
 
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/internal/tool/secret"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
 // Func is an adapter's call, query or cancellation.
 type Func = func(context.Context, tools.Request) tools.Outcome
 
-// Redacted calls do, and removes from its outcome each [tools.Secret] that it has read.
+// Redacted calls do, and removes from its outcome each [tools.Secret] that it has read. It also applies [redact.Error]
+// to the outcome's errors, for the credentials that it does not know.
 func Redacted(ctx context.Context, req tools.Request, do Func) tools.Outcome {
 	ctx, secrets := secret.Track(ctx)
 	o := do(ctx, req)
@@ -23,6 +27,15 @@ func Redacted(ctx context.Context, req tools.Request, do Func) tools.Outcome {
 		*text = secrets.Text(*text)
 	}
 	o.Result, o.Answer = secrets.JSON(o.Result), secrets.JSON(o.Answer)
+	o.Detail, o.ErrorText = redact.Error(o.Detail), redact.Error(o.ErrorText)
+	if o.Kind == tools.Succeeded || o.Kind == tools.InProgress {
+		return o
+	}
+	o.Answer = redact.Errors(o.Answer)
+	// The other members of a rejection are data for the workflow, such as a link at which the customer can pay.
+	if text, err := protocol.Lookup(o.Result, "/error"); err == nil && bytes.HasPrefix(text, []byte(`"`)) {
+		o.Result = bytes.Replace(o.Result, text, redact.Errors(text), 1)
+	}
 	return o
 }
 

@@ -205,3 +205,21 @@ func TestResponseToAReadDoesNotAnswerAWriteBesideIt(t *testing.T) {
 		t.Errorf("the outcome is %s", got.Kind)
 	}
 }
+
+// A Python tool's errors have this form too.
+func TestOnlyErrorsLoseTheirQueryValues(t *testing.T) {
+	t.Parallel()
+	const doc, text = `{"link":"/pay?session=7","error":"401 for /v1?key=k"}`, "401 for /v1?key=k"
+	redacted := func(kind tools.Kind) tools.Outcome {
+		return usercall.Redacted(t.Context(), tools.Request{}, func(context.Context, tools.Request) tools.Outcome {
+			return tools.Outcome{Kind: kind, Detail: text, ErrorText: text, Result: []byte(doc), Answer: []byte(doc)}
+		})
+	}
+	o := redacted(tools.Rejected)
+	if strings.Contains(o.Detail+o.ErrorText+string(o.Answer), "key=k") || string(o.Result) != strings.Replace(doc, "key=k", "key=***", 1) {
+		t.Errorf("a rejection has %q, %q, %s and %s", o.Detail, o.ErrorText, o.Answer, o.Result)
+	}
+	if o := redacted(tools.Succeeded); string(o.Result) != doc {
+		t.Errorf("a result became %s", o.Result)
+	}
+}

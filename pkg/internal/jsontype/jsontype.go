@@ -31,9 +31,19 @@ func KeepStructFields(err error, t reflect.Type) error {
 	if e, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
 		names, _ := structFields(t, e.Field, nil)
 		e.Field = strings.Join(names, ".")
+		if err.Error() == e.Error() {
+			return fieldError{err}
+		}
 	}
 	return err
 }
+
+// fieldError is a decoding error that names only struct fields. Its wording differs from that of encoding/json, whose paths
+// are masked in stored errors and logs.
+type fieldError struct{ error }
+
+func (e fieldError) Error() string { return strings.Replace(e.error.Error(), "unmarshal", "decode", 1) }
+func (e fieldError) Unwrap() error { return e.error }
 
 // structFields returns the struct fields on a dotted path below t, and whether t has that path.
 // outer has the structs that embed t, among which t itself can be.

@@ -130,7 +130,7 @@ func callAdapter(
 		// value may hold a secret. If the tool has a data policy, protect keeps the value out of the log too.
 		log.ErrorContext(ctx, "adapter panicked",
 			"tool", tool.Name, "operation_id", req.OperationID, "run_id", req.RunID,
-			"panic", protect(tools.Outcome{Detail: secret.Tracked(ctx).Text(fmt.Sprint(p))}).Detail, "stack", string(debug.Stack()))
+			"panic", protect(tools.Outcome{Detail: redact.Error(secret.Tracked(ctx).Text(fmt.Sprint(p)))}).Detail, "stack", string(debug.Stack()))
 		const detail = "the adapter panicked; its process log has the stack"
 		outcome, panicked = tools.Outcome{Kind: tools.Unknown, Detail: detail, OwnDetail: detail}, true
 		if _, isBug := p.(runtime.Error); isBug {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -60,6 +61,8 @@ func DescribeError(err error) (d protocol.MismatchDetail) {
 		// The stack of a panic follows the first line.
 		d.Error, d.Traceback, _ = strings.Cut(err.Error(), "\n")
 	}
+	d.Error = redact.Error(d.Error)
+	d.Traceback = redact.Error(d.Traceback)
 	d.Error = d.Error[:min(len(d.Error), maxBugText)]
 	d.Traceback = d.Traceback[:min(len(d.Traceback), maxBugText)]
 	return d

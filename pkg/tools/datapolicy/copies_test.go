@@ -11,7 +11,7 @@ import (
 
 func TestCopiesRedactsManyValues(t *testing.T) {
 	t.Parallel()
-	values := []string{"Ann & Bob", `say "hi"`, "123", "12", "abcdef", "abcdefgh", "ghijkl"}
+	values := []string{"Ann & Bob", `say "hi"`, "123", "12", "abcdef", "abcdefgh", "ghijkl", "/hooks/T1?v=2"}
 	for i := range 1000 {
 		values = append(values, fmt.Sprintf("account-%04d", i))
 	}
@@ -20,6 +20,7 @@ func TestCopiesRedactsManyValues(t *testing.T) {
 	copies.Learn(doc, "")
 	for text, want := range map[string]string{
 		"to account-0000, account-0999": "to ***, ***",
+		"Post /hooks/T1?v=***: EOF":     "Post ***: EOF",
 		"account-1000":                  "account-1000",
 		"?name=Ann+%26+Bob&x":           "?name=***&x",
 		`{"a":"say \"hi\""}`:            `{"a":"***"}`,

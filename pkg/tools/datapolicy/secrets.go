@@ -57,7 +57,7 @@ func (s *scrubber) learn(texts []string) {
 		if len(text) < shortestInside {
 			continue
 		}
-		for _, form := range redact.Spellings(text) {
+		for _, form := range spellings(text) {
 			s.forms[form] = true
 			if prefix := form[:shortestInside]; !slices.Contains(s.lengths[prefix], len(form)) {
 				s.lengths[prefix] = append(s.lengths[prefix], len(form))
@@ -142,4 +142,14 @@ func scalars(doc json.RawMessage) []string {
 		return nil
 	})
 	return texts
+}
+
+// spellings returns the forms in which a text may quote a value. In an error, a URL has already lost its query's values, but
+// its path may be secret too.
+func spellings(value string) []string {
+	forms := redact.Spellings(value)
+	if masked := redact.Error(value); masked != value && len(masked) >= shortestInside {
+		forms = append(forms, masked)
+	}
+	return forms
 }

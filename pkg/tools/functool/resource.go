@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/leasehold/leasehold/internal/text/redact"
 	"github.com/leasehold/leasehold/internal/tool/secret"
 )
 
@@ -142,7 +143,7 @@ func (r *Resource[T]) retire(log *slog.Logger) {
 	r.closing.Go(func() {
 		defer func() {
 			if p := recover(); p != nil { // a crash would leave the outcome of every running call unknown
-				log.Error("closing a resource panicked", "panic", v.secrets.Text(fmt.Sprint(p)))
+				log.Error("closing a resource panicked", "panic", redact.Error(v.secrets.Text(fmt.Sprint(p))))
 			}
 		}()
 		v.calls.Wait()

@@ -2,6 +2,7 @@ package slips_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"io"
 	"net/url"
@@ -168,7 +169,7 @@ func TestErrorsOfAWorkflowKeepNoSecret(t *testing.T) {
 	}
 	read := func(ctx context.Context) (int, error) {
 		key, _ := secret.Read(ctx)
-		return 0, workflow.Fail(&url.Error{Op: "Get", URL: "/rates?key=" + key, Err: io.EOF})
+		return 0, workflow.Fail(&url.Error{Op: "Get", URL: "/rates/key=" + key, Err: io.EOF})
 	}
 	w := s.runOrder(t, func(ctx context.Context, run *workflow.Run, _ slips.Item) error {
 		if _, err := workflow.Step(ctx, run, "handled", workflow.Policy{}, read); !errors.Is(err, io.EOF) {
@@ -182,6 +183,58 @@ func TestErrorsOfAWorkflowKeepNoSecret(t *testing.T) {
 	kept := w.Text(`SELECT string_agg(payload::text, ' ') FROM leasehold.run_journal`) + s.logged()
 	if strings.Contains(kept, "hunter2") || !strings.Contains(kept, "key=***") {
 		t.Errorf("the journal and the log have: %s", kept)
+	}
+}
+
+// linkError has a URL that is data for the workflow, and not part of its message.
+type linkError struct{ Link string }
+
+func (*linkError) Error() string { return "the customer must confirm" }
+
+func TestErrorsKeepNoQueryValueOrMapKey(t *testing.T) {
+	t.Parallel()
+	var s shop
+	leak := func(context.Context) (int, error) {
+		return 0, errors.Join(
+			&url.Error{Op: "Get", URL: "https://rates.example/v1?api_key=hunter2", Err: io.EOF},
+			json.Unmarshal([]byte(`{"hunter2":"x"}`), new(map[string]int)))
+	}
+	quota := errors.New("see https://rates.example/help?topic=quota")
+	rates := functool.Define("rates", functool.Options{}, func(ctx context.Context, _ int) (int, error) {
+		_, err := leak(ctx)
+		return 0, functool.Reject(err.Error())
+	})
+	p := s.afterCharge(func(ctx context.Context, run *workflow.Run, _ slips.Item) error {
+		failing := func(id protocol.StepID, err error) error {
+			_, err = workflow.Do(ctx, run, id, func(context.Context) (int, error) { return 0, err })
+			return err
+		}
+		_, leaked := leak(ctx)
+		link, _ := errors.AsType[*linkError](failing("link", &linkError{"https://pay.example/?session=7"}))
+		if _, ok := errors.AsType[*url.Error](failing("get", leaked)); !ok || !errors.Is(failing("quota", quota), quota) ||
+			link == nil || link.Link != "https://pay.example/?session=7" {
+			t.Errorf("the workflow cannot handle its errors; the link is %+v", link)
+		}
+		if _, err := rates.Call(ctx, run, "tool", 1); !errors.As(err, new(*workflow.CallError)) {
+			return err
+		}
+		return workflow.Fail(leaked)
+	})
+	p.Tools = append(p.Tools, rates.Factory())
+	w := labtest.New(t, &programs)
+	submit(w, "order", "true")
+	s.start(t, w, p, nil)
+	w.UntilRun(w.ActiveRun("order"), protocol.RunFailed)
+	for name, kept := range map[string]string{
+		"failure":  w.Text(`SELECT string_agg(failure::text, ' ') FROM leasehold.agent_runs`),
+		"journal":  w.Text(`SELECT string_agg(payload::text, ' ') FROM leasehold.run_journal`),
+		"result":   w.Text(`SELECT result::text FROM leasehold.tool_operations WHERE tool_name = 'rates'`),
+		"evidence": w.Text(`SELECT string_agg(j::text, ' ') FROM leasehold.operation_journal j`),
+		"log":      s.logged(),
+	} {
+		if strings.Contains(kept, "hunter2") || !strings.Contains(kept, "api_key=***") {
+			t.Errorf("the %s has: %s", name, kept)
+		}
 	}
 }
 
