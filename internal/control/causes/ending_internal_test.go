@@ -13,10 +13,12 @@ import (
 func TestCauseNamesTheCureForHowACallEnded(t *testing.T) {
 	t.Parallel()
 	for want, o := range map[string]dbquery.OperationFacts{
-		"raise the tool's timeout":        {Ended: string(tools.EndedByTimeout), Attention: "unknown"},
-		"supply its result":               {Ended: string(tools.EndedWithBadResult), Attention: "unknown"},
-		"capabilities.attempts is 3":      {Ended: string(tools.EndedWithError), MaxAttempts: 3},
-		"still running in the Python app": {HasSignature: true, Basis: "in_progress", Attempts: 2, ResponseStatus: statusConflict},
+		"raise the tool's timeout":         {Ended: string(tools.EndedByTimeout), Attention: "unknown"},
+		"supply its result":                {Ended: string(tools.EndedWithBadResult), Attention: "unknown"},
+		"add a rule to the tool's answers": {Ended: string(tools.EndedAmbiguously), Attention: "unknown"},
+		"the route to its service":         {Ended: string(tools.EndedWithoutRoute), Basis: "not_executed", ResponseStatus: 404},
+		"capabilities.attempts is 3":       {Ended: string(tools.EndedWithError), MaxAttempts: 3},
+		"still running in the Python app":  {HasSignature: true, Basis: "in_progress", Attempts: 2, ResponseStatus: statusConflict},
 	} {
 		var f dbquery.RunFacts
 		f.Gate = "open"

@@ -48,13 +48,13 @@ type slip struct {
 // restart is the name of the step that calls resize without arguments.
 const restart = "restart"
 
-// extra is the name of the slip that adds a member to a write.
-const extra = "extra"
+// addsMember reports whether the slip has a member that the function lacks.
+func (s slip) addsMember() bool { return s.name == "extra" || s.name == "misspelt amount" }
 
 func slips() []slip {
 	return []slip{
 		{"null", "pay", "}", `,"tip":null}`, true},
-		{extra, "pay", "}", `,"why":"due"}`, false},
+		{"extra", "pay", "}", `,"why":"due"}`, false},
 		{"empty", restart, "{}", "", true},
 		{"null arguments", restart, "{}", "null", true},
 		{"null choice", restart, "{}", `{"size":null}`, true},
@@ -82,7 +82,7 @@ type step struct {
 }
 
 func (s *step) mayFail() bool {
-	return strings.HasPrefix(s.name, "bad") || strings.HasPrefix(s.name, "skip") || s.slips > 0 && s.slip.name != extra
+	return strings.HasPrefix(s.name, "bad") || strings.HasPrefix(s.name, "skip") || s.slips > 0 && !s.slip.addsMember()
 }
 
 // Transcript serves one agent. Its methods may be called concurrently.
@@ -140,7 +140,7 @@ func (t *Transcript) MayNeedOperator() bool {
 
 // InsistsOnExtraMember is MayNeedOperator for a Python agent, whose framework tells the model of any other slip.
 func (t *Transcript) InsistsOnExtraMember() bool {
-	return t.insists && slices.ContainsFunc(t.steps, func(s *step) bool { return s.slip.name == extra })
+	return t.insists && slices.ContainsFunc(t.steps, func(s *step) bool { return s.slip.addsMember() })
 }
 
 // maxRequests ends a conversation that gets no further.

@@ -95,7 +95,7 @@ func TestStuckRunIsMeasuredAndAnnouncedAfterARefusal(t *testing.T) {
 	)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if requests.Add(1) == 1 {
-			http.Error(w, "no_service", http.StatusNotFound)
+			http.Error(w, "channel_is_archived", http.StatusGone)
 			return
 		}
 		var n struct{ Event, Cause string }
