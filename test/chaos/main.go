@@ -119,10 +119,11 @@ func execute(s *lab.Standalone, o options, folder string) figures {
 	f.PostgreSQL = db.cluster.Binaries().Version
 	programs := &lab.Programs{Root: ".", Extra: []string{"./test/chaos/internal/errands"}}
 	w := lab.NewWorld(s, db, programs)
+	// Without a witness, each crash would keep the gate closed for five more seconds, and too few calls would meet the other faults.
+	w.Override(map[string]string{"contract.witness_file": filepath.Join(s.TempDir(), "witness.json")})
 	if o.managed {
 		w.Override(map[string]string{
 			"contract.durability": "platform", "contract.reopen": "lossless", "contract.platform_fences": "true",
-			"contract.witness_file": filepath.Join(s.TempDir(), "witness.json"),
 		})
 	}
 	paths := addTools(w, svc)

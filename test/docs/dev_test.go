@@ -8,6 +8,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/testutil/doctest"
 	"github.com/leasehold/leasehold/internal/testutil/wiretest"
+	"github.com/leasehold/leasehold/test/lab"
 )
 
 func TestDevInstancesDoNotDisturbEachOther(t *testing.T) {
@@ -37,4 +38,18 @@ grep -F CONSOLE leasehold.yaml
 timeout 60 leasehold dev --reload 2>&1 | grep 'needs --app'
 `
 	doctest.Run(t, "```sh\n"+strings.ReplaceAll(commands, "CONSOLE", wiretest.ReserveAddress(t))+"```\n", userEnviron(t))
+}
+
+func TestDevNeedsNobodyAfterARestartOrAReset(t *testing.T) {
+	t.Parallel()
+	const commands = `cd "$FOLDER"
+for step in start restart reset; do
+  [ $step != reset ] || rm -r .leasehold
+  leasehold dev 2>$step.log & dev=$!
+  until grep -qs Ctrl-C $step.log; do kill -0 $dev; sleep 0.2; done
+  leasehold failover status
+  kill $dev; wait $dev
+done
+`
+	doctest.Run(t, "```sh\n"+commands+"```\n", append(userEnviron(t), "FOLDER="+lab.SharedDir(t)))
 }
