@@ -107,8 +107,8 @@ func (l *soakLoad) workflows(returned chan<- struct{}) []workflow.Workflow {
 		Body   json.RawMessage
 	}
 	tool := workflow.Tool[request, request]{Name: echoTool}
-	define := func(name string, count *atomic.Int64, first func(context.Context, *workflow.Run) error, last func() error) workflow.Definition[int, int] {
-		return workflow.Define(name, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+	define := func(name string, count *atomic.Int64, first func(context.Context, *workflow.Run) error, last func() error) workflow.Definition[struct{}, int] {
+		return workflow.Define(name, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 			err := first(ctx, run)
 			for _, step := range []protocol.StepID{"a", "b"} {
 				if err == nil {
@@ -125,7 +125,7 @@ func (l *soakLoad) workflows(returned chan<- struct{}) []workflow.Workflow {
 	nothing, succeed := func(context.Context, *workflow.Run) error { return nil }, func() error { return nil }
 	child := define(childFlow, &l.children, nothing, succeed)
 	callChild := func(ctx context.Context, run *workflow.Run) error {
-		_, err := child.Call(ctx, run, "child", 0)
+		_, err := child.Call(ctx, run, "child", struct{}{})
 		return err
 	}
 	task := define(benchFlow, &l.tasks, callChild, func() error {
@@ -140,7 +140,7 @@ func (l *soakLoad) workflows(returned chan<- struct{}) []workflow.Workflow {
 			return err
 		}
 		return callChild(ctx, run)
-	}, func() error { return workflow.ContinueAsNew(0) })
+	}, func() error { return workflow.ContinueAsNew(struct{}{}) })
 	return []workflow.Workflow{child, task, chain, define(tickFlow, &l.ticks, nothing, succeed)}
 }
 

@@ -25,7 +25,7 @@ func (s *scene) check(err error) {
 	}
 }
 
-func refund(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+func refund(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 	_, err := workflow.Tool[string, struct{}]{Name: "orders", Hold: workflow.HoldApproval}.Call(ctx, run, "pay", "DE-4711")
 	return 0, err
 }
@@ -114,33 +114,33 @@ func TestFailureCodeOutlastsArchivingAndMasking(t *testing.T) {
 	for code, c := range map[store.FailureCode]struct {
 		step protocol.StepID
 		act  func(*scene)
-		run  func(context.Context, *workflow.Run, int) (int, error)
+		run  func(context.Context, *workflow.Run, struct{}) (int, error)
 	}{
 		store.FailureDenied:   {"pay", (*scene).deny, refund},
 		store.FailureRejected: {"pay", (*scene).reject, refund},
-		store.FailureChild: {"", (*scene).deny, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
-			return child.Call(ctx, run, "sub", 0)
+		store.FailureChild: {"", (*scene).deny, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
+			return child.Call(ctx, run, "sub", struct{}{})
 		}},
-		store.FailureError: {"", (*scene).deny, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
-			_, err := refund(ctx, run, 0)
+		store.FailureError: {"", (*scene).deny, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
+			_, err := refund(ctx, run, struct{}{})
 			return 0, workflow.Fail(errors.New(fmt.Sprint(err)))
 		}},
-		store.FailureCall: {"pay", func(*scene) {}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+		store.FailureCall: {"pay", func(*scene) {}, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 			call := workflow.Tool[int, int]{Name: "orders"}.Start(ctx, run, "pay", 1)
 			call.Cancel(ctx)
 			return call.Get(ctx)
 		}},
-		store.FailureTimeout: {"", func(*scene) {}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+		store.FailureTimeout: {"", func(*scene) {}, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 			ctx, stop := context.WithTimeout(ctx, 100*time.Millisecond)
 			defer stop()
-			return refund(ctx, run, 0)
+			return refund(ctx, run, struct{}{})
 		}},
 		store.FailureRepeat: {"again", func(s *scene) {
 			s.Until("the failure", func() bool {
 				s.Succeed("once")
 				return s.Text(`SELECT status FROM leasehold.agent_runs`) == "failed"
 			})
-		}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+		}, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 			once := workflow.Tool[int, struct{}]{Name: "once"}
 			_, err := once.Call(ctx, run, "first", 1)
 			if err == nil {
@@ -154,7 +154,7 @@ func TestFailureCodeOutlastsArchivingAndMasking(t *testing.T) {
 			})
 			s.Exec(`SET LOCAL session_replication_role = replica;
 			  UPDATE leasehold.agent_runs SET deadline = now(); UPDATE leasehold.run_queue SET available_at = now(), ready = true`)
-		}, func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+		}, func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 			return 0, run.Sleep(ctx, "nap", time.Hour)
 		}},
 		store.FailureAttempts: {"", func(s *scene) {
@@ -162,7 +162,7 @@ func TestFailureCodeOutlastsArchivingAndMasking(t *testing.T) {
 				s.Exec(`UPDATE leasehold.run_queue SET available_at = now(), ready = true`)
 				return s.Text(`SELECT status FROM leasehold.agent_runs`) == "failed"
 			})
-		}, func(context.Context, *workflow.Run, int) (int, error) { return 0, errors.New("down") }},
+		}, func(context.Context, *workflow.Run, struct{}) (int, error) { return 0, errors.New("down") }},
 	} {
 		t.Run(string(code), func(t *testing.T) {
 			t.Parallel()
@@ -183,7 +183,7 @@ func TestFailureCodeOutlastsArchivingAndMasking(t *testing.T) {
 func TestMaskedResultAndValueSayWhy(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
-	id := runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ int) (string, error) {
+	id := runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ struct{}) (string, error) {
 		return hidden, workflow.Publish(ctx, run, "show", "card", hidden)
 	}))
 	runtest.Await(t, s.Scene, id, "succeeded")
@@ -203,7 +203,7 @@ func TestPublishedValueLastsUntilAFreshRetry(t *testing.T) {
 	t.Parallel()
 	s := setup(t, nil)
 	ctx, shop := t.Context(), s.as("shop")
-	runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+	runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 		for _, id := range []workflow.StepID{"a", "b"} {
 			quote, err := workflow.Signal[string]("price").Receive(ctx, run, id+".price")
 			if err == nil {
@@ -213,7 +213,7 @@ func TestPublishedValueLastsUntilAFreshRetry(t *testing.T) {
 				return 0, err
 			}
 		}
-		return 0, workflow.ContinueAsNew(0)
+		return 0, workflow.ContinueAsNew(struct{}{})
 	}))
 	send := func(price string) {
 		if _, err := s.Operator.SendSignal(ctx, store.Signal{TaskID: "job", Name: "price", Data: []byte(`"` + price + `"`)}, reviewer); err != nil {

@@ -71,7 +71,7 @@ func TestLongTextArrivesAsReplyEventAndQuestion(t *testing.T) {
 	s, text := setup(t, nil), strings.Repeat("<&\x01\x00", 64<<10)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ int) (bool, error) {
+	runtest.Start(t, s.Scene, workflow.Define("job", func(ctx context.Context, run *workflow.Run, _ any) (bool, error) {
 		request, err := workflow.Signal[workflow.Request[int]]("add").Receive(ctx, run, "request")
 		if err != nil {
 			return false, err

@@ -343,7 +343,10 @@ func TestCheckReadsTheInputOfPendingRuns(t *testing.T) {
 
 func TestCheckComparesContinuedStateWithItsWriter(t *testing.T) {
 	t.Parallel()
-	type before struct{ Cents int }
+	type before struct {
+		Cents int
+		Note  *string
+	}
 	type renamed struct{ Total int }
 	var s *checkSite
 	s = newCheckSite(t, workflow.Define("loop", func(ctx context.Context, _ *workflow.Run, _ before) (int, error) {
@@ -351,7 +354,7 @@ func TestCheckComparesContinuedStateWithItsWriter(t *testing.T) {
 		if _, err := s.Operator.PauseQueue(ctx, "default", store.Actor{Name: "test", Reason: "test"}); err != nil {
 			return 0, err
 		}
-		return 0, workflow.ContinueAsNew(before{5})
+		return 0, workflow.ContinueAsNew(before{Cents: 5})
 	}))
 	s.submit("loop", "loop", "{}")
 	s.until(`(SELECT count(*) FROM leasehold.agent_runs) = 2`)
@@ -359,6 +362,11 @@ func TestCheckComparesContinuedStateWithItsWriter(t *testing.T) {
 	report := s.check([]workflow.Workflow{workflow.Define("loop", func(context.Context, *workflow.Run, renamed) (int, error) { return 0, nil })})
 	if got := findingsOf(report, "loop"); !strings.HasPrefix(got, "misfit 1: the recorded input does not fit its type | the input with field Cents") {
 		t.Errorf("got %s", got)
+	}
+	type narrower struct{ Note *string }
+	report = s.check([]workflow.Workflow{workflow.Define("loop", func(context.Context, *workflow.Run, narrower) (int, error) { return 0, nil })})
+	if got := findingsOf(report, "loop"); !strings.Contains(got, "without that field") {
+		t.Errorf("a dropped field: got %s", got)
 	}
 }
 

@@ -153,8 +153,8 @@ func TestSayWarnsIfTheWorkflowDoesNotReceiveMessages(t *testing.T) {
 	s := serve(t)
 	runtest.StartRequestChat(t, s.Scene).Hold()
 	// This workflow receives one message in its first run, and then waits for another signal.
-	first := runtest.Start(t, s.Scene, workflow.Define("listener", func(ctx context.Context, run *workflow.Run, heard bool) (int, error) {
-		if heard {
+	first := runtest.Start(t, s.Scene, workflow.Define("listener", func(ctx context.Context, run *workflow.Run, heard *bool) (int, error) {
+		if heard != nil {
 			return workflow.Signal[int]("go").Receive(ctx, run, "go")
 		}
 		if _, err := agent.NextMessage.Receive(ctx, run, "next"); err != nil {

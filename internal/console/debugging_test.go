@@ -141,7 +141,7 @@ func TestInboxShowsTheMaskedArgumentsOfAnUnknownCall(t *testing.T) {
 func TestRunListNamesTheTaskOfACompensation(t *testing.T) {
 	t.Parallel()
 	s := setup(t)
-	runtest.Finish(t, s.Scene, workflow.Define("order-17", func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
+	runtest.Finish(t, s.Scene, workflow.Define("order-17", func(ctx context.Context, run *workflow.Run, _ struct{}) (int, error) {
 		_, err := workflow.Tool[int, struct{}]{Name: "pay", Compensate: &workflow.Compensation{Tool: "pay", Request: 2}}.Call(ctx, run, "pay", 1)
 		return 0, cmp.Or(err, workflow.Fail(errors.New("sold out")))
 	}))

@@ -103,7 +103,7 @@ func shopWorkflows() []workflow.Workflow {
 			_, err := workflow.Tool[any, json.RawMessage]{Name: "charge"}.Call(ctx, run, "charge", amount{4900})
 			return "paid", err
 		}),
-		workflow.Define("refund", func(ctx context.Context, run *workflow.Run, _ int) (string, error) {
+		workflow.Define("refund", func(ctx context.Context, run *workflow.Run, _ struct{}) (string, error) {
 			_, err := workflow.Tool[any, json.RawMessage]{Name: "refund"}.Call(ctx, run, "refund", amount{4900})
 			return "refunded", err
 		}),
@@ -113,7 +113,7 @@ func shopWorkflows() []workflow.Workflow {
 			}
 			return "sent", nil
 		}),
-		workflow.Define("signup", func(ctx context.Context, run *workflow.Run, _ int) (bool, error) {
+		workflow.Define("signup", func(ctx context.Context, run *workflow.Run, _ struct{}) (bool, error) {
 			return workflow.Signal[bool]("verified").Ask(ctx, run, "verify", "Does the VAT number match the company?").Get(ctx)
 		}),
 	}

@@ -109,7 +109,7 @@ func (b *stepBuilder) addWaits(e store.JournalEntry, names []string, questions [
 func (b *stepBuilder) addSignal(e store.JournalEntry, signal protocol.Event, invalid string) {
 	st := b.signalStep(e, signal.Name, e.StepID)
 	if invalid != "" {
-		st.Error = "a signal was ignored: " + invalid
+		st.Error = "a signal was not accepted: " + invalid
 		return
 	}
 	st.end(store.StepSucceeded, e.CreatedAt)

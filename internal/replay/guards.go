@@ -2,7 +2,6 @@ package replay
 
 import (
 	"encoding/json"
-	"reflect"
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
@@ -27,9 +26,6 @@ func (ReadOnly) RetryInsteadOfUndo() {}
 
 // InputType is nil, because a replay makes no new call whose request would need checking.
 func (ReadOnly) InputType(string) engine.InputType { return nil }
-
-// WarnOfLostFields does nothing, because nothing is stored.
-func (ReadOnly) WarnOfLostFields(reflect.Value) {}
 
 // HasTool is true, because a replay has no configuration.
 func (ReadOnly) HasTool(string) bool { return true }

@@ -3,6 +3,7 @@ package dispatcher
 import (
 	"context"
 	"fmt"
+	"runtime/debug"
 	"slices"
 	"time"
 
@@ -51,7 +52,12 @@ func (d *Dispatcher) watchAnnotations(ctx context.Context, pattern string, serve
 	}
 }
 
-func (d *Dispatcher) recordAnnotations(ctx context.Context, pattern string, server tools.Describer) error {
+func (d *Dispatcher) recordAnnotations(ctx context.Context, pattern string, server tools.Describer) (err error) {
+	defer func() {
+		if recover() != nil { // a crash would leave the outcome of every running call unknown; the value may hold a secret
+			err = fmt.Errorf("describe: the adapter panicked\n%s", debug.Stack())
+		}
+	}()
 	listed, err := server.Describe(ctx)
 	if err != nil {
 		return fmt.Errorf("describe: %w", err)

@@ -36,6 +36,9 @@ type MismatchDetail struct {
 	// Rejected is the step of a call whose request did not fit its tool's input type. The rejection is recorded, so a
 	// rollback does not free the run. The call is sent again only under a higher version.
 	Rejected StepID `json:"rejected,omitempty"`
+	// Signal is the name of a signal whose data does not fit its type. The run goes on when a signal of that name fits. A run that is
+	// continued drops the misfit.
+	Signal string `json:"signal,omitempty"`
 	// Crashed is set if the run has used up its attempts, and a worker died or stalled during them. Unless Retrying is set,
 	// the run waits until an operator continues it.
 	Crashed bool `json:"crashed,omitempty"`

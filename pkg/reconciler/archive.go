@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -69,7 +70,7 @@ func dueSince(rules store.Retention, began time.Time) store.Retention {
 	rules = slices.Clone(rules)
 	for i := range rules {
 		if rules[i].After > 0 {
-			rules[i].After += time.Since(began)
+			rules[i].After = durations.Sum(rules[i].After, time.Since(began))
 		}
 	}
 	return rules

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -113,7 +114,7 @@ func (r *Reconciler) warnOfShortRetentions() {
 		c := tool.Capabilities
 		// A resend can start only after the first claim has expired and max_request has passed. The service must then
 		// remember the idempotency key until the resend's grant ends. A grant lasts as long as a claim.
-		needs := 2*toolcall.ClaimLength(tool, r.cfg.ClaimTTL, r.cfg.Margin) + c.MaxRequest()
+		needs := durations.Sum(2*toolcall.ClaimLength(tool, r.cfg.ClaimTTL, r.cfg.Margin), c.MaxRequest())
 		if allowed := tools.Legal(c).Resend; c.Class == tools.ClassIdempotencyKey && c.RetentionMS > 0 && allowed <= needs {
 			r.log.Warn("a tool's retention leaves no time for a resend, so a lost response can need an operator",
 				"tool", name, "retention", c.Retention().String(), "max_request", c.MaxRequest().String(),

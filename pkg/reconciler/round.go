@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/internal/tool/resolution"
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
@@ -57,9 +58,9 @@ func (rd round) facts() tools.Facts {
 		Delivered:     rd.delivered,
 		RunLive:       d.RunLive,
 		ResendAfter:   d.ResendAfter - rd.after.Elapsed(),
-		RetentionLeft: d.RetentionLeft - rd.before.Elapsed(),
+		RetentionLeft: durations.Sum(d.RetentionLeft, -rd.before.Elapsed()),
 		MayForgetID:   resolution.MayForgetID(rd.capabilities, d.RetentionLeft),
-		SettleLeft:    max(d.SettleLeft+rd.maxJump, rd.clockWait()) - rd.after.Elapsed(),
+		SettleLeft:    max(durations.Sum(d.SettleLeft, rd.maxJump), rd.clockWait()) - rd.after.Elapsed(),
 		Cancelling:    d.Cancelling,
 		Authorized:    d.Authorized,
 		Rounds:        d.Rounds - 1,

@@ -8,6 +8,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -76,8 +77,8 @@ func deref[T any](p *T) T {
 	return *p
 }
 
-func micros(us int64) time.Duration { return time.Duration(us) * time.Microsecond }
-func millis(ms int64) time.Duration { return time.Duration(ms) * time.Millisecond }
+func micros(us int64) time.Duration { return durations.Times(us, time.Microsecond) }
+func millis(ms int64) time.Duration { return durations.Times(ms, time.Millisecond) }
 
 // milliseconds is a time.Duration that scans a number of milliseconds. NULL is zero.
 type milliseconds time.Duration

@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgtype"
 	"github.com/jackc/pgx/v5/pgtype/zeronull"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -195,6 +196,6 @@ func (s *Store) inFlightAdvice(ctx context.Context, id protocol.OperationID) str
 	if err != nil {
 		return why + "`leasehold operation show` says for how long"
 	}
-	wait := max(desk.ResendAfter, 0).Truncate(time.Second) + time.Second
+	wait := durations.Sum(max(desk.ResendAfter, 0).Truncate(time.Second), time.Second)
 	return why + fmt.Sprintf("Wait %s, check the service again, and then repeat this decision", wait)
 }

@@ -146,6 +146,11 @@ func (r *Registry) Close() error {
 	for i, name := range r.names {
 		if closer, ok := r.tools[name].Adapter.(io.Closer); ok {
 			closing.Go(func() {
+				defer func() {
+					if recover() != nil { // another role of this process may still be storing outcomes; the value may hold a secret
+						errs[i] = fmt.Errorf("close tool %q: the adapter panicked", name)
+					}
+				}()
 				if err := closer.Close(); err != nil {
 					errs[i] = fmt.Errorf("close tool %q: %w", name, err)
 				}

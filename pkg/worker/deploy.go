@@ -2,7 +2,6 @@ package worker
 
 import (
 	"encoding/json"
-	"reflect"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/engine"
@@ -30,12 +29,6 @@ func (*execution) BlocksOnRenamedCall() bool { return true }
 // InputType implements engine.Backend.
 func (e *execution) InputType(tool string) engine.InputType {
 	return e.session.Load().worker.rules.InputType(tool)
-}
-
-// WarnOfLostFields implements engine.Backend.
-func (e *execution) WarnOfLostFields(value reflect.Value) {
-	s := e.session.Load()
-	s.worker.lostFields.Check(s.log, value)
 }
 
 // IsLastAttempt reports whether the run has no attempt left after this one. If the query fails, it returns true to be

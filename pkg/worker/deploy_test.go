@@ -173,6 +173,21 @@ func TestContinuedInputIsLeftToTheWorkerThatWroteItsNewField(t *testing.T) {
 		DELETE FROM leasehold.queue_pauses`)
 	s.shows("waiting for a worker whose input type has field Cursor")
 	s.exec(`DELETE FROM leasehold.worker_reports WHERE name = 'test'`)
+	s.blocked("the input with field Cursor", "without that field")
+	s.continuePast("the recorded input does not fit its type")
+	s.ends(protocol.RunSucceeded, "older")
+}
+
+func TestContinuedInputMayLoseAFieldThatIsZero(t *testing.T) {
+	t.Parallel()
+	s := newShop(t, store.NewTask{Input: []byte(`{}`)})
+	s.deploy(workflow.Define("w", func(_ context.Context, _ *workflow.Run, in struct{ Page, Cursor int }) (int, error) {
+		s.exec(`INSERT INTO leasehold.queue_pauses (queue, actor, reason) VALUES ('default', 'test', 'hand over') ON CONFLICT DO NOTHING`)
+		return 0, workflow.ContinueAsNew(in)
+	}))
+	s.follow(2)
+	s.deploy(workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ byPage) (int, error) { return 0, pay(ctx, r, "older") }))
+	s.exec(`DELETE FROM leasehold.queue_pauses`)
 	s.ends(protocol.RunSucceeded, "older")
 }
 

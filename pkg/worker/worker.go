@@ -38,7 +38,6 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/rules"
 	"github.com/leasehold/leasehold/pkg/internal/contexts"
 	"github.com/leasehold/leasehold/pkg/internal/leader"
-	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -57,7 +56,6 @@ type Worker struct {
 	tools       map[string]*toolSnapshot
 	annotations annotations
 	log         *slog.Logger
-	lostFields  lostfield.Warner
 	metrics     Metrics
 
 	renewer    *renewer

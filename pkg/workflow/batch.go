@@ -46,6 +46,8 @@ type pendingCall struct {
 	intent, sealed Intent
 	repeat         bool
 	follows        protocol.OperationID
+	// unstorable is set if JSON loses a part of the request. It stops only a call that is not yet registered.
+	unstorable error
 	// span is the step's span in the journal. It is computed before forgetFailed drops the operations that it is derived from.
 	span span
 	// op is the call's operation. Its ID is empty until the call is matched or registered.
@@ -65,7 +67,7 @@ func (r *Run) newBatch(id protocol.StepID, options callOptions, calls ...Call) (
 			}
 			return nil, err
 		}
-		b.calls[i] = pendingCall{intent: in, repeat: c.Repeat, follows: c.Follows, span: r.journal.spanOf(c.Step)}
+		b.calls[i] = pendingCall{intent: in, repeat: c.Repeat, follows: c.Follows, unstorable: c.checkStorable(), span: r.journal.spanOf(c.Step)}
 		for _, op := range r.journal.calls[c.Step] {
 			put(&b.planned, op.RunID, max(b.planned[op.RunID], op.position))
 		}

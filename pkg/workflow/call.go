@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"reflect"
 
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/internal/vocab"
@@ -133,10 +132,6 @@ func (r *Run) intent(c Call) (Intent, error) {
 	undo, err := c.Compensate.register()
 	if err != nil {
 		return Intent{}, fmt.Errorf("compensation of step %q: %w", c.Step, bug("an undo is invalid", err))
-	}
-	r.backend.WarnOfLostFields(reflect.ValueOf(c.Request))
-	if undo != nil {
-		r.backend.WarnOfLostFields(reflect.ValueOf(c.Compensate.Request))
 	}
 	return Intent{
 		ID: id, Step: c.Step, Version: c.Version,

@@ -27,7 +27,7 @@ func (r *Run) Checkpoint(ctx context.Context, v any) error {
 		return err
 	}
 	defer r.leave()
-	payload, err := encodeValue(r, "a checkpoint", v)
+	payload, err := encodeValue("a checkpoint", v)
 	if err == nil {
 		payload, err = normalize(payload)
 	}
@@ -79,7 +79,7 @@ func (r *Run) LastCheckpoint(v any) (bool, error) {
 	}
 	stored := storedValue{noun: "checkpoint", source: "the checkpoint", shape: checkpointShape, data: raw}
 	t := reflect.TypeOf(v)
-	if err := r.checkFit(stored, valueType{jsontype.Name(t), r.shapes.of(t)}, nil); err != nil {
+	if err := r.checkFit(stored, valueType{name: jsontype.Name(t), shape: r.shapes.of(t)}, nil); err != nil {
 		return false, err
 	}
 	if r.checkpoints.written == 0 && !r.checkpoints.unsaved && r.checkpoints.earlier == nil {

@@ -3,7 +3,6 @@ package workflow
 import (
 	"encoding/json"
 	"fmt"
-	"reflect"
 )
 
 // ContinueAsNew returns an error for the workflow to return. The run then succeeds, and its task gets
@@ -14,13 +13,12 @@ func ContinueAsNew[In any](input In) error {
 	if err != nil {
 		return Fail(fmt.Errorf("continue as new: %w", err))
 	}
-	return &continuation{body, reflect.ValueOf(input)}
+	if err := checkStorable("the input of another run", input); err != nil {
+		return fmt.Errorf("continue as new: %w", err)
+	}
+	return &continuation{body}
 }
 
-type continuation struct {
-	input json.RawMessage
-	// value is what input was encoded from.
-	value reflect.Value
-}
+type continuation struct{ input json.RawMessage }
 
 func (*continuation) Error() string { return "continue as new" }

@@ -190,7 +190,7 @@ func TestLoggerIsSilentOnReplay(t *testing.T) {
 	t.Parallel()
 	l, logged := newLedger(), &bytes.Buffer{}
 	for steps := range 3 {
-		state := l.state("null")
+		state := l.state("0")
 		state.Logger = slog.New(slog.NewTextHandler(logged, nil))
 		workflow.Execute(t.Context(), workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ int) (int, error) {
 			log := r.Logger().With("order", 41)

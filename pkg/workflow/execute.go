@@ -95,7 +95,6 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 	out := Outcome{Kind: Succeeded, Result: result}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		out.Result, out.Continued, err = next.input, true, nil
-		r.backend.WarnOfLostFields(next.value)
 	}
 	if err != nil {
 		if _, invalid := errors.AsType[*json.SyntaxError](err); invalid && r.oversized != nil {
@@ -161,6 +160,7 @@ func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error)
 			if p := recover(); p != nil {
 				ans = answer{err: panicError(p)}
 			}
+			ans.err = usableError(ans.err)
 			done <- ans
 		}()
 		value, err := run.callWorkflow(ctx, wf)
@@ -169,7 +169,7 @@ func invoke(ctx context.Context, wf Workflow, run *Run) (json.RawMessage, error)
 			return
 		}
 		// Encoding is user code too (MarshalJSON).
-		result, err := encodeValue(run, "the workflow's result", value)
+		result, err := encodeValue("the workflow's result", value)
 		if err != nil {
 			err = fmt.Errorf("result of the run: %w", err)
 		}

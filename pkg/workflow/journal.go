@@ -64,6 +64,8 @@ type journal struct {
 	waits    map[protocol.StepID]journaledWait
 	// invalid has the reason why a step ignored its last signal.
 	invalid map[protocol.StepID]string
+	// misfits has, for each name, this run's signals that wait for code that can read them, oldest first. The execution updates it.
+	misfits map[string][]misfit
 	// cancels has the last cancellation of each step. The execution updates it.
 	// Invariant: no restart of the step follows it.
 	cancels map[protocol.StepID]cancellation
@@ -227,6 +229,9 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 	if rec.Note == nil || rec.Note.Skipped == nil && rec.Note.Allowed == nil {
 		j.final = note{}
 	}
+	if rec.Received != nil && j.isOwn(e.RunID) { // a task retry leaves a misfit behind, like any unreceived signal
+		j.addReceipt(*rec.Received)
+	}
 	switch {
 	case rec.Note != nil:
 		n, err := decodeNote(e.Payload)
@@ -310,6 +315,7 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 	case n.Allowed != nil:
 		j.allowed = append(j.allowed, *n.Allowed)
 		j.excuse(n.Excused, position)
+		j.dropMisfits(func(m misfit) bool { return m.mismatch() == *n.Allowed })
 	case n.Final:
 		j.final, j.finalRun = *n, e.RunID
 		if n.Chosen {

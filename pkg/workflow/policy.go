@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -29,7 +30,7 @@ type Policy struct {
 
 // Step is [Do] with a policy. Attempt N, from the second on, is journaled as step "id/N".
 func Step[T any](ctx context.Context, run *Run, id StepID, policy Policy, fn func(context.Context) (T, error)) (T, error) {
-	step := &localStep{id: id, fn: storing(run, fn), doOptions: readInto(new(T))}
+	step := &localStep{id: id, fn: storing(fn), doOptions: readInto(new(T))}
 	if err := cmp.Or(run.runLocal(ctx, id, policy, []*localStep{step}), step.err); err != nil {
 		var zero T
 		return zero, err
@@ -48,7 +49,7 @@ func Map[In, Out any](
 	for i, item := range items {
 		steps[i] = &localStep{
 			id: protocol.StepID(fmt.Sprintf("%s.%d", id, i)),
-			fn: storing(run, func(ctx context.Context) (Out, error) { return fn(ctx, item) }),
+			fn: storing(func(ctx context.Context) (Out, error) { return fn(ctx, item) }),
 
 			doOptions: readInto(new(Out)),
 		}
@@ -73,13 +74,13 @@ func Map[In, Out any](
 	return values, errors.Join(errs...)
 }
 
-func storing[T any](r *Run, fn func(context.Context) (T, error)) func(context.Context) (json.RawMessage, error) {
+func storing[T any](fn func(context.Context) (T, error)) func(context.Context) (json.RawMessage, error) {
 	return func(ctx context.Context) (json.RawMessage, error) {
 		value, err := fn(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return encodeValue(r, "a step's result", value)
+		return encodeValue("a step's result", value)
 	}
 }
 
@@ -112,7 +113,7 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 	}
 	lasting, failures := stepFailure{journaled: true}, len(r.failures)
 	pause := cmp.Or(p.Backoff, time.Second)
-	longest := cmp.Or(p.MaxBackoff, 100*pause)
+	longest := cmp.Or(p.MaxBackoff, durations.Times(100, pause))
 	for attempt := 1; ; attempt++ {
 		if err := r.runRound(ctx, id, p, attempt, steps); err != nil {
 			return err
@@ -152,7 +153,7 @@ func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps 
 		if err := r.Sleep(stepctx.WithBackoff(ctx, next), backoffID, left); err != nil {
 			return err
 		}
-		pause *= 2
+		pause = durations.Times(2, pause)
 	}
 }
 

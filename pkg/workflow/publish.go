@@ -1,10 +1,10 @@
 package workflow
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
-	"reflect"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -28,7 +28,6 @@ func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value
 		if err != nil {
 			return nil, Fail(fmt.Errorf("step %q: publish %q: %w", id, name, err))
 		}
-		run.backend.WarnOfLostFields(reflect.ValueOf(value))
 		return data, nil
 	})
 	return err
@@ -63,7 +62,7 @@ func encodePublished[T any](name string, value T) (json.RawMessage, error) {
 		return nil, fmt.Errorf("the name must be valid as a signal name: %w", bug("a published name is invalid", err))
 	}
 	data, err := json.Marshal(value)
-	if err != nil {
+	if err := cmp.Or(err, checkStorable("a published value", value)); err != nil {
 		return nil, fmt.Errorf("%w: value: %w", protocol.ErrInvalid, unencodable("a published value", err))
 	}
 	if err := protocol.CheckSize(len(data), maxPublished); err != nil {

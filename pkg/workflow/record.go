@@ -84,6 +84,11 @@ type receipt struct {
 	protocol.Event
 	// Invalid says why the signal was ignored. Its step keeps waiting.
 	Invalid string `json:"invalid,omitempty"`
+	// Waits marks an invalid signal that later code may receive; see misfitsignal.go. Submitter then has the event's FromSubmitter.
+	Waits     bool `json:"waits,omitempty"`
+	Submitter bool `json:"submitter,omitempty"`
+	// Again marks the receipt of such a signal, which an earlier entry has taken out of the mailbox.
+	Again bool `json:"again,omitempty"`
 }
 
 // cancelRecord cancels the unsent operations of Steps, or the Child of its one step.

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"reflect"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -65,10 +64,9 @@ func (s Signal[T]) send(ctx context.Context, r *Run, id StepID, data T, receiver
 	body, encodeErr := encodeSignal(data)
 	if done := r.journal.steps[id]; done.Send != nil {
 		err = r.checkSent(id, done.record, to, body)
-	} else if err = cmp.Or(err, protocol.ValidateSignalName(to.Name), encodeErr); err != nil {
+	} else if err = cmp.Or(err, protocol.ValidateSignalName(to.Name), encodeErr, checkStorable("a signal's data", data)); err != nil {
 		err = r.fail(id, Fail(bug("a signal cannot be sent", fmt.Errorf("signal of step %q: %w", id, err))))
 	} else {
-		r.backend.WarnOfLostFields(reflect.ValueOf(data))
 		err = r.sendNew(ctx, id, to, body)
 	}
 	if err == nil { // the receiver may act on the signal, so it counts like the start of a child

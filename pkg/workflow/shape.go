@@ -4,16 +4,15 @@ import (
 	"bytes"
 	"cmp"
 	"crypto/sha256"
-	"encoding"
 	"encoding/hex"
 	"encoding/json"
-	jsonv2 "encoding/json/v2"
 	"errors"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/pkg/internal/jsontype"
@@ -54,11 +53,14 @@ func newShape(fields []string) shape {
 type valueType struct {
 	name string
 	shape
+	// hasDefaults is set if a missing field can be read as another value than zero.
+	hasDefaults   bool
+	decodesItself bool
 }
 
 func typeOf[T any](r *Run) valueType {
 	t := reflect.TypeFor[T]()
-	return valueType{jsontype.Name(t), r.shapes.of(t)}
+	return valueType{name: jsontype.Name(t), shape: r.shapes.of(t), decodesItself: jsontype.DecodesItself(t)}
 }
 
 // shapeOfStep returns the shape of a step's result. t is nil for a record that does not define it.
@@ -72,7 +74,8 @@ func (r *Run) shapeOfStep(id protocol.StepID, t reflect.Type) shape {
 // readsNullAsValue reports whether t is a type without fields whose zero value looks like a real result, such as false or "".
 func readsNullAsValue(t reflect.Type) bool {
 	return t != nil && t != reflect.TypeFor[json.RawMessage]() &&
-		(t.Kind() <= reflect.Complex128 || t.Kind() == reflect.String || t.Kind() == reflect.Slice)
+		(t.Kind() <= reflect.Complex128 || t.Kind() == reflect.String || t.Kind() == reflect.Slice || t.Kind() == reflect.Map ||
+			t.Kind() == reflect.Array || t.Kind() == reflect.Struct && jsontype.DecodesItself(t))
 }
 
 // shapes holds the shapes of a run.
@@ -134,10 +137,7 @@ func (s *shapes) attach(rec *record, own shape) (written func()) {
 
 // appendFields adds the paths below a value of type t. outer has the structs that enclose it.
 func appendFields(fields []string, prefix string, t reflect.Type, outer []reflect.Type) []string {
-	decoders := []reflect.Type{
-		reflect.TypeFor[json.Unmarshaler](), reflect.TypeFor[jsonv2.UnmarshalerFrom](), reflect.TypeFor[encoding.TextUnmarshaler](),
-	}
-	if len(fields) >= maxShapeFields || slices.Contains(outer, t) || slices.ContainsFunc(decoders, reflect.PointerTo(t).Implements) {
+	if len(fields) >= maxShapeFields || slices.Contains(outer, t) || jsontype.DecodesItself(t) {
 		return fields
 	}
 	outer = append(outer, t)
@@ -177,14 +177,18 @@ func renamed(before, now []string, data json.RawMessage) (from, to string) {
 // have a value in data count. If it is false, only paths without a value count.
 func onlyIn(fields, others []string, data json.RawMessage, stored bool) int {
 	return slices.IndexFunc(fields, func(path string) bool {
-		known := slices.ContainsFunc(others, func(other string) bool { return strings.EqualFold(path, other) })
-		return path != "" && !known && hasField(data, strings.Split(path, ".")) == stored
+		return path != "" && !hasPath(others, path) && anyAt(data, strings.Split(path, "."), func(v json.RawMessage) bool { return !null(v) }) == stored
 	})
 }
 
-func hasField(data json.RawMessage, path []string) bool {
+func hasPath(fields []string, path string) bool {
+	return slices.ContainsFunc(fields, func(field string) bool { return strings.EqualFold(field, path) })
+}
+
+// anyAt reports whether data has a value at path that matches.
+func anyAt(data json.RawMessage, path []string, match func(json.RawMessage) bool) bool {
 	if len(path) == 0 {
-		return !null(data)
+		return match(data)
 	}
 	var (
 		members map[string]json.RawMessage
@@ -198,7 +202,7 @@ func hasField(data json.RawMessage, path []string) bool {
 			items = append(items, member)
 		}
 	}
-	return slices.ContainsFunc(items, func(item json.RawMessage) bool { return hasField(item, path[1:]) })
+	return slices.ContainsFunc(items, func(item json.RawMessage) bool { return anyAt(item, path[1:], match) })
 }
 
 // storedValue is JSON from the database that the code reads into a Go value.
@@ -228,6 +232,9 @@ func (r *Run) checkFit(v storedValue, t valueType, err error) error {
 		}
 		if e, ok := errors.AsType[*hosting.MisfitError](err); ok && e.Field != "" {
 			m.Requested += ", with field " + e.Field
+		}
+		if field := lostField(err); field != "" {
+			m.Requested += ", with field " + field
 		}
 		return cmp.Or(r.blockWith(m, v.unreadable), err)
 	}
@@ -292,31 +299,41 @@ func (r *Run) checkResultType(kind string, id protocol.StepID, raw json.RawMessa
 	v := storedValue{noun: "result", source: fmt.Sprintf("%s %q", kind, id), shape: r.shapes.steps[id], data: raw, tool: call.Tool}
 	err = r.checkFit(v, t, err)
 	if child, ok := r.journal.children[id]; ok && err == nil {
-		return r.checkWriter(v, child.TaskID, t, keepsAll, nil)
+		return r.checkWriter(v, child.TaskID, t, keepsAll)
 	}
 	return err
 }
 
 func decodeInput[T any](r *Run) (input T, err error) {
 	t := typeOf[T](r)
-	if err := r.checkInputType(t, decodesWhole[T], decode(r.RawInput(), &input)); err != nil {
+	whole := sync.OnceValue(func() bool { return decodesWhole[T](r.RawInput()) })
+	var lost error
+	if err = decode(r.RawInput(), &input); err == nil && !r.hasReadInput() {
+		lost = checkLost[T](r.RawInput(), t.decodesItself || whole())
+	}
+	if err := r.checkInputType(t, func(json.RawMessage) bool { return whole() }, err, lost); err != nil {
 		return input, err
 	}
 	r.declareInput(t.shape)
 	return input, nil
 }
 
+// hasReadInput reports whether an earlier execution has gone on with the run's input.
+func (r *Run) hasReadInput() bool {
+	return r.journal.length+len(r.state.Checkpoints)+len(r.state.Awaiting) > 0
+}
+
 // checkInputType is checkResultType for the run's input. If the input does not fit t, the run normally fails. The run is blocked
-// instead if an earlier execution has read the input, or if another release of the workflow has written it.
-func (r *Run) checkInputType(t valueType, keepsAll func(json.RawMessage) bool, err error) error {
+// instead if an earlier execution has read the input, or if another run has written it. lost is described at checkUnreadInput.
+func (r *Run) checkInputType(t valueType, keepsAll func(json.RawMessage) bool, err, lost error) error {
 	v := storedValue{noun: "input", source: "the input", shape: inputShape, data: r.RawInput()}
-	if r.journal.length+len(r.state.Checkpoints) > 0 {
+	if r.hasReadInput() {
 		err = r.checkFit(v, t, err)
 	} else {
-		err = r.checkWriter(v, "", t, keepsAll, err)
+		err = r.checkUnreadInput(v, t, keepsAll, err, lost)
 	}
 	if err == nil {
-		err = r.leaveToWriter(t, keepsAll)
+		err = r.checkContinuedState(v, t, keepsAll)
 	}
 	if err != nil {
 		return cmp.Or(r.endedError(), Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))

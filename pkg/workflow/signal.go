@@ -13,21 +13,23 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/jsontype"
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/reply"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
 // Signal is the name of a signal whose data is a T.
 //
-// Signals of one name are buffered, and received in order of arrival. A signal whose data does not
-// fit T is journaled as invalid, and the step keeps waiting.
+// Signals of one name are buffered, and received in order of arrival. A signal whose data does not fit T, or would leave a
+// value zero by mistake, blocks the run, so that the wait does not time out. The run goes on when the next signal of the name fits,
+// when a deploy makes the first one fit, or when an operator continues the run without it.
 type Signal[T any] string
 
 // Request is the data of a signal whose sender, such as client.Request, waits for a reply. Receive it with a
 // Signal[Request[T]], and reply with [Publish] under the name ReplyTo. To reply after [ContinueAsNew], put ReplyTo in
 // the new run's input.
 //
-// A signal without a valid ReplyTo is invalid, so the code never receives it.
+// A signal without a valid ReplyTo does not fit.
 type Request[T any] struct {
 	Data    T      `json:"data"`
 	ReplyTo string `json:"reply_to"`
@@ -36,9 +38,15 @@ type Request[T any] struct {
 // requestType is implemented by every Request, so that a signal of such a type can be recognized and validated. An
 // UnmarshalJSON method on Request could validate it too, but would hide the fields of T from the check for renamed
 // fields.
-type requestType interface{ isRequest() }
+type requestType interface {
+	checkRequest(signal json.RawMessage) error
+}
 
-func (Request[T]) isRequest() {}
+func (Request[T]) checkRequest(signal json.RawMessage) error {
+	var request reply.Request
+	_ = json.Unmarshal(signal, &request) // Validate reports that
+	return cmp.Or(reply.Validate(signal), lostfield.CheckNull(reflect.TypeFor[T](), request.Data))
+}
 
 // Receive waits for the next signal. A deadline on ctx is durable; a signal that arrives after it
 // stays buffered.
@@ -64,7 +72,7 @@ func (s Signal[T]) Ask(ctx context.Context, run *Run, id StepID, question string
 	})}
 }
 
-// TryReceive returns the next signal if one has arrived. It does not wait.
+// TryReceive returns the next signal if one has arrived. It does not wait, unless that signal does not fit T.
 func (s Signal[T]) TryReceive(ctx context.Context, run *Run, id StepID) (data T, ok bool, err error) {
 	f := run.start(ctx, id, "Signal", func(context.Context) (source, error) {
 		src, err := s.source(run, id, "")
@@ -97,16 +105,14 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		Step: id, Signal: src.name, Text: strings.ReplaceAll(question, "\x00", "\ufffd"), Example: example, Problem: run.journal.invalid[id],
 	}
 	src.check = func(e protocol.Event) error {
-		// The API and signal_task refuse a submitter's answer to an open question. A signal that was sent before the
-		// question was asked passes that check, so check again here.
-		if question != "" && e.FromSubmitter {
+		if src.refusesSender(e) {
 			return fmt.Errorf("it was sent by %s, and only an operator can answer a question", e.Sender)
 		}
 		if hosted {
 			return run.validateHosted(step, e.Data)
 		}
-		if src.data.Implements(reflect.TypeFor[requestType]()) {
-			if err := reply.Validate(e.Data); err != nil {
+		if request, ok := reflect.TypeAssert[requestType](reflect.New(indirect(src.data))); ok {
+			if err := request.checkRequest(e.Data); err != nil {
 				return err
 			}
 		}
@@ -115,7 +121,10 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		if question != "" {
 			dec.DisallowUnknownFields()
 		}
-		return jsontype.KeepStructFields(dec.Decode(new(T)), reflect.TypeFor[T]())
+		if err := dec.Decode(new(T)); err != nil {
+			return jsontype.KeepStructFields(err, src.data)
+		}
+		return checkLost[T](e.Data, decodesWhole[T](e.Data))
 	}
 	name := run.journal.waits[id].signal
 	if src.recorded != nil {
@@ -125,6 +134,13 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 		err = run.block(protocol.Mismatch{Reason: "the signal changed", Recorded: describeSignal(id, name), Requested: describeSignal(id, src.name)})
 	}
 	return src, err
+}
+
+func indirect(t reflect.Type) reflect.Type {
+	if t.Kind() == reflect.Pointer {
+		return t.Elem()
+	}
+	return t
 }
 
 func describeSignal(id protocol.StepID, name string) string {
@@ -139,6 +155,14 @@ type signalSource struct {
 	check    func(protocol.Event) error
 	recorded *receipt
 	data     reflect.Type
+	// problems has the result of check for each event, as text.
+	problems map[int64]string
+}
+
+// refusesSender reports whether e is a submitter's answer to a question. The API and signal_task refuse one while the question
+// is open, but a signal that was sent before that passes their check.
+func (s *signalSource) refusesSender(e protocol.Event) bool {
+	return s.question.Text != "" && e.FromSubmitter
 }
 
 // noteStart queues a note that this step has begun to wait for a signal, unless the step already has a journal entry.
@@ -179,13 +203,15 @@ func (s *signalSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
 	if s.endedError() != nil || s.checkNewSignal(s.id, s.name) != nil {
 		return time.Time{}, false
 	}
-	if e, ok := s.mailbox.events[s.name]; ok {
-		err := s.check(e)
-		if err == nil {
-			return s.local(e.At), true
-		}
-		s.question.Problem = describeInvalid(err)
-		_ = s.receive(ctx, s.id, receipt{e, s.question.Problem}, nil)
+	if e, ok := s.mailbox.events[s.name]; ok && s.refusesSender(e) {
+		_ = s.setAside(ctx, false)
+	}
+	got, blocked := s.next()
+	if got != nil {
+		return s.local(got.At), true
+	}
+	if blocked != nil && (w.obstacle == nil || blocked.at.Before(w.obstacle.at)) {
+		w.obstacle = blocked
 	}
 	// Each signal is checked when it arrives, so that an invalid answer is asked for again.
 	w.Events, w.Any = append(w.Events, s.name), true
@@ -200,14 +226,21 @@ func (s *signalSource) outcome(ctx context.Context) (json.RawMessage, error) {
 	if s.recorded != nil {
 		return normalize(s.recorded.Data)
 	}
-	e, ok := s.arrived(ctx, s.name)
-	if !ok {
+	got, _ := s.next()
+	if deadline, bounded := ctx.Deadline(); got == nil || bounded && s.local(got.At).After(deadline) {
 		return nil, s.fail(s.id, Fail(s.interrupted(ctx, s.id, false)))
 	}
-	if err := s.receive(ctx, s.id, receipt{Event: e}, s.data); err != nil {
+	err := s.receive(ctx, s.id, *got, s.data)
+	if errors.Is(err, errCorrected) {
+		s.passOver(got.ID)
+		if _, err = s.waitFor(ctx, false, &future{source: s}); err == nil {
+			return s.outcome(ctx)
+		}
+	}
+	if err != nil {
 		return nil, err
 	}
-	return normalize(e.Data)
+	return normalize(got.Data)
 }
 
 // describeInvalid words a decoding error for an operator, without Go's type names.

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
@@ -40,7 +41,7 @@ func (r *Run) startTimer(ctx context.Context, id protocol.StepID, d time.Duratio
 			return timerSource{r, id, r.local(done.at.Add(time.Duration(done.Sleep.Millis) * time.Millisecond)), sleeps}, nil
 		}
 		// Round up to whole milliseconds, the journal's precision.
-		millis := (d + time.Millisecond - 1).Milliseconds()
+		millis := durations.Sum(d, time.Millisecond-1).Milliseconds()
 		err := r.save(ctx, RecordStep, id, record{Sleep: &sleepRecord{Millis: millis, Backoff: backoff, Retry: retry}}, nil)
 		return timerSource{r, id, time.Now().Add(time.Duration(millis) * time.Millisecond), sleeps}, err
 	})

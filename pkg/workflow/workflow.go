@@ -69,8 +69,8 @@ type Definition[In, Out any] struct {
 	configured
 }
 
-// Define returns a typed workflow. A task whose input does not fit In fails without a
-// retry. knownErrors is [Options.Errors].
+// Define returns a typed workflow. A task whose input does not fit In, or would leave a value zero by mistake, fails before its
+// first step. Use struct{} for a workflow without input. knownErrors is [Options.Errors].
 func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, input In) (Out, error), knownErrors ...error) Definition[In, Out] {
 	wf := function{name, func(ctx context.Context, run *Run) (any, error) {
 		input, err := decodeInput[In](run)
@@ -80,6 +80,7 @@ func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, inp
 		result := typeOf[Out](run)
 		run.declareResult(result.shape) // stored with the next journal entry, which saves a separate write
 		out, err := fn(ctx, run, input)
+		err = usableError(err)
 		if !run.busy.Load() {
 			run.declareOutput(typeOf[In](run).shape, result.shape, err)
 		}

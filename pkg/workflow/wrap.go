@@ -54,6 +54,7 @@ func (w wrapped) Run(ctx context.Context, run *Run) (result any, err error) {
 			if p := recover(); p != nil {
 				result, err = nil, panicError(p)
 			}
+			err = usableError(err) // the middleware may call its methods too
 			held = run.busy.CompareAndSwap(false, true)
 		}()
 		result, err = w.Workflow.Run(withValues{ctx, context.WithoutCancel(values)}, run)

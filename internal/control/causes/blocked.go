@@ -22,6 +22,9 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 	case d.Crashed:
 		return newCause(store.CauseBlocked, f.Since, m.Reason,
 			"Find the crash in the logs of its workers or their app, and deploy a fix. "+IfContinued(m, d)+" "+cancelUndoes)
+	case d.Signal != "":
+		return newCause(store.CauseBlocked, f.Since, "signal "+d.Signal+" does not fit its type: "+d.Error,
+			"Send it again with corrected data, for which its key is free, or deploy a type that reads it. Its wait does not time out meanwhile. "+IfContinued(m, d))
 	case d.Error != "":
 		cure := cmp.Or(cureOfRejection(d), "Roll back, or correct "+m.Requested+" and deploy.")
 		return newCause(store.CauseBlocked, f.Since, m.Reason+"; "+d.Error, cure+" The run then goes on by itself. "+cancelUndoes)
@@ -67,6 +70,8 @@ func IfContinued(m protocol.Mismatch, detail *protocol.MismatchDetail) string {
 		return "`run continue` gives it one more attempt. If that ends its worker too, it is blocked again."
 	case m.Recorded == "":
 		return "It cannot be continued: " + m.Reason + "."
+	case d.Signal != "":
+		return "`run continue` would drop the signals " + d.Signal + " that do not fit. The wait can then time out, which can fail the run and start its undos."
 	case d.Unreadable:
 		return "`run continue` would give the code an error or an empty field in place of " + m.Recorded + ", which can fail the run and start its undos."
 	case d.Repeats:

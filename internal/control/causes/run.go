@@ -102,7 +102,7 @@ func (d Diagnosis) parkCause(f dbquery.RunFacts) *store.Cause {
 			"Cancel it again only if it was cancelled in the lost period. That starts its undos, so keep the effects if that cancellation did. "+vocab.SeeQuestions)
 	case f.MissingField != "":
 		return newCause(store.CauseNoWorker, f.Since, "no worker whose input type has field "+f.MissingField+" has taken it",
-			"Finish the rollout. Once the worker that wrote the field has stopped, any worker takes the run and drops the field.")
+			"Finish the rollout. Once the worker that wrote the field has stopped, a worker without the field blocks the run.")
 	case f.MissingApp != "":
 		return newCause(store.CauseNoWorker, f.Since, f.MissingApp, "Check the app beside each worker of its queue. The run uses no attempts meanwhile.")
 	case f.MissingTool != "":

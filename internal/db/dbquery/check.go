@@ -67,7 +67,7 @@ const readShapeOfWriterSQL = `WITH RECURSIVE reader AS (
     SELECT w.depth + 1, r.resumed_from, w.names FROM writer w
     CROSS JOIN LATERAL (SELECT x.resumed_from FROM leasehold.all_runs x WHERE x.run_id = w.run_id OFFSET 0) r WHERE r.resumed_from IS NOT NULL
   )
-  SELECT j.payload -> 'shapes' -> n.name FROM writer w
+  SELECT (j.payload -> 'shapes' -> n.name) || CASE WHEN 'next' = ANY (w.names) THEN '["(continued)"]' ELSE '[]' END::jsonb FROM writer w
   CROSS JOIN LATERAL unnest(w.names) WITH ORDINALITY n(name, rank)
   CROSS JOIN LATERAL (SELECT e.kind, e.revision, e.payload FROM leasehold.all_run_journal e WHERE e.run_id = w.run_id OFFSET 0) j
   WHERE j.kind IN ('step', 'plan', 'note', 'event') AND j.payload -> 'shapes' ? n.name

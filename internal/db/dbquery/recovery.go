@@ -9,6 +9,7 @@ import (
 	"github.com/jackc/pgx/v5/pgxpool"
 
 	"github.com/leasehold/leasehold/internal/db/dbcall"
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -110,7 +111,7 @@ func scanHeldCall(row pgx.CollectableRow) (HeldCall, error) {
 	c := v.HeldCall
 	c.Body, c.Capabilities = v.RequestBody, v.RawCapabilities
 	c.Fence = protocol.Fence{Incarnation: v.RegisteredIncarnation, Epoch: v.RegisteredEpoch}
-	c.SettleLeft = time.Duration(v.SettleLeftMS) * time.Millisecond
+	c.SettleLeft = durations.Times(v.SettleLeftMS, time.Millisecond)
 	return c, err
 }
 

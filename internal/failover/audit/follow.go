@@ -99,7 +99,7 @@ func (a *Auditor) lookUpUndo(ctx context.Context, e dbquery.PossibleEvent, waitU
 	}
 	// An undo that was sent in the lost history may still have been running when the failover was acknowledged. visible is the
 	// time from which a query is sure to find it.
-	visible := e.Undo.AcknowledgedAt.Add(l.tool.Capabilities.MaxRequest() + l.tool.Capabilities.Settle())
+	visible := e.Undo.AcknowledgedAt.Add(l.tool.Capabilities.MaxRequest()).Add(l.tool.Capabilities.Settle())
 	if a.applyAs != nil && visible.Before(waitUntil) {
 		loops.Sleep(ctx, time.Until(visible))
 	}

@@ -45,7 +45,7 @@ func (a *Auditor) RecordLists(ctx context.Context) error {
 		tool, _ := a.reg.Get(name)
 		c := tool.Capabilities
 		mayLag := isLong(a.cfg, tool) || c.Settle() > 0
-		if !whole || mayLag && a.began.Before(a.progress.Until.Add(c.MaxRequest()+c.Settle())) {
+		if !whole || mayLag && a.began.Before(a.progress.Until.Add(c.MaxRequest()).Add(c.Settle())) {
 			continue
 		}
 		listed = append(listed, name)
@@ -86,6 +86,11 @@ func unauditable(ctx context.Context, st *control.Service, reg *tools.Registry) 
 const auditBatch = 500
 
 func auditTool(ctx context.Context, st *control.Service, name string, l tools.Lister, since time.Time) (out []*Difference, err error) {
+	defer func() {
+		if recover() != nil { // the other tools' lists are still read; the value may hold a secret
+			err = errors.New("the adapter panicked")
+		}
+	}()
 	var batch []tools.Effect
 	flush := func() error {
 		list, err := compare(ctx, st, name, batch)

@@ -295,7 +295,7 @@ func (l *lookup) ask(ctx context.Context) (tools.Outcome, error) {
 	}
 	ctx, stop := context.WithTimeout(ctx, l.cfg.Reconciler.ClaimTTL)
 	defer stop()
-	outcome := l.protect(usercall.Redacted(ctx, l.request, querier.Query))
+	outcome := l.protect(usercall.Redacted(ctx, l.request, recovering(querier)))
 	if outcome.Kind != tools.Unknown {
 		l.unanswered[name] = 0
 		return outcome, nil
@@ -331,4 +331,17 @@ func (l *lookup) unsure(why string, pending bool) {
 	l.finding.Verdict = MayHaveHappened
 	l.finding.Detail = why
 	l.finding.pending = pending
+}
+
+// recovering returns a query whose panic is an inconclusive outcome. A reconciler makes lookups too, and must not crash.
+func recovering(querier tools.Querier) func(context.Context, tools.Request) tools.Outcome {
+	return func(ctx context.Context, req tools.Request) (o tools.Outcome) {
+		defer func() {
+			if recover() != nil { // the value may hold a secret
+				const detail = "the adapter panicked"
+				o = tools.Outcome{Kind: tools.Unknown, Detail: detail, OwnDetail: detail}
+			}
+		}()
+		return querier.Query(ctx, req)
+	}
 }

@@ -119,8 +119,9 @@ type Engine interface {
 	Declare(id protocol.StepID, step Step)
 	// Check returns an error if the run must not go on with a stored value that no longer fits its Python type. misfit
 	// says why the type cannot read the value. misfit is nil if the type reads the value but drops a field. id is the
-	// step that stored the value, or empty for the run's input.
-	Check(id protocol.StepID, value json.RawMessage, misfit error) error
+	// step that stored the value, or empty for the run's input. lost is set if the type reads the input, but ignores a member that
+	// is one of its fields in another spelling.
+	Check(id protocol.StepID, value json.RawMessage, misfit, lost error) error
 }
 
 // Guard can stop an execution, and knows the data rules that apply to it.

@@ -40,7 +40,7 @@ func StartRequestChat(t testing.TB, s *ledgertest.Scene) RequestChat {
 		}
 		return 0, workflow.ContinueAsNew(turns + 1)
 	})
-	Await(t, s, Start(t, s, chat, turn), "waiting for signal say")
+	Await(t, s, start(t, s, []byte("0"), chat, turn), "waiting for signal say")
 	return RequestChat{t, s}
 }
 

@@ -134,7 +134,7 @@ func Review(t testing.TB, s *ledgertest.Scene) protocol.RunID {
 		}
 		return "", workflow.ContinueAsNew(true)
 	})
-	id := Start(t, s, review, deposit)
+	id := start(t, s, []byte("false"), review, deposit)
 	Await(t, s, id, "waiting for signal approval, signal withdraw")
 	return id
 }

@@ -31,10 +31,10 @@ func ClaimLength(tool tools.Tool, ttl, margin time.Duration) time.Duration {
 		return tool.Capabilities.Heartbeat()
 	}
 	timeout := Timeout(tool)
-	if timeout+margin < ttl {
+	if timeout < ttl-margin {
 		return ttl
 	}
-	return min(timeout+2*margin, LongestClaim)
+	return min(timeout, LongestClaim-2*margin) + 2*margin
 }
 
 // CheckTimeout returns an error if no claim is long enough for a call of the tool.
@@ -42,7 +42,7 @@ func CheckTimeout(tool tools.Tool, margin time.Duration) error {
 	switch timeout, heartbeat := Timeout(tool), tool.Capabilities.Heartbeat(); {
 	case IsResumable(tool) && heartbeat <= 2*margin:
 		return fmt.Errorf("heartbeat %s must be longer than twice the margin %s", heartbeat, margin)
-	case !IsResumable(tool) && timeout+margin >= LongestClaim:
+	case !IsResumable(tool) && timeout >= LongestClaim-margin:
 		return fmt.Errorf("timeout %s plus margin %s must be less than an hour", timeout, margin)
 	}
 	return nil

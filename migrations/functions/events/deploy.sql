@@ -61,7 +61,7 @@ END $$;
 
 -- read_writer_shape returns the JSON fields of the Go type from which a run's input was encoded. With p_child, it does so for
 -- that child's result. It returns null if the fields were not journaled. pkg/workflow/shape.go defines the names 'result',
--- 'next' and 'input'.
+-- 'next' and 'input'. For an input from a continue-as-new, the list ends with '(continued)', even if it has no fields.
 CREATE OR REPLACE FUNCTION leasehold.read_writer_shape(p_run uuid, p_owner text, p_epoch bigint, p_child text) RETURNS SETOF jsonb
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -77,7 +77,7 @@ BEGIN
   END IF;
   v_previous := continuing_run(v_run.task_id);
   RETURN NEXT CASE
-    WHEN v_previous IS NOT NULL THEN journaled_shape(v_previous, '{next,input}')
+    WHEN v_previous IS NOT NULL THEN coalesce(journaled_shape(v_previous, '{next,input}'), '[]') || '["(continued)"]'
     ELSE (
       SELECT journaled_shape(s.parent, ARRAY[j.payload #>> '{child,input_shape}'])
       FROM (SELECT split_part(c.task_id, '/', 2)::uuid FROM child_tasks c WHERE c.task_id = v_run.task_id OFFSET 0) s(parent), LATERAL (

@@ -14,7 +14,10 @@ BEGIN
     PERFORM cancel_steps(p_runs[1], p_payloads[1] -> 'cancel', p_times[1]);
   ELSE
     PERFORM receive_events(array_agg(e.run_id), array_agg((e.payload #>> '{received,event_id}')::bigint))
-    FROM unnest(p_runs, p_payloads) AS e(run_id, payload) WHERE event_action(e.payload) = 'receive' HAVING count(*) > 0;
+    FROM unnest(p_runs, p_payloads) AS e(run_id, payload)
+    WHERE event_action(e.payload) = 'receive' AND NOT e.payload -> 'received' ? 'again' HAVING count(*) > 0;
+    PERFORM move_signal_key(e.run_id, e.payload -> 'received') FROM unnest(p_runs, p_payloads) AS e(run_id, payload)
+    WHERE e.payload -> 'received' ?| '{invalid,again}';
     PERFORM start_children(array_agg(e.run_id), array_agg(e.payload -> 'child'), array_agg(e.at))
     FROM unnest(p_runs, p_payloads, p_times) AS e(run_id, payload, at) WHERE event_action(e.payload) = 'start' HAVING count(*) > 0;
     PERFORM send_family_signal(e.run_id, e.payload) FROM unnest(p_runs, p_payloads) AS e(run_id, payload) WHERE event_action(e.payload) = 'send';
@@ -34,6 +37,30 @@ BEGIN
   IF v_count < cardinality(p_ids) THEN
     RAISE EXCEPTION 'the run has no such unreceived event' USING ERRCODE = 'LH003';
   END IF;
+END $$;
+
+-- move_signal_key frees the deduplication key of a signal that the workflow cannot read, so that its sender can correct it. The signal
+-- keeps the key with a suffix. If later code receives the signal after all, it gets its key back. That is refused if a later signal
+-- has used the key, because the workflow would receive both.
+CREATE OR REPLACE FUNCTION leasehold.move_signal_key(p_run uuid, p_receipt jsonb) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+DECLARE
+  c_suffix CONSTANT text := ' (invalid)';
+  v_event  record;
+  v_key    text;
+BEGIN
+  SELECT e.event_id, e.task_id, e.name, e.key INTO v_event FROM run_events e
+  WHERE e.event_id = (p_receipt ->> 'event_id')::bigint AND (e.run_id, e.received) IS NOT DISTINCT FROM (p_run, true);
+  IF NOT FOUND THEN
+    RAISE EXCEPTION 'the run has no such received event' USING ERRCODE = 'LH003';
+  END IF;
+  v_key := CASE WHEN p_receipt ? 'again' THEN left(v_event.key, -length(c_suffix)) ELSE v_event.key || c_suffix END;
+  IF p_receipt ? 'again' AND EXISTS (
+    SELECT FROM run_events e WHERE e.task_id = v_event.task_id AND e.key IN (v_key, v_event.key) AND e.name = v_event.name AND e.event_id > v_event.event_id)
+  THEN
+    RAISE EXCEPTION 'a later signal has the same key' USING ERRCODE = 'LH003';
+  END IF;
+  UPDATE run_events e SET key = v_key WHERE e.event_id = v_event.event_id AND v_key IS NOT NULL;
 END $$;
 
 -- read_events returns the oldest unreceived event of each name, if the caller holds the run's lease. For the end of a child,

@@ -6,7 +6,9 @@ package jsontype
 
 import (
 	"cmp"
+	"encoding"
 	"encoding/json"
+	jsonv2 "encoding/json/v2"
 	"errors"
 	"reflect"
 	"slices"
@@ -23,6 +25,13 @@ func Name(t reflect.Type) string { return rawMessage.Replace(t.String()) }
 func IsEmbedded(f reflect.StructField) bool {
 	tag := strings.Split(f.Tag.Get("json"), ",")
 	return tag[0] == "" && (f.Anonymous || slices.Contains(tag[1:], "embed"))
+}
+
+// DecodesItself reports whether a method of t decides how its JSON is read.
+func DecodesItself(t reflect.Type) bool {
+	p := reflect.PointerTo(t)
+	return p.Implements(reflect.TypeFor[json.Unmarshaler]()) || p.Implements(reflect.TypeFor[jsonv2.UnmarshalerFrom]()) ||
+		p.Implements(reflect.TypeFor[encoding.TextUnmarshaler]())
 }
 
 // KeepStructFields returns err, the error of decoding into a t. If it is a *json.UnmarshalTypeError, its Field is first

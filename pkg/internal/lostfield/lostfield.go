@@ -1,120 +1,163 @@
-// Package lostfield warns of unexported fields, whose values JSON silently drops.
+// Package lostfield finds the values that encoding/json would lose without an error: those that it does not write, and those
+// that it reads as zero.
 //
-// It only warns, because such a field may be a cache. It ignores fields that are tagged `json:"-"`, types
-// that encode themselves, and the types of other modules, which the user cannot change.
+// It does not look inside a type that encodes or decodes itself, nor at a field that is tagged `json:"-"`.
 package lostfield
 
 import (
 	"encoding"
 	"encoding/json/v2"
-	"log/slog"
+	"fmt"
 	"reflect"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
 )
 
-// Warner logs each lost field once. Its zero value is ready, and it is safe for concurrent use.
-type Warner struct {
-	risky  sync.Map // from a reflect.Type to the result of mayLose
-	warned sync.Map // the set of the fields that were logged
-}
-
-type field struct {
-	owner reflect.Type
-	name  string
-}
-
 // maxDepth ends the walk of a struct that embeds a pointer to itself.
 const maxDepth = 32
 
-// Check logs the name of each non-zero field in v that JSON drops. It never logs a value.
-func (w *Warner) Check(log *slog.Logger, v reflect.Value) { w.walk(log, v, 0) }
+// CheckValue returns an error if v has a field that is set, and that JSON cannot carry. The error names the field and its cure,
+// and quotes no value.
+func CheckValue(v reflect.Value) error { return checkValue(v, 0) }
 
-func (w *Warner) walk(log *slog.Logger, v reflect.Value, depth int) {
-	if !v.IsValid() || depth > maxDepth || !w.isRisky(v.Type()) {
-		return
+func checkValue(v reflect.Value, depth int) error {
+	if !v.IsValid() || depth > maxDepth || !mayLose(v.Type()) || v.CanAddr() && encodesItself(reflect.PointerTo(v.Type())) {
+		return nil
 	}
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
-		w.walk(log, v.Elem(), depth+1)
+		return checkValue(v.Elem(), depth+1)
 	case reflect.Slice, reflect.Array, reflect.Map:
 		for _, item := range v.Seq2() {
-			w.walk(log, item, depth+1)
+			if err := checkValue(item, depth+1); err != nil {
+				return err
+			}
 		}
 	case reflect.Struct:
 		for f, value := range v.Fields() {
+			if isLost(v.Type(), f) && !value.IsZero() {
+				return lostError(v.Type(), f)
+			}
 			if isEncoded(f) {
-				w.walk(log, value, depth+1)
-			} else if isLost(f) && !value.IsZero() {
-				w.warn(log, field{v.Type(), f.Name})
+				if err := checkValue(value, depth+1); err != nil {
+					return err
+				}
 			}
 		}
 	}
+	return nil
 }
 
-func (w *Warner) warn(log *slog.Logger, f field) {
-	if _, warned := w.warned.LoadOrStore(f, true); !warned {
-		log.Warn("an unexported field is not stored, and reads as zero", "type", f.owner.String(), "field", f.name,
-			"advice", "export it, or give it the json tag -")
+// CheckType returns an error if t has a field that JSON could not carry if it were set. It does not know what an interface will hold.
+func CheckType(t reflect.Type) error { return checkType(t, map[reflect.Type]bool{}) }
+
+func checkType(t reflect.Type, seen map[reflect.Type]bool) error {
+	if seen[t] || encodesItself(reflect.PointerTo(t)) {
+		return nil
 	}
+	seen[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return checkType(t.Elem(), seen)
+	case reflect.Struct:
+		for f := range t.Fields() {
+			if isLost(t, f) {
+				return lostError(t, f)
+			}
+			if isEncoded(f) {
+				if err := checkType(f.Type, seen); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
 }
 
-func (w *Warner) isRisky(t reflect.Type) bool {
-	risky, known := w.risky.Load(t)
-	if !known {
-		risky = mayLose(t, map[reflect.Type]bool{})
-		w.risky.Store(t, risky)
-	}
-	return risky == true
-}
+// risky remembers the results of mayLose, because every step asks.
+var risky sync.Map
 
 // mayLose reports whether any value of t can have a lost field. Most types cannot, and their values are not walked.
-func mayLose(t reflect.Type, seen map[reflect.Type]bool) bool {
-	encoders := []reflect.Type{
-		reflect.TypeFor[json.Marshaler](), reflect.TypeFor[json.MarshalerTo](), reflect.TypeFor[encoding.TextMarshaler](),
+func mayLose(t reflect.Type) bool {
+	may, known := risky.Load(t)
+	if !known {
+		may = reachesLoss(t, map[reflect.Type]bool{})
+		risky.Store(t, may)
 	}
-	if seen[t] || slices.ContainsFunc(encoders, reflect.PointerTo(t).Implements) {
+	return may == true
+}
+
+func reachesLoss(t reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[t] || encodesItself(t) {
 		return false
 	}
 	seen[t] = true
 	switch t.Kind() {
 	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
-		return mayLose(t.Elem(), seen)
+		return reachesLoss(t.Elem(), seen)
 	case reflect.Struct:
 		return slices.ContainsFunc(slices.Collect(t.Fields()), func(f reflect.StructField) bool {
-			return isLost(f) || isEncoded(f) && mayLose(f.Type, seen)
+			return isLost(t, f) || isEncoded(f) && reachesLoss(f.Type, seen)
 		})
 	}
 	return t.Kind() == reflect.Interface
 }
 
+func encodesItself(t reflect.Type) bool {
+	return t.Implements(reflect.TypeFor[json.Marshaler]()) || t.Implements(reflect.TypeFor[json.MarshalerTo]()) ||
+		t.Implements(reflect.TypeFor[encoding.TextMarshaler]()) || t.Implements(reflect.TypeFor[encoding.TextAppender]())
+}
+
 // isEncoded is also true for an embedded struct of an unexported type, whose fields JSON promotes.
 func isEncoded(f reflect.StructField) bool {
-	t := f.Type
-	if t.Kind() == reflect.Pointer {
+	return f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous && indirect(f.Type).Kind() == reflect.Struct)
+}
+
+func indirect(t reflect.Type) reflect.Type {
+	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	return f.Tag.Get("json") != "-" && (f.IsExported() || f.Anonymous && t.Kind() == reflect.Struct)
+	return t
 }
 
-// isLost leaves out locks and atomics, because reading them would race with their users.
-func isLost(f reflect.StructField) bool {
-	return !isEncoded(f) && f.Tag.Get("json") != "-" && !isBelow(f.Type.PkgPath(), "sync") && isOwnPackage(f.PkgPath)
-}
-
-var buildInfo = sync.OnceValues(debug.ReadBuildInfo)
-
-// isOwnPackage reports whether a package belongs to the program's main module.
-func isOwnPackage(path string) bool {
-	if path == "main" || strings.HasSuffix(path, "_test") {
-		return true
+// isLost reports whether JSON cannot carry the data in field f of owner.
+func isLost(owner reflect.Type, f reflect.StructField) bool {
+	if isEncoded(f) {
+		return isOneof(f)
 	}
-	// Leasehold is the main module of the stock programs.
+	return f.Tag.Get("json") != "-" && holdsData(owner, f)
+}
+
+// isOneof reports whether f is a protobuf oneof. encoding/json writes one, but cannot read it.
+func isOneof(f reflect.StructField) bool { return f.Tag.Get("protobuf_oneof") != "" }
+
+// holdsData reports whether an unexported field is more than a marker, a lock or bookkeeping. Reading a lock would also race with its users.
+func holdsData(owner reflect.Type, f reflect.StructField) bool {
 	const leasehold = "github.com/leasehold/leasehold"
-	info, ok := buildInfo()
-	return ok && isBelow(path, info.Main.Path) && !isBelow(path, leasehold+"/pkg") && !isBelow(path, leasehold+"/internal")
+	switch {
+	case f.Name == "_", f.Type.Size() == 0, isBelow(indirect(f.Type).PkgPath(), "sync"), isBelow(f.PkgPath, "sync"):
+		return false
+	case isMessage(owner):
+		return !slices.Contains([]string{"state", "sizeCache", "unknownFields", "extensionFields", "weakFields"}, f.Name)
+	}
+	// Leasehold's own types leave out of their JSON only what is not meant to be stored.
+	return strings.HasSuffix(f.PkgPath, "_test") || !isBelow(f.PkgPath, leasehold+"/pkg") && !isBelow(f.PkgPath, leasehold+"/internal")
+}
+
+func isMessage(t reflect.Type) bool {
+	_, ok := reflect.PointerTo(t).MethodByName("ProtoReflect")
+	return ok
 }
 
 func isBelow(path, root string) bool { return path == root || strings.HasPrefix(path, root+"/") }
+
+const unexportedCure = "Export it, tag it `json:\"-\"`, or copy the data to a type of your own"
+
+func lostError(owner reflect.Type, f reflect.StructField) error {
+	if isMessage(owner) {
+		return fmt.Errorf("JSON cannot carry the field %s of the protobuf message %s. Wrap the message in a type whose MarshalJSON and UnmarshalJSON use protojson",
+			f.Name, owner)
+	}
+	return fmt.Errorf("JSON drops the unexported field %s of %s. %s", f.Name, owner, unexportedCure)
+}

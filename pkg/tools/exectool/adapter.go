@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -25,7 +26,7 @@ var (
 )
 
 // RequestTimeout returns the maximum duration of a call.
-func (a *adapter) RequestTimeout() time.Duration { return a.Timeout + a.Grace + drain }
+func (a *adapter) RequestTimeout() time.Duration { return durations.Sum(a.Timeout, a.Grace, drain) }
 
 // Call implements tools.Adapter.
 func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {

@@ -1,11 +1,11 @@
 package functool
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"reflect"
 	"sync/atomic"
@@ -27,12 +27,10 @@ const maxErrorText = 4 << 10
 type caller[In, Out any] struct {
 	*input[In]
 
-	call       Func[In, Out]
-	hasQuery   bool
-	timeout    time.Duration
-	log        *slog.Logger
-	lostFields *lostfield.Warner
-	resources  *resourceUser
+	call      Func[In, Out]
+	hasQuery  bool
+	timeout   time.Duration
+	resources *resourceUser
 }
 
 func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
@@ -139,11 +137,10 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 		return returned(failure(classify(err), err), tools.EndedWithError)
 	}
 	result, err := json.Marshal(&out)
-	if err != nil {
+	if err := cmp.Or(err, lostfield.CheckValue(reflect.ValueOf(&out))); err != nil {
 		err = fmt.Errorf("the function succeeded, but its output cannot be encoded: %w", err)
 		return returned(failure(tools.Unknown, err), tools.EndedWithBadResult)
 	}
-	c.lostFields.Check(c.log, reflect.ValueOf(out))
 	body := verdict.Complete(result)
 	if len(result) > protocol.MaxValueBytes {
 		body = verdict.Oversized(protocol.MaxValueBytes)

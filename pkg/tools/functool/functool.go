@@ -21,7 +21,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -31,8 +30,9 @@ import (
 // fleet, data, card, callback, description, input_schema, expose, repeat, formerly or pause_by_tenant.
 const Kind = "func"
 
-// Func is a tool's call or query. In and Out are converted with encoding/json. The text of its
-// error is stored as evidence and must not contain secrets.
+// Func is a tool's call or query. In and Out are converted with encoding/json. A field of Out that JSON cannot carry, such as an
+// unexported one or a protobuf oneof, is an error at start-up. The text of the function's error is stored as evidence and must
+// not contain secrets.
 type Func[In, Out any] func(ctx context.Context, in In) (Out, error)
 
 // Options declares how a tool behaves. With the zero value, a call that may have had an effect is never repeated
@@ -94,7 +94,7 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 	options, unusable := options.withResumption(query != nil)
 	options.Timeout = cmp.Or(options.Timeout, 30*time.Second)
 	capabilities, err := options.capabilities(query != nil)
-	err = cmp.Or(unusable, err)
+	err = cmp.Or(unusable, err, checkResultType[Out]())
 	if call == nil {
 		err = errors.Join(err, errors.New("the tool's function is nil"))
 	}
@@ -109,7 +109,7 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 		Describe: func(any) (tools.Capabilities, error) { return capabilities, err },
 		New: func(_ string, _ any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 			log := cmp.Or(deps.Logger, slog.Default())
-			base := caller[In, Out]{in, call, query != nil, options.Timeout, log, new(lostfield.Warner), &resourceUser{log: log}}
+			base := caller[In, Out]{in, call, query != nil, options.Timeout, &resourceUser{log: log}}
 			if query != nil {
 				return querier[In, Out]{base, query}, capabilities, err
 			}

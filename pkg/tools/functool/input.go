@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/internal/jsontype"
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -32,12 +33,27 @@ func newInput[In any]() *input[In] {
 	return &input[In]{hex.EncodeToString(digest.Sum(nil)[:8])}
 }
 
+// checkResultType refuses a tool whose result could lose a field. Checking each result would be too late, because its effect
+// exists. A request that loses one is refused before the call.
+func checkResultType[Out any]() error {
+	if err := lostfield.CheckType(reflect.TypeFor[Out]()); err != nil {
+		return fmt.Errorf("the function's result: %w", err)
+	}
+	return nil
+}
+
 // Signature implements engine.InputType.
 func (i *input[In]) Signature(request json.RawMessage) (string, error) {
-	if _, err := decode[In](withoutSealed(request)); err != nil {
-		return "", err
+	request = withoutSealed(request)
+	_, err := decode[In](request)
+	if err == nil {
+		return i.signature, nil
 	}
-	return i.signature, nil
+	// Without the check for unknown fields, an error is about a value's type, or comes from a method.
+	if _, wrongType := errors.AsType[*protocol.FieldError](err); !wrongType && json.Unmarshal(request, new(In)) != nil {
+		err = fmt.Errorf("%w: %w", engine.ErrOwnDecoder, err)
+	}
+	return "", err
 }
 
 // writeShape writes what decides which JSON fits t. seen numbers the types that were written, which may contain themselves.
@@ -102,6 +118,9 @@ func withoutSealed(value json.RawMessage) json.RawMessage {
 // the request is refused.
 func decodeRequest[In any](req tools.Request) (In, error) {
 	in, err := decode[In](req.Body)
+	if lost := lostfield.CheckNull(reflect.TypeFor[In](), req.Body); lost != nil {
+		return in, fmt.Errorf("invalid request: %w", lost)
+	}
 	if err == nil || req.Signature != engine.ResultSignature {
 		return in, err
 	}

@@ -3,8 +3,11 @@ package functool_test
 import (
 	"context"
 	"encoding/json"
+	"io/fs"
 	"strings"
 	"testing"
+
+	commonpb "go.opentelemetry.io/proto/otlp/common/v1"
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -64,13 +67,46 @@ func TestEncryptedValueFitsAnyType(t *testing.T) {
 	}
 }
 
-func TestLostFieldOfAResultIsLogged(t *testing.T) {
+type receipt struct{ id string }
+
+func TestToolWhoseResultLosesAFieldDoesNotStart(t *testing.T) {
 	t.Parallel()
-	type receipt struct{ id string }
-	s := newSender(t, func(context.Context, int) (receipt, error) { return receipt{"7"}, nil })
-	s.call("1")
-	if !strings.Contains(s.log.String(), "field=id") {
-		t.Errorf("the log is %q", &s.log)
+	for want, factory := range map[string]tools.Factory{
+		"result: JSON drops the unexported field id": functool.New("tool", functool.Options{}, func(context.Context, int) ([]receipt, error) { return nil, nil }),
+		"protojson": functool.New("tool", functool.Options{}, func(context.Context, int) (*commonpb.AnyValue, error) { return nil, nil }),
+	} {
+		if _, err := factory.Describe(nil); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	if _, err := functool.New("tool", functool.Options{}, identity[*commonpb.EntityRef]).Describe(nil); err != nil {
+		t.Errorf("a message without a oneof: %v", err)
+	}
+}
+
+func TestResultThatLosesAFieldBehindAnInterfaceIsNoSuccess(t *testing.T) {
+	t.Parallel()
+	s := newSender(t, func(_ context.Context, id string) (any, error) { return receipt{id}, nil })
+	if lost, whole := s.call(`"7"`), s.call(`""`); lost.Kind != tools.Unknown || whole.Kind != tools.Succeeded {
+		t.Errorf("got %s and %s", lost.Kind, whole.Kind)
+	}
+}
+
+func TestNullRequestIsNotReadAsZero(t *testing.T) {
+	t.Parallel()
+	if v := newSender(t, identity[struct{ Cents int }]).call("null"); v.Kind != tools.Rejected {
+		t.Errorf("got %s", v.Kind)
+	}
+	if v := newSender(t, identity[struct{}]).call("null"); v.Kind != tools.Succeeded {
+		t.Errorf("a tool without input: got %s", v.Kind)
+	}
+}
+
+func TestNilPointerAsAnErrorIsUnknown(t *testing.T) {
+	t.Parallel()
+	s := newSender(t, func(context.Context, int) (int, error) { return 0, (*fs.PathError)(nil) })
+	if v := s.call("1"); v.Kind != tools.Unknown {
+		t.Errorf("got %s", v.Kind)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/internal/tool/secret"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -48,7 +49,7 @@ var (
 
 // RequestTimeout returns the maximum duration of a request.
 func (a *adapter) RequestTimeout() time.Duration {
-	return a.timeout + a.client.TokenTimeout()
+	return durations.Sum(a.timeout, a.client.TokenTimeout())
 }
 
 // Close drops the tool's idle connections.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -73,7 +74,7 @@ func compile(cfg *Config) (*spec, error) {
 		exprOperation, exprRun, exprStep, exprTool, exprKey, exprDigest, exprRequest, exprIncarnation, exprEpoch, exprTenant,
 	}
 	s := &spec{
-		timeout:     cfg.Timeout + responseTime(cfg),
+		timeout:     durations.Sum(cfg.Timeout, responseTime(cfg)),
 		operationID: c.place("operation_id", cfg.OperationID),
 		runID:       c.place("run_id", cfg.RunID),
 		incarnation: c.place("incarnation", cfg.Incarnation),

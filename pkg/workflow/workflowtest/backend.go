@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/durations"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -183,7 +184,7 @@ func (b backend) park(ctx context.Context, w *workflow.Awaited) error {
 // be too early by that much. If one of the run's timers is due within that margin, virtual returns the timer's time
 // instead. Otherwise the run would wake just before the timer, which could then fire early in virtual time.
 func (b backend) virtual(deadline time.Time) time.Time {
-	at := b.env.now.Add(time.Until(deadline) + time.Millisecond)
+	at := b.env.now.Add(durations.Sum(time.Until(deadline), time.Millisecond))
 	latest := at.Add(time.Since(b.began))
 	near := slices.DeleteFunc(slices.Clone(b.line().timers), func(due time.Time) bool { return !due.After(at) || due.After(latest) })
 	if len(near) == 0 {

@@ -20,7 +20,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/engine"
-	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/reply"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -51,9 +50,8 @@ type Env struct {
 	// agenda has the scheduled actions, ordered by virtual time.
 	agenda []action
 	// tasks has the task under test first.
-	tasks      []*task
-	eventID    int64
-	lostFields *lostfield.Warner
+	tasks   []*task
+	eventID int64
 	// requests has the data of each delivered request, by the name of its reply.
 	requests map[string]json.RawMessage
 	// compensations are the unfinished ones.
@@ -89,7 +87,7 @@ func New(t testing.TB, children ...workflow.Workflow) *Env {
 	t.Helper()
 	e := &Env{
 		Context: t.Context(), t: t, start: time.Unix(0, 0), now: time.Unix(0, 0), workflows: map[string]workflow.Workflow{},
-		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, holders: map[string][]*operation{}, lostFields: new(lostfield.Warner),
+		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, holders: map[string][]*operation{},
 		requests: map[string]json.RawMessage{}, resumptions: map[protocol.OperationID]*resumption{}, denied: map[protocol.StepID]bool{},
 	}
 	for _, wf := range children {
@@ -292,7 +290,9 @@ func (e *Env) runTasks() (json.RawMessage, error) {
 func (e *Env) describeWaits() string {
 	var waits []string
 	for _, t := range e.tasks {
-		if !t.status.Terminal() {
+		if t.misfit != "" && !t.status.Terminal() {
+			waits = append(waits, t.workflow+" is blocked, because "+t.misfit)
+		} else if !t.status.Terminal() {
 			waits = append(waits, fmt.Sprintf("%s waits for events %q and calls %q", t.workflow, t.wait.Events, t.wait.Operations))
 		}
 	}

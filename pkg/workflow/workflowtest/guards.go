@@ -2,7 +2,6 @@ package workflowtest
 
 import (
 	"encoding/json"
-	"reflect"
 
 	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
@@ -30,11 +29,6 @@ func (b backend) RetryInsteadOfUndo() { b.retriesInsteadOfUndo = true }
 
 // InputType is nil unless the test has passed the tool to UseTools.
 func (b backend) InputType(tool string) engine.InputType { return b.env.tool(tool).input }
-
-// WarnOfLostFields writes to the test's log.
-func (b backend) WarnOfLostFields(value reflect.Value) {
-	b.env.lostFields.Check(b.line().state.Logger, value)
-}
 
 // BlocksOnRenamedCall is false, because the code does not change during a test.
 func (backend) BlocksOnRenamedCall() bool { return false }

@@ -3,6 +3,7 @@ package workflowtest
 import (
 	"encoding/json"
 
+	"github.com/leasehold/leasehold/internal/engine"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -12,7 +13,7 @@ func (b backend) WriterShape(child protocol.TaskID) ([]string, error) {
 	case child != "":
 		return b.child(child).line().shape("result"), nil
 	case len(b.lines) > 1:
-		return b.lines[len(b.lines)-2].shape("next", "input"), nil
+		return append(b.lines[len(b.lines)-2].shape("next", "input"), engine.ContinuedMark), nil
 	}
 	return b.inputShape, nil
 }

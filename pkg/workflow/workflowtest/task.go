@@ -49,6 +49,8 @@ type task struct {
 	mailbox []protocol.Event
 	// wait is nil unless the run is parked.
 	wait *workflow.Awaited
+	// misfit describes the signal that blocks the run, or is empty.
+	misfit string
 	// diverged is the error of the first replay that took another path.
 	diverged error
 	outage   outage
@@ -137,6 +139,11 @@ func (t *task) execute() {
 	out := workflow.Execute(ctx, wf, t.state(), backend{t, time.Now()})
 	if out.Kind == workflow.Succeeded {
 		t.checkReplay(out.Result)
+	}
+	t.misfit = ""
+	if name := out.Detail.Signal; name != "" { // the test may send a corrected one
+		t.misfit, t.wait = fmt.Sprintf("signal %s does not fit its type: %s", name, out.Detail.Error), &workflow.Awaited{Events: []string{name}}
+		return
 	}
 	if blocked, ok := errors.AsType[*workflow.MismatchError](out.Err); ok && out.Detail.Error != "" {
 		e.t.Fatalf("workflow %q would be blocked: %s: %s\n%s", t.workflow, blocked.Reason, out.Detail.Error, out.Detail.Traceback)

@@ -75,6 +75,16 @@ func (o *order) ship(id, name string) error {
 	return err
 }
 
+type quote struct{ Cents, discount int }
+
+// quote has an unexported field, which only the mistaken code sets.
+func (o *order) quote() quote { return quote{5000, pick(o, 1500, 0)} }
+
+type notedItem struct {
+	Item
+	note string
+}
+
 func (o *order) shipWithUndo(request string) error {
 	tool := ship
 	tool.Compensate = &workflow.Compensation{Tool: "refund", Request: json.RawMessage(request)}

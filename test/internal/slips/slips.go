@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"strings"
 	"time"
@@ -24,8 +25,6 @@ type Slip struct {
 	Blocks string
 	// Kit is part of the kit's failure, if that differs from Blocks.
 	Kit string
-	// Warns is part of a warning in both logs.
-	Warns string
 	// Before has the effects after the charge when the run blocks, and After those at its end. Both are sorted.
 	Before, After string
 	// Continued is set if the corrected code cannot repeat a recorded request, so that an operator must continue the run.
@@ -172,7 +171,26 @@ func Table() []Slip {
 		{Name: "nil_pointer", Blocks: "the code has a bug", After: "a", Python: true, code: func(o *order) error {
 			return o.ship("a", pick(o, nil, &Item{Name: "a"}).Name)
 		}},
-		{Name: "unexported_field", Warns: "field=discount", code: func(o *order) error { return do(o, "quote", struct{ Cents, discount int }{5000, 1500}) }},
+		{Name: "nil_pointer_as_an_error", Blocks: "its error is a nil pointer", code: func(o *order) error {
+			var missing *fs.PathError
+			return pick[error](o, missing, nil)
+		}},
+		{Name: "wrapped_nil_pointer", Blocks: "a method of its error panics", code: func(o *order) error {
+			var missing *fs.PathError
+			return pick(o, workflow.Fail(missing), nil)
+		}},
+		{Name: "unexported_field", Blocks: "JSON", code: func(o *order) error { return do(o, "quote", o.quote()) }},
+		{Name: "unexported_field_in_a_request", Blocks: "JSON", After: "a", code: func(o *order) error {
+			_, err := workflow.Tool[notedItem, Item]{Name: "ship"}.Call(o.ctx, o.run, "a", notedItem{o.item("a"), pick(o, "fragile", "")})
+			return err
+		}},
+		{Name: "unexported_field_in_a_child_input", Blocks: "JSON", After: "a", code: func(o *order) error {
+			_, err := workflow.Child[notedItem, Item](shipment.Name()).Call(o.ctx, o.run, "a", notedItem{o.item("a"), pick(o, "fragile", "")})
+			return err
+		}},
+		{Name: "unexported_field_published", Blocks: "JSON", code: func(o *order) error { return workflow.Publish(o.ctx, o.run, "quote", "quote", o.quote()) }},
+		{Name: "unexported_field_in_a_checkpoint", Blocks: "JSON", code: func(o *order) error { return o.run.Checkpoint(o.ctx, o.quote()) }},
+		{Name: "unexported_field_in_continued_state", Blocks: "JSON", code: func(o *order) error { return pick(o, workflow.ContinueAsNew(o.quote()), nil) }},
 
 		{Name: "renamed_field_of_a_child_input", Blocks: "does not fit its type", After: "a", code: func(o *order) error {
 			_, err := workflow.Child[Item, Item]("retyped").Call(o.ctx, o.run, "a", o.item("a"))
@@ -194,8 +212,8 @@ func Table() []Slip {
 			_, err := tool.Call(o.ctx, o.run, "a", map[string]string{"Task": o.item("").Task, pick(o, "Title", "Name"): "a"})
 			return err
 		}},
-		{Name: "field_that_the_undo_lacks", Warns: "an undo does not fit", After: "a", code: func(o *order) error {
-			return o.shipWithUndo(`{"Title": "a"}`)
+		{Name: "field_that_the_undo_lacks", Blocks: "an undo does not fit", After: "a", code: func(o *order) error {
+			return o.shipWithUndo(pick(o, `{"Title": "a"}`, `{"Name": {"$ref": "result#/Name"}}`))
 		}},
 		{Name: "wrong_reference_in_an_undo", Blocks: "an undo is invalid", After: "a", code: func(o *order) error {
 			return o.shipWithUndo(pick(o, `{"$ref": "response"}`, `{"$ref": "result"}`))

@@ -44,9 +44,6 @@ func TestSlipsOnAWorker(t *testing.T) {
 	for _, slip := range slips.Table() {
 		slip.ExpectFirstOutcome(w)
 		s.expectEffects(t, slip.Name, slip.FirstEffects())
-		if slip.Warns != "" && strings.Count(s.logged(), slip.Warns) != 1 {
-			t.Errorf("%s: the log does not have %q once", slip.Name, slip.Warns)
-		}
 	}
 	if t.Failed() {
 		return
@@ -91,7 +88,7 @@ func TestSlipsUnderTheKit(t *testing.T) {
 		t.Run(slip.Name, func(t *testing.T) {
 			t.Parallel()
 			k, want := runInKit(t, slip, false), cmp.Or(slip.Kit, slip.Blocks)
-			if !strings.Contains(k.failure, want) || want == "" && k.failure != "" || !strings.Contains(k.logged(), slip.Warns) {
+			if !strings.Contains(k.failure, want) || want == "" && k.failure != "" {
 				t.Errorf("the kit fails with %q, want %q; its log: %s", k.failure, want, k.logged())
 			}
 			if k = runInKit(t, slip, true); k.failure != "" {
@@ -99,26 +96,6 @@ func TestSlipsUnderTheKit(t *testing.T) {
 			}
 			k.expectEffects(t, "test", slip.After)
 		})
-	}
-}
-
-func TestKitFailsForAnUndoThatItsToolRejects(t *testing.T) {
-	t.Parallel()
-	k := &kitTest{TB: t}
-	env := workflowtest.New(k)
-	env.UseTools(k.tools()...)
-	workflowtest.Stub(env, "refund", func(struct{}) (string, error) { return "refunded", nil })
-	charge := workflow.Tool[slips.Item, slips.Item]{Name: "charge", Compensate: &workflow.Compensation{Tool: "refund", Request: struct{ Title string }{}}}
-	var running sync.WaitGroup
-	running.Go(func() {
-		_, _ = workflowtest.Run(env, workflow.Define("w", func(ctx context.Context, run *workflow.Run, in slips.Item) (slips.Item, error) {
-			out, err := charge.Call(ctx, run, "pay", in)
-			return out, workflow.Fail(err)
-		}), slips.Item{})
-	})
-	running.Wait()
-	if !strings.Contains(k.failure, `unknown field "Title"`) {
-		t.Errorf("the kit fails with %q", k.failure)
 	}
 }
 

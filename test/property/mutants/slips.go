@@ -40,6 +40,12 @@ func slips() []mutant {
 		{"slip: fallback", "a corrected call is sent after its fallback", code(bugGo, "f.resolvedAt == r.actions", "true"), slip("TestCorrectedIDIsNotSentAfterItsFallback")},
 		{"slip: recorded request", "a worker guesses although it can read the request", code(engine+"earlierform.go", "r.recordedRequest(op.ID)", "nil"), slip("TestManyNewOptionalFieldsAreFree")},
 		{"slip: lost field", "a field is dropped in silence", never("pkg/internal/lostfield/lostfield.go", "!value.IsZero()"), inKit},
+		{"slip: nil error", "a nil pointer as an error ends the worker", code(engine+"workflow.go", "err = usableError(err)", ""), inKit},
+		{
+			"slip: misfit signal", "a paid order times out",
+			code(engine+"wait.go", "obstructed := o != nil &&", "obstructed := o != nil && o.inMailbox &&"),
+			test{"./pkg/workflow", "TestMisfitSignalKeepsItsWaitFromTimingOut"},
+		},
 		{
 			"slip: optional fields", "many new optional fields block a run",
 			code(engine+"earlierform.go", `form.read("", body, recorded)`, `form.read("", body, nil)`),

@@ -77,7 +77,7 @@ func (w *world) checkLedgerOf(t *trial, last ending, accepted int) (v violations
 			'Active', t.active_run_id = r.run_id,
 			'Received', j.received, 'Retried', j.retried, 'Discharged', j.discharged, 'Published', j.published))
 		FROM (TABLE leasehold.agent_runs UNION ALL TABLE leasehold.archived_runs) r JOIN leasehold.agent_tasks t USING (task_id), LATERAL (
-			SELECT count(*) FILTER (WHERE payload #>> '{received,name}' IN ('a', 'b')) AS received,
+			SELECT count(*) FILTER (WHERE payload #>> '{received,name}' IN ('a', 'b') AND NOT payload -> 'received' ? 'again') AS received,
 				json_agg(payload ->> 'error') FILTER (WHERE kind = 'retry') AS retried,
 				json_agg(payload -> 'do') FILTER (WHERE payload ? 'publish') AS published,
 				json_agg(payload ->> 'discharge') FILTER (WHERE payload ? 'discharge') AS discharged

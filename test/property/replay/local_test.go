@@ -71,7 +71,7 @@ func TestDoAfterAFailureMakesItUnclear(t *testing.T) {
 func TestDryRunListsALocalStepThatHasUsedUpItsAttempts(t *testing.T) {
 	t.Parallel()
 	for id, policy := range map[workflow.StepID]workflow.Policy{"quote/3": {Attempts: 3, Backoff: time.Millisecond}, "quote": {}} {
-		p := newPlatformFor(t, store.NewTask{TaskID: "main", Workflow: "main", MaxAttempts: 1})
+		p := newPlatformFor(t, store.NewTask{TaskID: "main", Workflow: "main", Input: []byte("0"), MaxAttempts: 1})
 		p.deploy(func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
 			return workflow.Step(ctx, r, "quote", policy, failingStep)
 		})
@@ -82,7 +82,7 @@ func TestDryRunListsALocalStepThatHasUsedUpItsAttempts(t *testing.T) {
 
 func TestChoiceKeepsAnUnclearFailureThatUsedUpTheAttempts(t *testing.T) {
 	t.Parallel()
-	p := newPlatformFor(t, store.NewTask{TaskID: "main", Workflow: "main", MaxAttempts: 2})
+	p := newPlatformFor(t, store.NewTask{TaskID: "main", Workflow: "main", Input: []byte("0"), MaxAttempts: 2})
 	release := func(quote func(context.Context) (string, error)) code {
 		return func(ctx context.Context, r *workflow.Run, _ int) (string, error) {
 			result, err := workflow.Do(ctx, r, "quote", quote)

@@ -59,7 +59,7 @@ func TestEffectThatMovesToTheParentHappensOnceWithAQueueForEachRelease(t *testin
 
 	// The old run is ready, but the new release takes only the new task.
 	p.startWorker("default.v2", chargingRelease(echo, false)...)
-	_, err := p.Operator.CreateTasks(t.Context(), tester, []store.NewTask{{TaskID: "new", Workflow: "main", Queue: "default.v2"}})
+	_, err := p.Operator.CreateTasks(t.Context(), tester, []store.NewTask{{TaskID: "new", Workflow: "main", Input: []byte("0"), Queue: "default.v2"}})
 	p.must(err)
 	_, err = p.Operator.SendSignal(t.Context(), store.Signal{TaskID: "new", Name: string(number), Data: []byte("1")}, tester)
 	p.must(err)

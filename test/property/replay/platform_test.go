@@ -82,7 +82,7 @@ var helper = workflow.Define("helper", func(ctx context.Context, r *workflow.Run
 
 func newPlatform(t *testing.T) *platform {
 	t.Helper()
-	return newPlatformFor(t, store.NewTask{TaskID: "main", Workflow: "main"})
+	return newPlatformFor(t, store.NewTask{TaskID: "main", Workflow: "main", Input: []byte("0")})
 }
 
 func newPlatformFor(t *testing.T, task store.NewTask) *platform {

@@ -39,6 +39,9 @@ type timedSignal struct {
 	At float64
 }
 
+// misfit precedes each second signal of a program, which then corrects it.
+const misfit = `{"data": "none", "reply_to": "reply.none"}`
+
 func (p program) String() string {
 	text, _ := json.Marshal(p)
 	return string(text)

@@ -4,6 +4,7 @@ package replay_test
 
 import (
 	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -259,6 +260,9 @@ func runInMemory(tb testing.TB, p program, perturbation uint64) (t *trial, endin
 	}
 	env.OnceWithin("once", "/Intent", 10_000*t.unit)
 	for i, s := range p.Signals {
+		if i%2 == 1 {
+			workflowtest.Send(env, time.Duration(s.At*float64(t.unit)), workflow.Signal[json.RawMessage](s.Name), json.RawMessage(misfit))
+		}
 		for range 2 {
 			workflowtest.Request(env, time.Duration(s.At*float64(t.unit)), numberRequest(s.Name), fmt.Sprint("key", i), i+1)
 		}

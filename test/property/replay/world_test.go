@@ -188,7 +188,7 @@ func (w *world) Commit(ctx context.Context, write store.Write) store.WriteResult
 func (t *trial) passOn(write store.Write) (ok bool) {
 	run := write.Lease.RunID
 	t.locked(func() {
-		if write.Kind == store.WritePark && bytes.Contains(write.Payload, []byte(`"blocked"`)) {
+		if write.Kind == store.WritePark && bytes.Contains(write.Payload, []byte(`"blocked"`)) && !bytes.Contains(write.Payload, []byte(`"events"`)) {
 			t.switches[run]++
 			t.blocks[run]++
 			ok = t.mode == mixed && t.blocks[run] < 2
@@ -263,7 +263,8 @@ func (w *world) observe() {
 		FROM (
 			SELECT r.tenant_id, r.run_id FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id)
 			UNION ALL SELECT split_part(operation_id, '/', 1), NULL FROM leasehold.tool_operations WHERE status IN ('dispatching', 'unknown')
-		) x LEFT JOIN leasehold.blocked_runs() b USING (run_id) GROUP BY 1) y`)
+		-- A misfit signal blocks its run only until the correction arrives.
+		) x LEFT JOIN leasehold.blocked_runs() b ON b.run_id = x.run_id AND b.mismatch ->> 'reason' <> 'a signal does not fit its type' GROUP BY 1) y`)
 	now.read, now.next = read, make(chan struct{})
 	close(w.fleet.Swap(&now).next)
 
@@ -379,6 +380,13 @@ func (w *world) run(p program, m mode, unit time.Duration) (t *trial, endings []
 			w.pause(time.Until(start.Add(time.Duration(at * float64(unit)))))
 		}
 		for i, s := range p.Signals {
+			if s.At == at && i%2 == 1 {
+				_, err := w.scene.Operator.SendSignal(w.ctx, store.Signal{TaskID: protocol.TaskID(t.name), Name: s.Name, Data: []byte(misfit)}, tester)
+				if !errors.Is(err, protocol.ErrTerminal) {
+					w.check(err)
+					accepted++
+				}
+			}
 			data := mustJSON(workflow.Request[int]{Data: i + 1, ReplyTo: fmt.Sprint("reply.", i)})
 			if s.At == at && w.signal(store.Signal{TaskID: protocol.TaskID(t.name), Name: s.Name, Data: data}) {
 				accepted++

@@ -25,6 +25,8 @@ from ._methods import as_request
 
 __all__ = ["Env", "Task", "tool_call"]
 
+_WAKE_SECONDS = 3
+
 
 class Env:
     """The pytest fixture `leasehold_env`. It runs workflows on the real engine, with stubs for their tools.
@@ -317,7 +319,8 @@ class Task[T]:
 
     def _states(self, awaited: str) -> Iterator[Any]:
         """Yield the task's state again and again, and raise once waiting is of no use."""
-        deadline = time.monotonic() + self._env._timeout
+        began = time.monotonic()
+        deadline = began + self._env._timeout
         while True:
             state = self._request(f"/tasks/{self.id}/result?wait=50ms", as_submitter=True)
             over = self._is_over(state)
@@ -328,6 +331,8 @@ class Task[T]:
             runs = self._env._live_runs()
             for run in runs:
                 cause = run.get("cause", {})
+                if "signal" in run.get("blocked_detail", {}) and time.monotonic() < began + _WAKE_SECONDS:
+                    continue  # the test may have just sent a corrected signal
                 if ("blocked" in run or cause.get("kind") == "review") and self._owns(run["run_id"]):
                     why = run["why"] if "blocked" in run else cause["summary"]
                     error = run.get("blocked_detail", {}).get("error")

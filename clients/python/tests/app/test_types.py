@@ -1,6 +1,8 @@
 import dataclasses
 import uuid
-from datetime import UTC, datetime
+from collections import OrderedDict, deque
+from collections.abc import Callable
+from datetime import UTC, datetime, timedelta
 from decimal import Decimal
 from typing import Annotated, Any, TypedDict
 
@@ -11,6 +13,7 @@ from shared import CONFIG, app, body, evict, mail, parked, refund, run_of, until
 import leasehold
 from leasehold import Run
 from leasehold._app import exact
+from leasehold._app.steps import millis
 from leasehold._app.values import MisfitError, codec
 from leasehold.testing import Env
 
@@ -75,6 +78,71 @@ def test_bad_input_names_the_field_but_not_the_value(env: Env) -> None:
 def test_value_that_would_be_lost_is_refused(value: object) -> None:
     with pytest.raises(leasehold.PermanentError, match=r"a\.0"):
         codec(Any).encode({"a": [value]})
+    containers: list[Callable[[object], object]] = [
+        lambda item: frozendict(a=item),
+        lambda item: {True: item, (1, 2): 0},
+        lambda item: deque([item]),
+        lambda item: iter([item]),
+        lambda item: OrderedDict(a=frozenset([item])),
+    ]
+    for contain in containers:
+        with pytest.raises(leasehold.PermanentError):
+            codec(Any).encode({"a": contain(value)})
+        assert "1.5" in str(codec(Any).encode({"a": contain(1.5)}))
+
+
+class Wipe(pydantic.BaseModel):
+    disk: str
+    dry_run: bool = False
+    keep_logs: bool = pydantic.Field(False, validation_alias=pydantic.AliasChoices("keep_logs", "keepLogs"))
+
+
+@dataclasses.dataclass
+class Wipes:
+    by_host: dict[str, list[Wipe | None]]
+    dry_run: bool = False
+
+
+@pytest.mark.parametrize(
+    ("data", "field"),
+    [
+        ({"by_host": {}, "dryRun": True}, "dry_run"),
+        ({"by_host": {"a": [None, {"disk": "b", "Dry-Run": True}]}}, "by_host.*.*.dry_run"),
+        ({"by_host": {}, "dryRun": True, "dry_run": True, "added": 1}, None),
+        ({"by_host": {"dryRun": [{"disk": "b", "keepLogs": True, "_disk": 1}]}}, None),
+    ],
+)
+def test_only_a_member_that_was_meant_for_a_field_is_misspelled(data: object, field: str | None) -> None:
+    found = codec(Wipes).find_misspelled(data)
+    assert (found and found.field) == field
+
+
+@app.tool
+async def wipe(options: Wipe) -> bool:
+    return options.dry_run
+
+
+@app.workflow
+async def wipes(run: Run, first: Wipe) -> list[bool]:
+    return [first.dry_run, (await run.signal("second", "second", Wipe)).dry_run]
+
+
+def test_misspelled_field_is_not_read_as_its_default(env: Env) -> None:
+    misspelled: Any = {"disk": "a", "dryRun": True}
+    with pytest.raises(leasehold.TaskFailedError, match='input: dry_run: it is misspelled as "dryRun"'):
+        env.start(wipes, misspelled).result()
+    with pytest.raises(MisfitError, match=r"options\.dry_run"):
+        app._tools["wipe"].decode({"options": misspelled})
+    added: Any = {"disk": "a", "dry_run": True, "source": "web"}
+    task = env.start(wipes, added)
+    task.signal("second", misspelled)
+    assert "misspelled" in until(lambda: run_of(task).get("blocked_detail"))["error"]
+    task.signal("second", added)
+    assert task.result() == [True, True]
+
+
+def test_longest_wait_is_as_long_as_the_worker_can_wait() -> None:
+    assert millis("a", timedelta.max, 1) == millis("a", float("inf"), 1) == millis("a", 10**400, 1) == 9223372036000
 
 
 @app.workflow

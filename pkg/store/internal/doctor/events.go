@@ -5,7 +5,7 @@ const eventReceiptSQL = `
       || ' times, and is ' || CASE WHEN e.received THEN 'received' WHEN NOT e.received THEN 'unreceived' ELSE 'missing' END
   FROM checked_events e
   FULL JOIN (SELECT x.run_id, (x.payload #>> '{received,event_id}')::bigint AS event_id, count(*) AS n
-             FROM checked_run_journal x WHERE x.kind = 'event' AND x.payload ? 'received' GROUP BY 1, 2) j
+             FROM checked_run_journal x WHERE x.kind = 'event' AND x.payload ? 'received' AND NOT x.payload -> 'received' ? 'again' GROUP BY 1, 2) j
     ON j.run_id = e.run_id AND j.event_id = e.event_id
   WHERE coalesce(j.n, 0) IS DISTINCT FROM e.received::integer`
 

@@ -3,6 +3,7 @@ package shop
 import (
 	"context"
 	"encoding/json"
+	"errors"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
@@ -48,7 +49,10 @@ func pause(ctx context.Context, run *workflow.Run, before, after string) (string
 	return data, effect(ctx, run, after)
 }
 
-var gated = workflow.Define("gated", func(ctx context.Context, run *workflow.Run, _ struct{}) (string, error) {
+var gated = workflow.Define("gated", func(ctx context.Context, run *workflow.Run, input any) (string, error) {
+	if _, isNumber := input.(json.Number); isNumber {
+		return "", workflow.Fail(errors.New("the input is a number"))
+	}
 	return pause(ctx, run, "before", "after")
 })
 

@@ -51,7 +51,7 @@ var shipment = workflow.Define("shipment", func(ctx context.Context, run *workfl
 	return "shipped", errors.Join(call(ctx, run, "label", "ship"), call(ctx, run, "alert", "alert"))
 })
 
-func awaitApproval(ctx context.Context, run *workflow.Run, _ string) (int, error) {
+func awaitApproval(ctx context.Context, run *workflow.Run, _ any) (int, error) {
 	return workflow.Signal[int]("approved").Receive(ctx, run, "approval")
 }
 

@@ -102,6 +102,9 @@ class Definition:
 
     def decode(self, request: object) -> dict[str, object]:
         model = self.request.decode(request)
+        # An undo's result comes from another tool, and a refusal would leave the effect standing.
+        if lost := self.request.find_misspelled(request, skip="result" if self.is_undo else None):
+            raise lost
         return {name: getattr(model, f"argument {name}") for name in self.signature.parameters}
 
     def check_whole(self, request: object) -> None:

@@ -218,6 +218,10 @@ class Execution:
                 result.refuse_defaults(data, value)
         except MisfitError as error:
             check["misfit"] = result.describe(error)
+        else:
+            # Only the worker knows whether an earlier execution has gone on with the input.
+            if not id and (lost := result.find_misspelled(data)):
+                check["lost"] = result.describe(lost)
         await self.exchange(Request(origin, check, result))
         return value
 
@@ -385,6 +389,8 @@ class Execution:
         result = wire.Result(op="result", ref=order["ref"])
         try:
             data_type.decode(order["value"], extra="forbid" if is_answer else None)
+            if lost := data_type.find_misspelled(order["value"]):
+                raise lost
         except MisfitError as error:
             result["misfit"] = data_type.describe(error)
         self._send(result)

@@ -6,13 +6,15 @@ from datetime import timedelta
 from typing import Any, Self, TypeGuard
 
 from . import wire
-from .errors import PermanentError
+from .errors import permanent_bug
 from .execution import Execution
 from .request import Origin, Request
 from .values import codec
 
 UNTYPED = codec(Any)
 _LONGEST = timedelta(days=36500).total_seconds()
+_FOREVER = 2**63 // 10**9
+"""The worker's longest duration in seconds, about 292 years. A longer wait, such as timedelta.max, lasts that long."""
 
 
 def seconds_of(duration: float | timedelta) -> float:
@@ -21,9 +23,9 @@ def seconds_of(duration: float | timedelta) -> float:
 
 def millis(id: str, duration: float | timedelta, speed: float) -> int:
     seconds = seconds_of(duration)
-    if not seconds <= _LONGEST:
-        raise PermanentError(f'step "{id}": duration must be at most 100 years')
-    return math.ceil(max(seconds, 0) * 1000 / speed)
+    if seconds != seconds:  # math.isnan refuses a very large int
+        raise permanent_bug("a duration is not a number", f'step "{id}": the duration is NaN')
+    return math.ceil(min(max(seconds, 0), _FOREVER) * 1000 / speed)
 
 
 class Step[T](Coroutine[Any, Any, T]):

@@ -7,9 +7,10 @@ import inspect
 import math
 import re
 import typing
-from collections.abc import Awaitable, Callable, Coroutine, Iterable, Iterator
+from collections import deque
+from collections.abc import Awaitable, Callable, Collection, Coroutine, Iterable, Iterator, Mapping
 from datetime import datetime
-from itertools import islice
+from itertools import chain, islice, repeat
 from typing import Any
 
 import pydantic
@@ -24,6 +25,8 @@ from .notices import warn_once
 _MAX_FIELDS = 500
 _MAX_DEPTH = 100
 _ALIASES = "x-aliases"
+_STARS = "**********"
+_UNKNOWN_MEMBER = ("extra_forbidden", "unexpected_keyword_argument")
 Schema = dict[str, Any]
 
 
@@ -140,18 +143,42 @@ class Codec:
         if self.untyped:
             return data
         try:
-            text = exact.plain(data)
-        except TypeError:
-            text = None  # Pydantic's parser would round a number
-        try:
-            if text is None:
-                return self._adapter.validate_python(data, strict=False, extra=extra)
-            return self._adapter.validate_json(text, extra=extra)
+            return self._validate(data, extra)
         except pydantic.ValidationError as error:
             first = error.errors(include_input=False)[0]
             raise MisfitError(".".join(map(str, first["loc"])), first["msg"]) from None
         except Exception as error:
             raise MisfitError("", f"a validator raised {type(error).__name__}") from error
+
+    def _validate(self, data: object, extra: typing.Literal["forbid"] | None) -> Any:
+        try:
+            text = exact.plain(data)
+        except TypeError:  # Pydantic's parser would round a number
+            return self._adapter.validate_python(data, strict=False, extra=extra)
+        return self._adapter.validate_json(text, extra=extra)
+
+    def find_misspelled(self, data: object, skip: str | None = None) -> MisfitError | None:
+        """Find a member that decoding ignores, although it is a field in another spelling. The field would get its default.
+
+        Other unknown members pass, because webhooks and newer releases add them. data must fit the type. `skip` names a
+        member at the top that is not searched.
+        """
+        if skip and isinstance(data, dict):
+            searched: object = {name: member for name, member in data.items() if name != skip}
+        else:
+            searched = data
+        suspects = list(_other_spellings(self.schema, self.schema, searched, ())) if self._fields else []
+        if not suspects:
+            return None
+        # An alias or a validator may read such a member. Only Pydantic knows.
+        try:
+            self._validate(data, "forbid")
+        except pydantic.ValidationError as error:
+            ignored = {e["loc"][-1] for e in error.errors(include_input=False) if e["type"] in _UNKNOWN_MEMBER}
+            for path, member in suspects:
+                if member in ignored:
+                    return MisfitError(".".join(path), f'it is misspelled as "{member}"')
+        return None
 
     def keeps_all(self, data: object) -> bool:
         """Report whether the type has every field of data that it can decode."""
@@ -219,6 +246,37 @@ def _fields(root: Schema) -> Iterator[tuple[tuple[str, ...], Schema]]:
     return walk(root, (), ())
 
 
+def _fold(name: str) -> str:
+    """Drop a name's case and the separators between its words. A leading one stays: "_id" and "id" are often two members."""
+    return (name[:1] + re.sub("[_ -]", "", name[1:])).lower()
+
+
+def _other_spellings(
+    root: Schema, schema: object, data: object, path: tuple[str, ...]
+) -> Iterator[tuple[tuple[str, ...], str]]:
+    """Yield the path of each field for which data has a member in another spelling, and that member's name."""
+    if not isinstance(schema, dict) or not isinstance(data, dict | list):
+        return
+    schema = _resolve(root, schema)
+    for choice in schema.get("anyOf", []) + schema.get("oneOf", []):
+        yield from _other_spellings(root, choice, data, path)
+    if isinstance(data, list):
+        schemas = chain(schema.get("prefixItems", []), repeat(schema.get("items")))
+        for item, item_schema in zip(data, schemas, strict=False):
+            yield from _other_spellings(root, item_schema, item, (*path, "*"))
+        return
+    fields: dict[str, object] = schema.get("properties", {})
+    for name, member in data.items():
+        if name in fields:
+            yield from _other_spellings(root, fields[name], member, (*path, name))
+            continue
+        yield from _other_spellings(root, schema.get("additionalProperties"), member, (*path, "*"))
+        for field in fields:
+            # A sender may write both spellings while a field is being renamed.
+            if _fold(field) == _fold(name) and data.get(field, ...) != member:
+                yield (*path, field), name
+
+
 def _differences(old: object, new: object, path: str) -> Iterator[tuple[str, bool]]:
     """Yield each field of new that differs in old, and whether old lacks it."""
     if isinstance(old, list) and isinstance(new, list):
@@ -240,9 +298,9 @@ def _find_unstorable(value: object, path: str, outer: set[int]) -> UnstorableErr
     parts: Iterable[tuple[object, object]]
     if isinstance(value, pydantic.RootModel):
         return _find_unstorable(value.root, path, outer | {id(value)})
-    if isinstance(value, dict):
+    if isinstance(value, Mapping):
         parts = value.items()
-    elif isinstance(value, list | tuple | set | frozenset):
+    elif isinstance(value, list | tuple | set | frozenset | deque):
         parts = enumerate(value)
     elif isinstance(value, pydantic.BaseModel):
         fields = type(value).model_fields
@@ -263,7 +321,7 @@ def _correct(data: Any, value: Any, path: str) -> Any:
     if isinstance(value, float) and not math.isfinite(value) and not isinstance(data, str):
         raise UnstorableError(path[1:], f"JSON has no {value}. Use None or a str")
     if isinstance(data, str):
-        if data == "**********" and hasattr(value, "get_secret_value"):
+        if data == _STARS and hasattr(value, "get_secret_value"):
             raise UnstorableError(path[1:], "a secret type would be sent as stars. Use str, and a data rule")
         if isinstance(value, datetime) and value.tzinfo and value.tzinfo.utcoffset(None) is None:
             warn_once(
@@ -272,19 +330,34 @@ def _correct(data: Any, value: Any, path: str) -> Any:
             )
         return value if isinstance(value, exact.Number) else data
     if isinstance(data, dict):
+        if _STARS in data and isinstance(value, Mapping):
+            for key in value:
+                _correct(_STARS, key, path)
         members = _members(value, data)
         return {key: _correct(item, members.get(key), f"{path}.{key}") for key, item in data.items()}
-    if isinstance(data, list) and isinstance(value, list | tuple | set | frozenset) and len(value) == len(data):
+    if isinstance(data, list) and isinstance(value, Collection) and not isinstance(value, Mapping) and len(value) == len(data):
         items = [_correct(item, part, f"{path}.{i}") for i, (item, part) in enumerate(zip(data, value, strict=True))]
         return sorted(items, key=exact.dumps) if isinstance(value, set | frozenset) else items
+    if isinstance(value, Iterator) and _may_hide_loss(data):
+        raise UnstorableError(path[1:], "an iterator cannot be checked for secrets and NaN. Convert it to a list")
     return _correct(data, value.root, path) if isinstance(value, pydantic.RootModel) else data
+
+
+def _may_hide_loss(data: object) -> bool:
+    """Report whether JSON has what Pydantic writes for a secret or a NaN."""
+    if isinstance(data, dict | list):
+        return any(map(_may_hide_loss, data.values() if isinstance(data, dict) else data))
+    return data is None or data == _STARS
 
 
 def _members(value: Any, data: dict[str, object]) -> dict[str, object]:
     """Return the parts of a value by their names in its JSON."""
     if isinstance(value, pydantic.RootModel):
         return _members(value.root, data)
-    if isinstance(value, dict):
+    if isinstance(value, Mapping):
+        # JSON spells a key such as True, an enum or a tuple in its own way, but keeps the order.
+        if len(value) == len(data) and not all(isinstance(key, str) and key in data for key in value):
+            return dict(zip(data, value.values(), strict=True))
         return {str(key): item for key, item in value.items()}
     fields = getattr(type(value), "__pydantic_fields__", {})
     names = {field.serialization_alias: name for name, field in fields.items()}

@@ -310,6 +310,7 @@ class Check(_Request):
     op: Literal["check"]
     value: object
     misfit: NotRequired[Misfit]
+    lost: NotRequired[Misfit]
 
 
 class First(_Request):
