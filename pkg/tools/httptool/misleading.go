@@ -2,7 +2,6 @@ package httptool
 
 import (
 	"bytes"
-	"encoding/json"
 	"encoding/json/jsontext"
 	"net/http"
 
@@ -72,7 +71,7 @@ func reportsError(body []byte) bool {
 				return true
 			}
 		case "error", "errors":
-			if err != nil || !verdict.Empty(json.RawMessage(value)) && string(value) != "0" {
+			if err != nil || !verdict.Empty(value) && string(value) != "0" {
 				return true
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"flag"
 	"log/slog"
 	"math/rand/v2"
+	"net/http"
 	"net/http/httptest"
 	"slices"
 	"testing"
@@ -90,7 +91,7 @@ func plan(t *testing.T, s *ledgertest.Scene) ([]operation, *tools.Registry) {
 		wire := tools.Capabilities{Class: tools.ClassOperationQuery, Query: true, MaxRequestMS: tool.Capabilities.MaxRequestMS}
 		adapter := ledgertest.Tool(t, server.URL, tool.Name, wire, tool.Slots, func(c *httptool.Config) {
 			c.RemoteID = ""
-			c.Answers = []httptool.Rule{{Pointer: "/ok", In: []string{"false"}, Means: string(tools.Rejected)}}
+			c.Answers = []httptool.Rule{{Status: []int{http.StatusOK}, Pointer: "/ok", In: []string{"false"}, Means: string(tools.Rejected)}}
 		}).Adapter
 		querier, _ := adapter.(tools.Querier)
 		tool.Adapter = scripted{adapter, querier, r}
