@@ -78,6 +78,8 @@ linters:
           msg: the driver's errors quote the connection string; use internal/db/dbconn
         - pattern: ^store\.(Store|Open)$
           msg: direct use of the store skips validation and masking; use internal/control
+        - pattern: ^(workflow\.)?Fail$
+          msg: Fail is the workflow's own decision, and starts its undos; mark a limit of the engine with stepctx.Limit
         - pattern: ^slog\.SetDefault$
           msg: no mutable package state; pass the logger
         - pattern: ^prometheus\.(MustRegister|Register|DefaultRegisterer|DefaultGatherer)$
@@ -249,6 +251,10 @@ linters:
       - linters: [forbidigo]
         text: use internal/db/dbconn
         path: ^(internal/(db/dbconn|db/localpg|testutil)|test|bench|examples|deploy)/|_test\.go$
+      # Workflows decide; the engine does not.
+      - linters: [forbidigo]
+        text: Fail is the workflow's own decision
+        path: ^(internal/testutil|test|bench|examples|deploy)/|_test\.go$
       # Programs print their output.
       - linters: [forbidigo]
         text: a library writes to the writer

@@ -29,4 +29,4 @@ var exportTables = workflow.Define("export", func(ctx context.Context, run *work
 		exports = append(exports, export)
 	}
 	return exports, nil
-}).RetryInsteadOfUndo()
+})

@@ -32,7 +32,7 @@ class Receipt(BaseModel):
     cents: int
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def checkout(run: leasehold.Run, order: Order) -> Receipt:
     await reserve(order)
     cents = await run.do("price", read_price, order)  # a retry policy would give up in an outage

@@ -64,13 +64,13 @@ async def welcome(run: leasehold.Run, address: str) -> None:
     await run.call("greet", "mail", {"to": address})
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def checkout(run: leasehold.Run, order: Order) -> str:
     await charge(order)
     return await ship(order)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def buy(run: leasehold.Run, item: str) -> str:
     cents = await run.do("price", provider.price, item)
     return await charge(Order(run.task_id, cents))
@@ -93,14 +93,14 @@ async def ship_all(run: leasehold.Run, orders: list[Order]) -> list[str]:
     return await run.all(*(ship(order) for order in orders))
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def trial(run: leasehold.Run, order: Order) -> str:
     await run.publish("started", "status", "on trial")
     await run.sleep("trial", timedelta(days=14))
     return await charge(order)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def collect(run: leasehold.Run, order: Order) -> str:
     try:
         async with run.timeout("card-limit", timedelta(hours=1)):
@@ -111,7 +111,7 @@ async def collect(run: leasehold.Run, order: Order) -> str:
         return await transfer(order.id)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def ship_or_refund(run: leasehold.Run, order: Order) -> str:
     await run.call("pay", charge, order)
     try:
@@ -159,7 +159,7 @@ async def remind(run: leasehold.Run, address: str) -> int:
     return await paid
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def batch(run: leasehold.Run, orders: list[Order]) -> list[str]:
     return await run.all(*(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order) for order in orders))
 
@@ -186,13 +186,13 @@ async def share(run: leasehold.Run, order: Order) -> str:
     return await charge.options(inherited=True)(order)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def split_bill(run: leasehold.Run, orders: list[Order]) -> list[str]:
     shares = (run.child(leasehold.safe_id(f"share-{order.id}"), share, order) for order in orders)
     return await run.all_or_error("shares", *shares)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def count_failures(run: leasehold.Run, orders: list[Order]) -> int:
     children = [await run.start(run.child(leasehold.safe_id(f"order-{order.id}"), checkout, order)) for order in orders]
     failures = 0
@@ -222,14 +222,14 @@ async def report(run: leasehold.Run, region: str) -> int:
     return await run.do("sales", provider.sales, region)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def renew(run: leasehold.Run, order: Order) -> str:
     if await run.patched("use-transfer"):
         return await transfer(order.id)
     return await charge(order)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def rent(run: leasehold.Run, deposit: Order) -> str:
     await run.call("deposit", charge, deposit)
     await run.sleep("rental", timedelta(days=7))

@@ -16,7 +16,7 @@ var checkout = workflow.Define("checkout",
 			return "", err
 		}
 		return ship.Call(ctx, run, "ship", order)
-	}).RetryInsteadOfUndo()
+	})
 
 func welcome(ctx context.Context, run *workflow.Run, address string) (json.RawMessage, error) {
 	return mail.Call(ctx, run, "greet", map[string]string{"to": address})

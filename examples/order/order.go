@@ -47,7 +47,7 @@ var order = workflow.Define("order", func(ctx context.Context, run *workflow.Run
 		return "", workflow.Fail(errors.New("the order was declined"))
 	}
 	return shipment.Call(ctx, run, "shipment", o.Item)
-}).RetryInsteadOfUndo()
+})
 
 // shipment runs as a child of order.
 var shipment = workflow.Define("shipment", func(ctx context.Context, run *workflow.Run, item string) (string, error) {

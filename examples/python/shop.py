@@ -39,7 +39,7 @@ async def ship(order_id: str) -> str:
     return await provider.ship(order_id)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def checkout(run: leasehold.Run, order: Order) -> str:
     await charge(order)
     async with run.timeout("approval", timedelta(days=3)):

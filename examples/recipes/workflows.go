@@ -19,7 +19,7 @@ var reindex = workflow.Define("reindex", func(ctx context.Context, run *workflow
 		return "", err
 	}
 	return setState.Call(ctx, run, "end", SiteState{site, "ready"})
-}).RetryInsteadOfUndo()
+})
 
 // Watch is the input of debounce.
 type Watch struct {
@@ -49,11 +49,11 @@ var debounce = workflow.Define("debounce", func(ctx context.Context, run *workfl
 		return "", err
 	}
 	return "", workflow.ContinueAsNew(w)
-}).RetryInsteadOfUndo()
+})
 
 var importSite = workflow.Define("import_site", func(ctx context.Context, run *workflow.Run, site string) (string, error) {
 	return reindex.StartWith(ctx, run, "locked", site, workflow.ChildOptions{ConcurrencyKey: "site/" + site}).Get(ctx)
-}).RetryInsteadOfUndo()
+})
 
 // Crawl is the input of indexAll.
 type Crawl struct {

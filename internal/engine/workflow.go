@@ -1,10 +1,5 @@
 package engine
 
-// IsBuiltIn reports whether a workflow's name is that of one of Leasehold's own.
-func IsBuiltIn(workflow string) bool {
-	return workflow == "plan" || workflow == "agent" || workflow == "compensation"
-}
-
 // ResponseLimiter is a workflow whose run fails once its responses add up to more than MaxResponseBytes. The plan workflow is
 // one, because its result contains them all.
 type ResponseLimiter interface{ MaxResponseBytes() int }

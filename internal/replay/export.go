@@ -50,6 +50,7 @@ type Export struct {
 		AmendedRequest json.RawMessage      `json:"amended_request"`
 		ToolError      string               `json:"tool_error"`
 		Settled        bool                 `json:"settled"`
+		Undecided      bool                 `json:"undecided"`
 		Comparison     protocol.Comparison  `json:"comparison"`
 		ChangedBy      protocol.OperationID `json:"changed_by"`
 	} `json:"operations"`

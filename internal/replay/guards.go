@@ -12,17 +12,14 @@ import (
 
 // The methods in this file say how a replay differs from a worker.
 
-// BlocksOnBug is false, so that a programming error is returned to the replay's caller, which decides what it means.
-func (ReadOnly) BlocksOnBug() bool { return false }
+// FailureMayUndo is false, so that every error is returned to the replay's caller, which decides what it means.
+func (ReadOnly) FailureMayUndo() bool { return false }
 
 // BlocksOnRenamedCall is false, because a replay ends at any new call, and reports the skipped ones.
 func (ReadOnly) BlocksOnRenamedCall() bool { return false }
 
 // IsLastAttempt is false, because a replay uses no attempt.
 func (ReadOnly) IsLastAttempt() bool { return false }
-
-// RetryInsteadOfUndo does nothing, because a replay uses no attempt.
-func (ReadOnly) RetryInsteadOfUndo() {}
 
 // InputType is nil, because a replay makes no new call whose request would need checking.
 func (ReadOnly) InputType(string) engine.InputType { return nil }

@@ -8,3 +8,17 @@ CREATE TABLE leasehold.stopped_compensations (
   run_id     uuid PRIMARY KEY,
   stopped_at timestamptz NOT NULL
 );
+
+-- The steps with an undo that a failure may yet start, in families that have children. It saves a child from reading its whole
+-- family (undo/stake.sql). A row may be obsolete, so the effect's state is checked too.
+-- Writers: workers, when they register a call, start a first child or discharge a child; whoever ends a run.
+CREATE TABLE leasehold.family_undos (
+  run_id    uuid NOT NULL,
+  step_id   text COLLATE "C" NOT NULL,
+  root_task text COLLATE "C" NOT NULL,
+  -- An ancestor's failure starts the undo even after its run has succeeded.
+  inherited boolean NOT NULL,
+  PRIMARY KEY (run_id, step_id)
+);
+-- The undos of a family (has_undos_at_stake).
+CREATE INDEX family_undos_root_idx ON leasehold.family_undos (root_task);

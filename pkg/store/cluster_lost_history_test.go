@@ -100,6 +100,8 @@ func TestOnlySurvivorsAndPlanStepsPassOnTheirKey(t *testing.T) {
 	expired := code.plan("expired", "pay", `{"class":"idempotency_key","retention_ms":1}`)
 	// Its key would expire during a claim.
 	expiring := code.plan("expiring", "pay", `{"class":"idempotency_key","retention_ms":30000}`)
+	// The lost history may have proven it absent, and made the call again under another key.
+	madeAgain := code.plan("made-again", "pay", `{"class":"idempotency_key","retention_ms":86400000,"absence_is_proof":true,"attempts":2}`)
 	b.loseHistory()
 
 	step, read := plan.plan("step", "pay", keyed), code.plan("read", "pay", `{"class":"none","read_only":true}`)
@@ -110,7 +112,7 @@ func TestOnlySurvivorsAndPlanStepsPassOnTheirKey(t *testing.T) {
 	b.noError(b.retry(store.RetryTask{TaskID: "task-3"}))
 	_, child := b.child(code, "child")
 	waiting := []protocol.OperationID{
-		expired.ID, expiring.ID, amended, code.plan("chosen", "pay", keyed).ID, plan.plan("no-key", "pay", classNone).ID,
+		expired.ID, expiring.ID, madeAgain.ID, amended, code.plan("chosen", "pay", keyed).ID, plan.plan("no-key", "pay", classNone).ID,
 		child.plan("of-child", "pay", keyed).ID, b.acquire(b.activeRun("task-3"), ttl).plan("retried", "pay", keyed).ID,
 		b.runningPlan().plan("once", "pay", `{"class":"deterministic_id","once_within_ms":60000}`).ID,
 	}

@@ -46,6 +46,8 @@ type Operation struct {
 	ToolError string
 	// Settled reports that the call has succeeded, and that an operator had undone its effect before that was known.
 	Settled bool
+	// Undecided reports that the call has failed although neither the service nor an operator has refused it.
+	Undecided bool
 	// Comparison and ChangedBy are set if once_within has stopped this operation as a repeat of the earlier operation that
 	// the field Repeats names. Comparison says whether the two requests are equal. ChangedBy is a call that may have
 	// changed the same resource since the earlier operation, if there is such a call.

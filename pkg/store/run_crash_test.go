@@ -10,8 +10,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-const withRetryOption = `{"do": 1, "retry_instead_of_undo": true}`
-
 // limited starts a run with the given attempts.
 func (b *bundle) limited(attempts int) *held {
 	b.t.Helper()
@@ -132,6 +130,8 @@ func TestEachContinueGivesACrashedRunOneAttempt(t *testing.T) {
 		b.continueRun(run)
 		b.attempt(run, ttl).must(store.WriteRetry, nil)
 		b.crashLoop(run)
+		b.wantFate(run, "retrying")
+		b.crashLoop(run)
 		b.wantFate(run, "blocked")
 	}
 
@@ -140,9 +140,10 @@ func TestEachContinueGivesACrashedRunOneAttempt(t *testing.T) {
 	b.wantStates("task-1", "a:standing")
 }
 
-func TestErrorsAloneFailARunWithoutTheOption(t *testing.T) {
+// A worker blocks such a run itself, unless the undo appears after its last attempt.
+func TestRunWhoseAttemptsEndedInErrorsIsRetried(t *testing.T) {
 	t.Parallel()
-	for lostFirst, want := range map[bool]string{false: "failed", true: "blocked"} {
+	for _, lostFirst := range []bool{false, true} {
 		b := setup(t)
 		h := b.limited(3)
 		h.effect("a", compensated)
@@ -153,7 +154,7 @@ func TestErrorsAloneFailARunWithoutTheOption(t *testing.T) {
 		for next := b.attempt(h.lease.RunID, ttl); next != nil; next = b.attempt(h.lease.RunID, ttl) {
 			next.must(store.WriteRetry, nil)
 		}
-		b.wantFate(h.lease.RunID, want)
+		b.wantFate(h.lease.RunID, "retrying")
 	}
 }
 
@@ -163,7 +164,6 @@ func TestOneLostLeaseDuringRetriesNeedsNoOperator(t *testing.T) {
 	h := b.limited(1)
 	run := h.lease.RunID
 	h.effect("a", compensated)
-	h.record(store.WriteStep, "s", withRetryOption)
 	park := func(h *held, payload string) {
 		h.must(store.WritePark, func(w *store.Write) { w.Payload, w.Wait = []byte(payload), store.Wait{Timeout: time.Second} })
 	}
@@ -182,7 +182,7 @@ func TestOneLostLeaseDuringRetriesNeedsNoOperator(t *testing.T) {
 func TestDeadlineEndsACrashedRunWithItsUndos(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
-	h := b.limited(1)
+	h := b.limited(2)
 	effect := h.effect("a", compensated)
 	h.release()
 	b.asSuperuser(`SET LOCAL session_replication_role = replica; UPDATE leasehold.agent_runs SET deadline = now() + interval '1 hour'`)
@@ -198,7 +198,7 @@ func TestDeadlineEndsACrashedRunWithItsUndos(t *testing.T) {
 
 func TestContinuedRunsAreTriedOneAtATime(t *testing.T) {
 	t.Parallel()
-	for _, attempts := range []int{1, 10} {
+	for _, attempts := range []int{2, 10} {
 		b := setup(t)
 		var runs []protocol.RunID
 		for range 3 {

@@ -16,7 +16,6 @@ var leaseFunctions = []string{
 	"commit_runs", "commit_step", "commit_steps", "renew_leases", "release_leases", "read_runs", "read_journals", "read_runs_operations", "finished_operations",
 	"read_events", "read_compensated", "read_traceparent", "commit_entries", "write_chunks", "chunk_is_current", "read_writer_shape",
 	"report_steps", "release_large_run", "read_recorded_request", "read_live_writer_shape", "failure_may_undo", "is_last_attempt",
-	"retries_instead_of_undo",
 }
 
 func TestStaleLeaseChangesNoRow(t *testing.T) {
@@ -63,11 +62,10 @@ func TestStaleLeaseChangesNoRow(t *testing.T) {
 			"read_runs_operations": {`SELECT count(*) FROM leasehold.read_runs_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint])`, []any{run, owner, l.Epoch}},
 			"finished_operations":  {`SELECT count(*) FROM leasehold.finished_operations(ARRAY[$1::uuid], ARRAY[$2], ARRAY[$3::bigint], ARRAY[$4])`, []any{run, owner, l.Epoch, string(op.ID)}},
 
-			"read_recorded_request":   {`SELECT count(*) FROM leasehold.read_recorded_request($1, $2, $3, $4)`, []any{run, owner, l.Epoch, string(op.ID)}},
-			"read_live_writer_shape":  {`SELECT count(*) FROM leasehold.read_live_writer_shape($1, $2, $3, 'reader')`, []any{run, owner, l.Epoch}},
-			"is_last_attempt":         {`SELECT count(*) FROM leasehold.is_last_attempt($1, $2, $3)`, []any{run, owner, l.Epoch}},
-			"retries_instead_of_undo": {`SELECT count(*) FROM leasehold.retries_instead_of_undo($1, $2, $3, true)`, []any{run, owner, l.Epoch}},
-			"failure_may_undo":        {`SELECT count(*) FROM leasehold.failure_may_undo($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"read_recorded_request":  {`SELECT count(*) FROM leasehold.read_recorded_request($1, $2, $3, $4)`, []any{run, owner, l.Epoch, string(op.ID)}},
+			"read_live_writer_shape": {`SELECT count(*) FROM leasehold.read_live_writer_shape($1, $2, $3, 'reader')`, []any{run, owner, l.Epoch}},
+			"is_last_attempt":        {`SELECT count(*) FROM leasehold.is_last_attempt($1, $2, $3)`, []any{run, owner, l.Epoch}},
+			"failure_may_undo":       {`SELECT count(*) FROM leasehold.failure_may_undo($1, $2, $3)`, []any{run, owner, l.Epoch}},
 		}
 		for _, kind := range []string{"step", "checkpoint"} {
 			calls["commit_step "+kind] = struct {

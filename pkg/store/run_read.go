@@ -189,6 +189,7 @@ type operationRow struct {
 		AmendedRequest json.RawMessage      `json:"amended_request"`
 		ToolError      string               `json:"tool_error"`
 		Settled        bool                 `json:"settled"`
+		Undecided      bool                 `json:"undecided"`
 	}
 }
 
@@ -203,7 +204,7 @@ func (v *operationRow) operation() Operation {
 	switch d := v.Detail; {
 	case d == nil:
 	case op.Status != protocol.OperationCancelled:
-		op.ToolError, op.Settled = d.ToolError, d.Settled
+		op.ToolError, op.Settled, op.Undecided = d.ToolError, d.Settled, d.Undecided
 	default:
 		op.Repeats, op.Waited, op.Result, op.AmendedRequest = d.Repeats, d.Waited, d.Result, d.AmendedRequest
 		op.Comparison, op.ChangedBy = d.Request, d.ChangedBy

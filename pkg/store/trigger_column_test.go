@@ -57,6 +57,7 @@ var mutableColumns = map[string]map[string]string{
 	"rule_reports":          {"*": "no history: a report"},
 	"encrypted_fields":      {"*": "no history: the audit log has the rules"},
 	"tool_rules":            {"*": "no history: the audit log has it"},
+	"family_undos":          {"*": "no history: an index of declared undos"},
 	"stopped_compensations": {"*": "no history: an index of failed compensations"},
 	"recent_outcomes":       {"*": "no history: only metrics read it"},
 	"outcome_totals":        {"*": "no history: only metrics read it"},

@@ -31,27 +31,25 @@ func (e *execution) InputType(tool string) engine.InputType {
 	return e.session.Load().worker.rules.InputType(tool)
 }
 
-// IsLastAttempt reports whether the run has no attempt left after this one. If the query fails, it returns true to be
+// IsLastAttempt implements engine.Backend.
+func (e *execution) IsLastAttempt() bool { return e.session.Load().isLastAttempt() }
+
+// isLastAttempt reports whether the run has no attempt left after this one. If the query fails, it returns true to be
 // safe: the caller may then block the run rather than risk failing it, and a blocked run is tried again later.
-func (e *execution) IsLastAttempt() bool {
-	s := e.session.Load()
+func (s *session) isLastAttempt() bool {
 	last, err := dbquery.IsLastAttempt(s.ctx, s.worker.store, s.lease.Lease)
 	return last || err != nil
 }
 
-// BlocksOnBug reports whether a programming error must block the run instead of failing it.
-func (e *execution) BlocksOnBug() bool {
+// FailureMayUndo implements engine.Backend.
+func (e *execution) FailureMayUndo() bool {
 	// A call that is still in the buffer may have an undo too.
-	return e.flush() == nil && e.session.Load().blocksOnBug()
+	return e.flush() == nil && e.session.Load().failureMayUndo()
 }
 
-// blocksOnBug reports whether a programming error must block the run instead of failing it. That is so
-// if the run's failure could start an undo, except in the built-in workflows. If the query for that fails, blocksOnBug
-// returns true, and the run's next execution asks again.
-func (s *session) blocksOnBug() bool {
-	if engine.IsBuiltIn(s.acquired.Workflow) {
-		return false
-	}
+// failureMayUndo reports whether the run's failure could start an undo. If the query fails, it returns true, so that the run is
+// blocked and its next execution asks again.
+func (s *session) failureMayUndo() bool {
 	undoes, err := dbquery.FailureMayUndo(s.ctx, s.worker.store, s.lease.Lease)
 	return undoes || err != nil
 }

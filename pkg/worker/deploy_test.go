@@ -301,7 +301,6 @@ func TestBugInAChildBlocksIfAnAncestorWouldBeUndone(t *testing.T) {
 func TestOtherFailuresAreNotBlocked(t *testing.T) {
 	t.Parallel()
 	for name, wf := range map[string]workflow.Workflow{
-		"a panic on purpose": chargedThen(func(context.Context, *workflow.Run) (float64, error) { panic("sold out") }),
 		"an unreadable result that the code makes final": workflow.Define("w", func(ctx context.Context, r *workflow.Run, _ struct{}) (float64, error) {
 			if err := r.Sleep(ctx, "cool-off", time.Hour); err != nil {
 				return 0, err

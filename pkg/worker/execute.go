@@ -17,8 +17,8 @@ type executionSlot struct {
 	resumable *cached
 	// decided is set if the session runs no workflow code, and only records this error of an earlier execution. See decideParked.
 	decided error
-	// retriesInsteadOfUndo is that of the execution whose outcome the session records.
-	retriesInsteadOfUndo bool
+	// lastBlock is that of the execution whose outcome the session records.
+	lastBlock parkRecord
 	// suspended is closed when the execution has moved to the cache.
 	suspended chan struct{}
 
@@ -79,7 +79,7 @@ func (s *session) executeOnce() workflow.Outcome {
 		return workflow.Outcome{Kind: workflow.Over, Err: errParked}
 	default:
 		s.attach(nil)
-		s.code.retriesInsteadOfUndo = e.retriesInsteadOfUndo.Load()
+		s.code.lastBlock = e.lastBlock
 		return e.outcome
 	}
 }
@@ -112,7 +112,7 @@ func (s *session) resumeOrStart() (*execution, error) {
 	// The logger has no lease attributes, because an execution can outlive its session.
 	from.Logger = s.worker.log
 	from.IntentKeys = s.worker.intents.keys
-	return startExecution(s, from), nil
+	return startExecution(s, from, lastBlock(state.Journal)), nil
 }
 
 // begin starts the session's clock, and links its span to the trace in which the task was

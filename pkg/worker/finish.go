@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/internal/vocab"
 	"github.com/leasehold/leasehold/pkg/backoff"
@@ -25,6 +24,8 @@ const maxFailure = 8 << 10
 
 // failureRecord is the payload of a failed run or a failed attempt.
 type failureRecord struct {
+	workflow.Ending
+
 	Error   string `json:"error"`
 	Attempt int    `json:"attempt"`
 	// Only the error of an app has a Traceback.
@@ -62,15 +63,15 @@ func (s *session) finish(out workflow.Outcome) error {
 	case workflow.Succeeded:
 		return s.complete(out)
 	case workflow.Failed:
-		return s.writeFailure(store.WriteFail, out.Err, out.FailedSteps...)
+		return s.writeFailure(store.WriteFail, out)
 	case workflow.Retry:
 		if mismatch, ok := errors.AsType[*workflow.MismatchError](out.Err); ok {
-			return s.block(mismatch.Mismatch, out.Detail, out.Err)
+			return s.block(mismatch.Mismatch, out)
 		}
-		return s.failAttempt(out.Err, out.FailedSteps...)
+		return s.failAttempt(out)
 	case workflow.Over:
 		if err := s.acquired.Budget.Err(); err != nil && errors.Is(out.Err, store.ErrResponseLimit) {
-			return s.writeFailure(store.WriteFail, err)
+			return s.exceedBudget(err)
 		}
 	}
 	return s.finishInterrupted(out.Err)
@@ -100,7 +101,7 @@ func (s *session) complete(out workflow.Outcome) error {
 			return err
 		default:
 			// The result itself was refused, for example because it is too large.
-			return s.failAttempt(err)
+			return s.failAttempt(workflow.Outcome{Err: err})
 		}
 	}
 }
@@ -125,28 +126,24 @@ func (s *session) awaitOpenOperations() error {
 	return err
 }
 
-// failAttempt ends an attempt with an error that is not final. Running out of attempts is no decision to undo. So if the workflow or
-// an ancestor has asked for it, and failing the run could start an undo, failAttempt blocks the run instead of using up its
-// last attempt.
-func (s *session) failAttempt(cause error, steps ...protocol.StepID) error {
-	if !s.retriesInsteadOfUndo() {
-		return s.writeFailure(store.WriteRetry, cause, steps...)
+// failAttempt ends an attempt with an error that is not final. Running out of attempts is no decision to undo. So if failing the
+// run could start an undo, failAttempt blocks the run instead of using up its last attempt.
+func (s *session) failAttempt(out workflow.Outcome) error {
+	if !s.isLastAttempt() || !s.failureMayUndo() {
+		return s.writeFailure(store.WriteRetry, out)
 	}
-	m := protocol.Mismatch{Reason: "its attempts are used up, and failing it could start undos", Requested: "workflow " + s.acquired.Workflow}
-	detail := stepctx.DescribeError(cause)
-	detail.Retrying = true
-	return s.block(m, detail, cause)
+	out.Detail = stepctx.DescribeError(out.Err)
+	out.Detail.Retrying = true
+	return s.block(protocol.Mismatch{Reason: "its attempts are used up, and failing it could start undos", Requested: "workflow " + s.acquired.Workflow}, out)
 }
 
-// retriesInsteadOfUndo asks the database, which knows the run's attempts and its family. If the query fails, it returns true, and the
-// run's next attempt asks again.
-func (s *session) retriesInsteadOfUndo() bool {
-	asked := s.code.retriesInsteadOfUndo
-	if !asked && !s.acquired.TaskID.IsChild() {
-		return false
+// exceedBudget ends a run whose responses exceed its budget. That limit is no decision to undo either.
+func (s *session) exceedBudget(err error) error {
+	out := workflow.Outcome{Err: err, Detail: stepctx.DescribeError(err), Ending: workflow.Ending{Undecided: true}}
+	if s.failureMayUndo() {
+		return s.block(protocol.Mismatch{Reason: "its responses are too large together", Requested: "workflow " + s.acquired.Workflow}, out)
 	}
-	retries, err := dbquery.RetriesInsteadOfUndo(s.ctx, s.worker.store, s.lease.Lease, asked)
-	return retries || err != nil
+	return s.writeFailure(store.WriteFail, out)
 }
 
 // retryDelay returns the backoff after the current attempt.
@@ -159,12 +156,13 @@ func (s *session) retryDelay() time.Duration {
 }
 
 // writeFailure fails the run (WriteFail) or the current attempt (WriteRetry).
-func (s *session) writeFailure(kind store.WriteKind, cause error, steps ...protocol.StepID) error {
+func (s *session) writeFailure(kind store.WriteKind, out workflow.Outcome) error {
+	cause := out.Err
 	text := cause.Error()
 	if len(text) > maxFailure {
 		text = strings.ToValidUTF8(text[:maxFailure], "") + "..."
 	}
-	record := failureRecord{Error: text, Attempt: s.acquired.Attempt, Steps: steps}
+	record := failureRecord{Ending: out.Ending, Error: text, Attempt: s.acquired.Attempt, Steps: out.FailedSteps}
 	if traced, ok := errors.AsType[hosting.TracedError](cause); ok {
 		record.Traceback = traced.AppTraceback()
 	}

@@ -99,7 +99,7 @@ func operationsOf(ops []store.Operation) []workflow.Operation {
 			Tool: op.Tool, Digest: op.Digest, Status: op.Status, Amended: op.Amended,
 			RemoteID: op.RemoteID, Result: op.Result, CreatedAt: op.CreatedAt, UpdatedAt: op.UpdatedAt, Reason: op.Reason,
 			Repeats: op.Repeats, Waited: op.Waited, AmendedRequest: op.AmendedRequest, ToolError: op.ToolError, Settled: op.Settled,
-			Comparison: op.Comparison, ChangedBy: op.ChangedBy,
+			Undecided: op.Undecided, Comparison: op.Comparison, ChangedBy: op.ChangedBy,
 		}
 	}
 	return out

@@ -26,7 +26,8 @@ func (c code) workflow() workflow.Workflow {
 }
 
 // shop is a fixture with one task, on workers that park and replay at every wait. Its tool rejects
-// the first request of a step whose id starts with "declined", and echoes all others.
+// the first request of a step whose id starts with "declined". It uses up the attempts of each call
+// whose step starts with "gone", and of the first two if it starts with "flaky". It echoes all others.
 type shop struct {
 	*bundle
 	t      *testing.T
@@ -35,7 +36,7 @@ type shop struct {
 	worker *running
 
 	mu      sync.Mutex
-	seen    map[protocol.StepID]bool
+	seen    map[protocol.StepID]int
 	effects []string
 }
 
@@ -43,22 +44,26 @@ var operator = store.Actor{Name: "olga", Reason: "checked"}
 
 func newShop(t *testing.T, task store.NewTask) *shop {
 	t.Helper()
-	s := &shop{bundle: setup(t), t: t, cfg: fast(), seen: map[protocol.StepID]bool{}}
+	s := &shop{bundle: setup(t), t: t, cfg: fast(), seen: map[protocol.StepID]int{}}
 	s.cfg.ParkAfter, s.cfg.CacheBytes = time.Millisecond, 0
-	s.serve(t, func(c store.ClaimedOperation) json.RawMessage {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		first := !s.seen[c.StepID]
-		s.seen[c.StepID] = true
-		if first && strings.HasPrefix(string(c.StepID), "declined") {
-			return nil
-		}
-		s.effects = append(s.effects, string(c.StepID))
-		return c.Body
-	})
+	s.serve(t, s.respond)
 	task.TaskID, task.Workflow, task.MaxAttempts = "order", cmp.Or(task.Workflow, "w"), 3
 	s.id = s.create(t, task)
 	return s
+}
+
+func (s *shop) respond(c store.ClaimedOperation) json.RawMessage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.seen[c.StepID]++
+	switch step, n := string(c.StepID), s.seen[c.StepID]; {
+	case strings.HasPrefix(step, "declined") && n == 1:
+		return nil
+	case strings.HasPrefix(step, "gone"), strings.HasPrefix(step, "flaky") && n <= 2:
+		return json.RawMessage(usedUp)
+	}
+	s.effects = append(s.effects, string(c.StepID))
+	return c.Body
 }
 
 // deploy replaces the worker, and ends the run's sleep.

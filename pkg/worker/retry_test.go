@@ -21,13 +21,15 @@ type stock struct {
 	reads atomic.Int64
 }
 
+func (s *stock) count(context.Context) (int, error) {
+	if s.reads.Add(1); !s.up.Load() {
+		return 0, errors.New("the stock service is down")
+	}
+	return 1, nil
+}
+
 func (s *stock) read(ctx context.Context, r *workflow.Run) error {
-	_, err := workflow.Do(ctx, r, "stock", func(context.Context) (int, error) {
-		if s.reads.Add(1); !s.up.Load() {
-			return 0, errors.New("the stock service is down")
-		}
-		return 1, nil
-	})
+	_, err := workflow.Do(ctx, r, "stock", s.count)
 	return err
 }
 
@@ -53,7 +55,7 @@ func (s *shop) undos() (n int) {
 func TestOutageThatOutlastsTheAttemptsUndoesNothing(t *testing.T) {
 	t.Parallel()
 	s, service := newShop(t, store.NewTask{}), new(stock)
-	s.deploy(afterCharge(service.read).RetryInsteadOfUndo())
+	s.deploy(afterCharge(service.read))
 	if view := s.blocked(); !view.BlockedDetail.Retrying || !strings.Contains(view.Cause.Summary, "the stock service is down") {
 		t.Errorf("the run shows %+v and %+v", view.BlockedDetail, view.Cause)
 	}
@@ -62,7 +64,7 @@ func TestOutageThatOutlastsTheAttemptsUndoesNothing(t *testing.T) {
 	s.ends(protocol.RunSucceeded, "charge")
 }
 
-func TestDescendantsInheritRetryInsteadOfUndo(t *testing.T) {
+func TestOutageInAGrandchildUndoesNothing(t *testing.T) {
 	t.Parallel()
 	s, service := newShop(t, store.NewTask{}), new(stock)
 	grandchild := workflow.Define("grandchild", func(ctx context.Context, r *workflow.Run, _ int) (int, error) { return 0, service.read(ctx, r) })
@@ -71,40 +73,24 @@ func TestDescendantsInheritRetryInsteadOfUndo(t *testing.T) {
 		_, err := child.Call(ctx, r, "c", 0)
 		return err
 	})
-	s.start(t, s.cfg, s.open(t, "worker", 2), root.RetryInsteadOfUndo(), child, grandchild, compensation.New())
+	s.start(t, s.cfg, s.open(t, "worker", 2), root, child, grandchild, compensation.New())
 	eventually(t, "an attempt after the last", func() bool { return service.reads.Load() > 3 }, func() any { return s.run(t, s.id) })
 	service.up.Store(true)
 	s.ends(protocol.RunSucceeded, "charge")
 }
 
-func TestRetryInsteadOfUndoLeavesOtherFailuresAlone(t *testing.T) {
+func TestOutageFailsARunWithNothingToUndo(t *testing.T) {
 	t.Parallel()
-	down := new(stock).read
-	for name, c := range map[string]struct {
-		wf    workflow.Workflow
-		undos int
-	}{
-		"without the option": {afterCharge(down), 1},
-		"a final error":      {afterCharge(func(context.Context, *workflow.Run) error { return workflow.Fail(errors.New("no")) }).RetryInsteadOfUndo(), 1},
-		"nothing to undo":    {workflow.WithOptions(code(down).workflow(), workflow.Options{RetryInsteadOfUndo: true}), 0},
-	} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s := newShop(t, store.NewTask{})
-			s.deploy(c.wf)
-			s.awaitStatus(t, s.id, protocol.RunFailed)
-			if got := s.undos(); got != c.undos {
-				t.Errorf("%d compensations have started", got)
-			}
-		})
-	}
+	s := newShop(t, store.NewTask{})
+	s.deploy(code(new(stock).read).workflow())
+	s.ends(protocol.RunFailed)
 }
 
 func TestResultThatTheDatabaseRefusesUndoesNothing(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, store.NewTask{})
 	s.exec(`ALTER TABLE leasehold.run_journal ADD CONSTRAINT refuses_results CHECK (kind <> 'complete')`)
-	s.deploy(afterCharge(func(context.Context, *workflow.Run) error { return nil }).RetryInsteadOfUndo())
+	s.deploy(afterCharge(func(context.Context, *workflow.Run) error { return nil }))
 	if view := s.blocked(); !view.BlockedDetail.Retrying {
 		t.Errorf("the run shows %+v", view.BlockedDetail)
 	}
@@ -114,7 +100,7 @@ func TestRetryingRunPausesNoLongerThanTheCap(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, store.NewTask{})
 	s.cfg.RetryCap = 2 * time.Second
-	s.deploy(afterCharge(new(stock).read).RetryInsteadOfUndo())
+	s.deploy(afterCharge(new(stock).read))
 	s.blocked()
 	var pause time.Duration
 	eventually(t, "a pause after a day", func() bool {
@@ -132,7 +118,7 @@ func TestRetryingRunKeepsTheBackoffOfItsLastAttempt(t *testing.T) {
 	t.Parallel()
 	s := newShop(t, store.NewTask{})
 	s.cfg.RetryBase, s.cfg.RetryCap = time.Minute, time.Hour
-	s.deploy(afterCharge(new(stock).read).RetryInsteadOfUndo())
+	s.deploy(afterCharge(new(stock).read))
 	var pause time.Duration
 	eventually(t, "the run to be blocked", func() bool {
 		s.exec(`UPDATE leasehold.run_queue SET available_at = now()`)

@@ -217,6 +217,14 @@ func (b *bundle) kinds(t *testing.T, id protocol.RunID) string {
 // rejection.
 func (b *bundle) serve(t *testing.T, respond func(store.ClaimedOperation) json.RawMessage) {
 	t.Helper()
+	b.serveTool(t, "echo", respond)
+}
+
+// usedUp is the response with which a test's tool fails a call as if it had used up its attempts.
+const usedUp = `"used up"`
+
+func (b *bundle) serveTool(t *testing.T, tool string, respond func(store.ClaimedOperation) json.RawMessage) {
+	t.Helper()
 	st := b.open(t, "dispatcher", 2)
 	ctx, stop := context.WithCancel(t.Context())
 	var done sync.WaitGroup
@@ -230,7 +238,7 @@ func (b *bundle) serve(t *testing.T, respond func(store.ClaimedOperation) json.R
 			case <-tick.C:
 			}
 			claimed, err := st.ClaimOperations(ctx, store.ClaimRequest{
-				Owner: protocol.NewOwner(), Slots: map[string]int{"echo": 50}, TTL: 10 * time.Second,
+				Owner: protocol.NewOwner(), Slots: map[string]int{tool: 50}, TTL: 10 * time.Second,
 			})
 			if err != nil || len(claimed) == 0 {
 				continue
@@ -240,6 +248,9 @@ func (b *bundle) serve(t *testing.T, respond func(store.ClaimedOperation) json.R
 				results[i] = store.OperationResult{
 					Claim: c.Claim, Call: protocol.NewCallID(), Digest: c.Digest,
 					Status: protocol.OperationSucceeded, Result: respond(c), Basis: string(tools.Succeeded),
+				}
+				if string(results[i].Result) == usedUp {
+					results[i].Result, results[i].Evidence = nil, []byte(`{"ended": "error"}`)
 				}
 				if results[i].Result == nil {
 					results[i].Status, results[i].Basis = protocol.OperationFailedFinal, string(tools.Rejected)

@@ -168,6 +168,9 @@ type Operation struct {
 	ToolError string
 	// Settled reports that the call has succeeded, and that an operator had undone its effect before that was known.
 	Settled bool
+	// Undecided reports that the call has failed although nobody has refused it: its attempts ran out, a query proved that it
+	// had no effect, or the service has no route for a read.
+	Undecided bool
 	// Comparison and ChangedBy are set only with Repeats. Comparison says whether this operation has the same request
 	// as the one that Repeats names. ChangedBy is a later call that has changed the same resource or may do so, if
 	// there is one.

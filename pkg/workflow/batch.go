@@ -48,6 +48,8 @@ type pendingCall struct {
 	follows        protocol.OperationID
 	// unstorable is set if JSON loses a part of the request. It stops only a call that is not yet registered.
 	unstorable error
+	// requested is the version that the code has asked for, if the intent has a higher one.
+	requested protocol.EffectVersion
 	// span is the step's span in the journal. It is computed before forgetFailed drops the operations that it is derived from.
 	span span
 	// op is the call's operation. Its ID is empty until the call is matched or registered.
@@ -83,6 +85,11 @@ func (b *batch) start(ctx context.Context) error {
 		if err := b.match(ctx, c); err != nil {
 			return err
 		}
+		if c.op.ID == "" {
+			if err := b.numberAfterEarlier(c); err != nil {
+				return err
+			}
+		}
 		b.holdIfDoubled(ctx, &c.intent)
 		if c.op.ID == "" {
 			missing = append(missing, c)
@@ -97,7 +104,7 @@ func (b *batch) start(ctx context.Context) error {
 			return err
 		}
 		if err := stepctx.Refusal(ctx, c.intent.Step); err != nil {
-			return Fail(err)
+			return stepctx.Limit("a reference in a request cannot be filled", err)
 		}
 		if err := b.checkInput(ctx, c); err != nil {
 			return err
@@ -142,7 +149,10 @@ func (b *batch) match(ctx context.Context, c *pendingCall) error {
 	if latest, ok = j.latest(in.Step); !ok {
 		return nil
 	}
-	op, ok := j.find(in.Step, func(op operation) bool { return op.Version == in.Version })
+	if j.again[in.Step] > latest.position && latest.rejected() {
+		return nil // blockUndecided has decided to make the call again
+	}
+	op, ok := j.find(in.Step, func(op operation) bool { return j.versionInCode(op) == in.Version })
 	switch end := j.last(op); {
 	case ok && (end.ID == latest.ID || end.mayHaveEffect()):
 		sealed, err := b.sealAsRecorded(in, op, b.hosted[in.Step].History)
@@ -151,11 +161,12 @@ func (b *batch) match(ctx context.Context, c *pendingCall) error {
 		}
 		c.op = op
 		return b.checkRequest(sealed, op)
-	case latest.Version > in.Version:
+	case j.versionInCode(latest) > in.Version:
 		c.op = latest
 		return b.block(protocol.Mismatch{
-			Reason:   "the effect version went back",
-			Recorded: fmt.Sprintf("Call %q, version %d", in.Step, latest.Version), Requested: fmt.Sprintf("Call %q, version %d", in.Step, in.Version),
+			Reason:    "the effect version went back",
+			Recorded:  fmt.Sprintf("Call %q, version %d", in.Step, j.versionInCode(latest)),
+			Requested: fmt.Sprintf("Call %q, version %d", in.Step, in.Version),
 		})
 	}
 	return b.matchEarlierVersion(ctx, c, latest)
@@ -186,6 +197,22 @@ func (b *batch) matchEarlierVersion(ctx context.Context, c *pendingCall, latest 
 	return nil
 }
 
+// numberAfterEarlier gives a new call the next free effect version, if its step was tried again and has used the requested one.
+// If an operator has amended an earlier try, the call needs approval, because it has the workflow's original request again.
+func (b *batch) numberAfterEarlier(c *pendingCall) (err error) {
+	in := &c.intent
+	latest, _ := b.journal.latest(in.Step)
+	if latest.Version < in.Version {
+		return nil
+	}
+	if _, amended := b.journal.find(in.Step, func(op operation) bool { return op.AmendedRequest != nil }); amended {
+		in.Hold = cmp.Or(in.Hold, HoldApproval)
+	}
+	c.requested, in.Version = in.Version, latest.Version+1
+	in.ID, err = protocol.NewOperationID(b.state.Tenant, b.state.RunID, in.Step, in.Version)
+	return err
+}
+
 // register journals the calls and creates their operations in one commit, so that no call is journaled without its ledger row.
 func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 	rec, intents, replaces := record{Calls: []callRecord{}}, make([]Intent, len(calls)), false
@@ -197,7 +224,7 @@ func (b *batch) register(ctx context.Context, calls []*pendingCall) error {
 		if in.Sealed != nil || in.Compensate != nil || in.Version > 1 || b.undoes != "" || c.follows != "" || byModel {
 			rec.Calls = append(rec.Calls, callRecord{
 				OperationID: in.ID, Sealed: in.Sealed, Compensate: in.Compensate, Once: earlier && !c.repeat, Undoes: b.undoes,
-				Follows: c.follows, ByModel: byModel,
+				Follows: c.follows, ByModel: byModel, Requested: c.requested,
 			})
 		}
 	}
@@ -256,7 +283,7 @@ func (b *batch) open(calls ...pendingCall) (ids []protocol.OperationID) {
 func (b *batch) checkSettled() error {
 	for _, c := range b.calls {
 		if op := b.journal.last(c.op); op.Settled && b.undoes == "" && !b.wentOnAfter(op) {
-			return Fail(fmt.Errorf("step %q: operation %s succeeded, but an operator has marked it compensated: %w", op.Step, op.ID, ErrMayTakeEffect))
+			return decision(fmt.Errorf("step %q: operation %s succeeded, but an operator has marked it compensated: %w", op.Step, op.ID, ErrMayTakeEffect))
 		}
 	}
 	return nil

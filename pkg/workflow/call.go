@@ -7,6 +7,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/internal/vocab"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -115,7 +116,7 @@ func (r *Run) intent(c Call) (Intent, error) {
 	}
 	if c.Follows != "" {
 		if _, err := protocol.ParseOperationID(c.Follows); err != nil {
-			return Intent{}, Fail(fmt.Errorf("step %q: follows: %w", c.Step, err))
+			return Intent{}, stepctx.Limit("a call follows an invalid operation id", fmt.Errorf("step %q: follows: %w", c.Step, err))
 		}
 	}
 	raw, err := json.Marshal(c.Request)
@@ -123,7 +124,7 @@ func (r *Run) intent(c Call) (Intent, error) {
 		return Intent{}, fmt.Errorf("encode request of step %q: %w", c.Step, unencodable("a call's request", err))
 	}
 	if err := protocol.CheckSize(len(raw), protocol.MaxValueBytes); err != nil {
-		return Intent{}, Fail(fmt.Errorf("request of step %q: %w", c.Step, err))
+		return Intent{}, stepctx.Limit("a call's request is too large", fmt.Errorf("request of step %q: %w", c.Step, err))
 	}
 	body, digest, err := protocol.DigestRequest(raw)
 	if err != nil {

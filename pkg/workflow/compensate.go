@@ -27,6 +27,7 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 	var call *batch
 	wait := id + compensateSuffix
 	f := r.start(ctx, wait, "Compensate", func(context.Context) (source, error) {
+		r.compensatedAfter = len(r.failures)
 		if child, ok := r.journal.children[id]; ok {
 			return &compensationSource{Run: r, id: wait, child: child.TaskID, name: "compensated/" + string(child.TaskID)}, nil
 		}
@@ -63,7 +64,7 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 		return FillCompensation(template, result)
 	})
 	if err != nil {
-		return Fail(fmt.Errorf("compensation of step %q: request: %w", id, err))
+		return stepctx.Limit("a reference in an undo cannot be filled", fmt.Errorf("compensation of step %q: request: %w", id, err))
 	}
 	ctx = stepctx.WithUndoSignature(ctx, id+".undo", undo.Signature)
 	results, err := r.callAll(ctx, callOptions{undoes: id}, Call{Step: id + ".undo", Tool: undo.Tool, Request: request})
@@ -102,7 +103,7 @@ func (r *Run) errNoCompensation(id protocol.StepID) error {
 	if _, failed := r.sequels.before[id]; !failed {
 		err = bug("it names a step that has no undo", err)
 	}
-	return Fail(err)
+	return stepctx.Limit("it names a step that has registered no call", err)
 }
 
 // undoOf returns the compensation of op, or of the operation that it amends.
@@ -127,11 +128,11 @@ func (s outcomeSource) poll(ctx context.Context, w *waitSet) (time.Time, bool) {
 
 func (s outcomeSource) outcome(ctx context.Context) (json.RawMessage, error) {
 	if _, final := s.poll(ctx, &waitSet{}); !final {
-		return nil, s.call.fail(s.id, Fail(s.call.interrupted(ctx, s.id, true)))
+		return nil, s.call.fail(s.id, decision(s.call.interrupted(ctx, s.id, true)))
 	}
 	if op := s.call.journal.last(s.call.calls[0].op); op.Repeats != "" && !s.call.wentOnAfter(op) {
 		left := &EffectsError{[]protocol.Effect{{TaskID: s.call.TaskID(), OperationID: op.ID, Tool: op.Tool, Status: op.Status}}}
-		return nil, s.call.fail(s.id, Fail(fmt.Errorf("%w: step %q is not compensated: it repeats operation %s, whose effect stands: %w",
+		return nil, s.call.fail(s.id, decision(fmt.Errorf("%w: step %q is not compensated: it repeats operation %s, whose effect stands: %w",
 			protocol.ErrInvalid, op.Step, op.Repeats, left)))
 	}
 	return json.RawMessage("null"), nil
@@ -186,9 +187,9 @@ func (s *compensationSource) outcome(ctx context.Context) (json.RawMessage, erro
 	case s.journal.steps[s.id].Do != nil:
 		return done, nil
 	case len(e.Effects) > 0:
-		return nil, s.fail(s.id, Fail(fmt.Errorf("%w: task %s is not compensated: %w", protocol.ErrInvalid, s.child, &EffectsError{e.Effects})))
+		return nil, s.fail(s.id, decision(fmt.Errorf("%w: task %s is not compensated: %w", protocol.ErrInvalid, s.child, &EffectsError{e.Effects})))
 	case !ready:
-		return nil, s.fail(s.id, Fail(s.interrupted(ctx, s.id, true)))
+		return nil, s.fail(s.id, decision(s.interrupted(ctx, s.id, true)))
 	}
 	return done, s.abort(s.save(ctx, RecordStep, s.id, record{Do: done}, nil))
 }

@@ -3,6 +3,8 @@ package workflow
 import (
 	"encoding/json"
 	"fmt"
+
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 )
 
 // ContinueAsNew returns an error for the workflow to return. The run then succeeds, and its task gets
@@ -11,7 +13,7 @@ import (
 func ContinueAsNew[In any](input In) error {
 	body, _, err := encodeInput(input)
 	if err != nil {
-		return Fail(fmt.Errorf("continue as new: %w", err))
+		return stepctx.Limit("the input of its next run is too large", fmt.Errorf("continue as new: %w", err))
 	}
 	if err := checkStorable("the input of another run", input); err != nil {
 		return fmt.Errorf("continue as new: %w", err)

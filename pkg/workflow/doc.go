@@ -33,14 +33,14 @@
 // deadline ends that wait, the error wraps [ErrMayTakeEffect].
 //
 // Return every error that you do not handle. [Workflow] says which errors are retried, and [Fail]
-// makes an error permanent. When a run fails or is cancelled, each effect that has a [Compensation]
+// decides to fail the run. When a run fails or is cancelled, each effect that has a [Compensation]
 // is undone.
 //
 // # Names that workflow authors do not need
 //
 // These names are exported for the worker, the built-in workflows and workflowtest:
 //
-//   - executing a run: [Execute], [Outcome], [OutcomeKind], [Backend] and [Awaited];
+//   - executing a run: [Execute], [Outcome], [OutcomeKind], [Ending], [Backend] and [Awaited];
 //   - its stored state: [State], [Entry], [CheckpointEntry] and [Operation];
 //   - journal writes: [Record], [RecordKind], [Intent], [Undo] and [Seal];
 //   - compensation runs: [FillCompensation] and [Run.Original].

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -68,7 +69,7 @@ func (e *CallError) Error() string {
 	return text
 }
 
-// Fail marks err as permanent. Returning it fails the run without a retry.
+// Fail marks err as a decision. Returning it fails the run without a retry, and starts the run's undos.
 func Fail(err error) error {
 	if err == nil {
 		err = errors.New("failed without a reason")
@@ -81,13 +82,16 @@ type failure struct{ err error }
 func (f *failure) Error() string { return f.err.Error() }
 func (f *failure) Unwrap() error { return f.err }
 
-// final reports whether a retry cannot change err: it is marked with Fail, or comes from a final
-// operation.
+// final reports whether the run's next attempt would not change err. That does not make it a decision; see isDecided.
 func final(err error) bool {
-	var f *failure
-	var c *CallError
-	var r *RepeatError
-	return errors.As(err, &f) || errors.As(err, &c) || errors.As(err, &r)
+	var (
+		f     *failure
+		u     *stepctx.UndecidedError
+		c     *CallError
+		r     *RepeatError
+		child *ChildError
+	)
+	return errors.As(err, &f) || errors.As(err, &u) || errors.As(err, &c) || errors.As(err, &r) || errors.As(err, &child)
 }
 
 // PanicError reports a panic in workflow code. The run is retried as for any other error. A

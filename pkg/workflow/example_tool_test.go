@@ -103,7 +103,7 @@ func ExampleCompensation() {
 			return "", err
 		}
 		return "", workflow.Fail(errors.New("out of stock"))
-	}).RetryInsteadOfUndo() // a temporary error then never refunds
+	})
 
 	env := workflowtest.New(exampleT{})
 	workflowtest.Stub(env, "charge", func(int) (receipt, error) { return receipt{ID: "ch_1"}, nil })

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/leasehold/leasehold/internal/tool/secret"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -19,7 +20,7 @@ type OutcomeKind int
 const (
 	// Succeeded means that the workflow returned a result.
 	Succeeded OutcomeKind = iota + 1
-	// Failed means that the workflow failed permanently.
+	// Failed means that a decision has failed the run, or a final error while no undo is at stake.
 	Failed
 	// Retry means that another attempt may succeed. A [*MismatchError] blocks the run
 	// without using an attempt.
@@ -43,6 +44,10 @@ type Outcome struct {
 	FailedSteps []protocol.StepID
 	// Detail accompanies a [*MismatchError].
 	Detail protocol.MismatchDetail
+	// Recurs says that the next execution may make progress, and then be blocked for the same cause again.
+	Recurs bool
+	// Ending accompanies Failed.
+	Ending Ending
 }
 
 var errGoexit = errors.New("workflow called runtime.Goexit")
@@ -82,26 +87,31 @@ func Execute(ctx context.Context, wf Workflow, state State, backend Backend) (ou
 	if out, blocked := run.blockBug(ctx, wf.Name(), err); blocked {
 		return out
 	}
-	// Each attempt replays the same replies of the model, so an agent that cannot use one fails each time. That is no reason to undo.
-	if run.endsWithAgentFailure(err) {
-		run.backend.RetryInsteadOfUndo()
-	}
-	return run.finish(ctx, result, err)
+	return run.finish(ctx, wf.Name(), result, err)
 }
 
 // finish turns the workflow's result or error into an outcome. It journals the notes that later executions need, such as which
 // failed steps to repeat.
-func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Outcome {
+func (r *Run) finish(ctx context.Context, workflow string, result json.RawMessage, err error) Outcome {
 	out := Outcome{Kind: Succeeded, Result: result}
 	if next, ok := errors.AsType[*continuation](err); ok {
 		out.Result, out.Continued, err = next.input, true, nil
 	}
 	if err != nil {
 		if _, invalid := errors.AsType[*json.SyntaxError](err); invalid && r.oversized != nil {
-			err = Fail(fmt.Errorf("%w: %w", r.oversized, err))
+			err = stepctx.Limit("a response exceeds its tool's max_answer", fmt.Errorf("%w: %w", r.oversized, err))
 		}
-		retry, permanent := r.judgeReturned(err)
-		out = failedAttempt(err, permanent)
+		retry, end := r.judgeReturned(err)
+		out = Outcome{Kind: Retry, Err: err}
+		if end.isFinal() || final(err) {
+			out.Kind = Failed
+		}
+		if out.Kind == Failed && !r.isDecided(err, end) {
+			if r.backend.FailureMayUndo() {
+				return r.blockUndecided(ctx, workflow, err, retry, end)
+			}
+			out.Ending = Ending{Undecided: true, WentOn: end.failed != nil && r.mayHaveReacted(retry, end)}
+		}
 		out.FailedSteps = r.unrecordedFailures(retry, out.Kind == Failed)
 		r.keepUnclear(retry)
 		if retry != nil {
@@ -113,11 +123,8 @@ func (r *Run) finish(ctx context.Context, result json.RawMessage, err error) Out
 		}
 	}
 	r.pending = slices.DeleteFunc(r.pending, func(n note) bool { return n.Signal != "" })
-	if mismatch := r.checkEnd(err != nil || out.Continued); mismatch != nil {
-		if _, blocked := errors.AsType[*MismatchError](mismatch); !blocked {
-			return writeFailed(mismatch)
-		}
-		return Outcome{Kind: Retry, Err: errors.Join(mismatch, err)}
+	if blocked, stopped := r.checkReturn(err, err != nil || out.Continued); stopped {
+		return blocked
 	}
 	if out.Kind != Retry {
 		out.Skipped = r.skippedEffects()
@@ -139,11 +146,14 @@ func writeFailed(err error) Outcome {
 	return Outcome{Kind: Retry, Err: err}
 }
 
-func failedAttempt(err error, permanent bool) Outcome {
-	if permanent || final(err) {
-		return Outcome{Kind: Failed, Err: err}
+// checkReturn returns the outcome of a workflow that has returned err without reaching the recorded steps. It reports false if
+// there are no such steps.
+func (r *Run) checkReturn(err error, failed bool) (Outcome, bool) {
+	mismatch := r.checkEnd(failed)
+	if _, blocked := errors.AsType[*MismatchError](mismatch); blocked {
+		return Outcome{Kind: Retry, Err: errors.Join(mismatch, err)}, true
 	}
-	return Outcome{Kind: Retry, Err: err}
+	return writeFailed(mismatch), mismatch != nil
 }
 
 // invoke runs the workflow in its own goroutine, so that a panic or runtime.Goexit cannot end the

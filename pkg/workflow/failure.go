@@ -23,6 +23,9 @@ type stepFailure struct {
 func (r *Run) addFailure(f stepFailure) {
 	f.actions, f.stepsTaken = r.actions, len(r.used)
 	r.failures = append(r.failures, f)
+	for _, err := range f.errs {
+		r.noteUndecidedChild(err)
+	}
 	r.sequels.mark(f.steps...)
 }
 

@@ -138,7 +138,7 @@ func (r *Run) unseenStartErrors() error {
 	if errs == nil {
 		return nil
 	}
-	return Fail(errors.Join(errs...))
+	return stepctx.Undecided(errors.Join(errs...))
 }
 
 // Get waits for the outcome, and returns the same one when it is called again.

@@ -90,21 +90,6 @@ func (s *scopedRun) Wrote() bool {
 	})
 }
 
-func (s *scopedRun) Failed(err error) { s.run.agentFailure = &agentFailure{err, len(s.run.used)} }
-
-// agentFailure is an error of framework.Run. stepsTaken is the number of steps that the code had reached at the time.
-type agentFailure struct {
-	err        error
-	stepsTaken int
-}
-
-// endsWithAgentFailure reports whether err, which the workflow has returned, comes from framework.Run. If the workflow has taken no step
-// since that failure, it may have reworded the error instead of wrapping it.
-func (r *Run) endsWithAgentFailure(err error) bool {
-	f := r.agentFailure
-	return f != nil && err != nil && (f.stepsTaken == len(r.used) || errors.Is(err, f.err))
-}
-
 func (s *scopedRun) ProtectedFields(tool string) []string { return s.run.backend.ProtectedFields(tool) }
 
 // EncryptedFields is nil, so no parameter counts as withheld from the model, and a tool with such a field cannot be offered.

@@ -20,10 +20,8 @@ import (
 // It is built once for an execution. Later writes are not read back, so a field changes after that
 // only where its comment says so. retry/history.sql reads the same entries for a dry run.
 type journal struct {
-	// hasRetryOption is set once a record has RetryInsteadOfUndo.
-	hasRetryOption bool
-	run            protocol.RunID
-	length         int
+	run    protocol.RunID
+	length int
 	// inherited is the number of entries that earlier runs wrote.
 	// Invariant: they come first, so inherited <= length.
 	inherited int
@@ -43,6 +41,8 @@ type journal struct {
 	// Invariant: they have the same keys, and the first registration of an operation is never replaced.
 	compensations map[protocol.OperationID]*Undo
 	sealed        map[protocol.OperationID]*protocol.Sealing
+	// requested has callRecord.Requested, where that is set. The execution adds to it.
+	requested map[protocol.OperationID]protocol.EffectVersion
 
 	// positions has the position of each step's last entry. end is the position of the last entry of any step, which
 	// shows how far the code got. ends has that position for each run. All three ignore these entries: one in which a
@@ -83,6 +83,8 @@ type journal struct {
 	// rejections, reused and retried have the position of each step's last note with Rejected, Reused and Retry, respectively.
 	// A retry deletes nothing from these maps. Instead, a rejection stops counting as handled once retried[id] > rejections[id].
 	rejections, reused, retried map[protocol.StepID]int
+	// again has the position of this run's last note that lists a step under Again. A child is removed once it is resumed.
+	again map[protocol.StepID]int
 	// overtaken has the steps that a bug kept from starting while later steps started; see overtakenStarts. The key is the
 	// step's [SafeID], because corrected code may use that in place of an invalid id.
 	overtaken map[protocol.StepID]protocol.StepID
@@ -219,7 +221,6 @@ func (j *journal) addEntry(e Entry, position int) (isPlan bool, err error) {
 		return false, err
 	}
 	j.shapes.read(e.Step, rec)
-	j.hasRetryOption = j.hasRetryOption || rec.RetryInsteadOfUndo
 	if !j.isOwn(e.RunID) {
 		j.inherited = position
 	}
@@ -288,6 +289,9 @@ func (j *journal) addCalls(calls []callRecord) {
 			j.compensations[c.OperationID] = c.Compensate
 			j.sealed[c.OperationID] = c.Sealed
 		}
+		if c.Requested > 0 {
+			put(&j.requested, c.OperationID, c.Requested)
+		}
 	}
 }
 
@@ -323,6 +327,11 @@ func (j *journal) addNote(e Entry, n *note, position int) {
 		}
 	case n.Retry != nil:
 		j.addRetry(n, position, !j.isOwn(e.RunID))
+		for _, id := range n.Again {
+			if j.isOwn(e.RunID) { // a task retry repeats the step by its own rules
+				put(&j.again, id, position)
+			}
+		}
 	}
 }
 
@@ -390,6 +399,7 @@ func (j *journal) addChild(e Entry, c childRecord, position int) {
 	position = cmp.Or(j.children[e.Step].position, position)
 	put(&j.children, e.Step, journaledChild{c, position, e.RunID})
 	put(&j.unvisited, e.Step, milestone{operation: operation{Operation{Step: e.Step}, position}, child: &c})
+	delete(j.again, e.Step)
 	if c.Resume {
 		delete(j.cancels, e.Step)
 	}
@@ -412,7 +422,12 @@ func (j *journal) startOf(id protocol.StepID) int {
 // span is the range of journal positions during which a recorded step was in progress. Other steps in that range
 // overlapped with this step, so a retry may repeat this step before the code reaches the others. For a new step, first
 // is 0 and the span contains nothing.
-type span struct{ first, last int }
+type span struct {
+	first, last int
+	// again is the position of the note after which this run tries the step again, or 0. The code has reacted to none of the
+	// step's failures before that note.
+	again int
+}
 
 func (s span) contains(position int) bool {
 	return s.first > 0 && s.first < position && position <= s.last
@@ -422,14 +437,14 @@ func (s span) contains(position int) bool {
 // Later runs are excluded: one that went on without the call may have made a substitute call. A retry that repeated the
 // original call before it reached the substitute could cause both effects.
 func (j *journal) spanOf(id protocol.StepID) span {
-	op, ok := j.latest(id)
-	switch {
-	case !ok:
-		return span{j.startOf(id), math.MaxInt}
-	case op.Status == protocol.OperationFailedFinal:
-		return span{j.startOf(id), max(j.ends[op.RunID], j.retried[id])}
+	s := span{first: j.startOf(id), last: math.MaxInt, again: j.again[id]}
+	if op, ok := j.latest(id); ok {
+		s.last = j.ends[op.RunID]
+		if op.Status == protocol.OperationFailedFinal {
+			s.last = max(s.last, j.retried[id])
+		}
 	}
-	return span{j.startOf(id), j.ends[op.RunID]}
+	return s
 }
 
 // put stores a value in a map that may be nil. Most runs never need most of the maps.

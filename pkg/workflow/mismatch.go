@@ -143,12 +143,13 @@ func (r *Run) skipped() []milestone {
 	})
 }
 
-// skippedBefore returns the unreached milestones that should have come before the step with span s. If a task retry repeats
+// skippedBefore returns the unreached milestones that should have come before the step with span s. If a retry repeats
 // that step, two kinds may rightly come after it, and are left out. The first kind is independent of the failure, according to
 // an operator's choice. The second kind started within s, before the workflow saw any failure.
 func (r *Run) skippedBefore(s span) []milestone {
 	return slices.DeleteFunc(r.skipped(), func(m milestone) bool {
-		return r.journal.precedesChoice(m) || s.contains(m.position) && m.position < r.journal.firstResumed && s.first <= r.journal.inherited
+		overlapped := m.position < s.again || m.position < r.journal.firstResumed && s.first <= r.journal.inherited
+		return r.journal.precedesChoice(m) || overlapped && s.contains(m.position)
 	})
 }
 

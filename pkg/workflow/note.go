@@ -40,6 +40,9 @@ type note struct {
 
 	// Retry names the steps whose error the workflow returned, and those of Restart.
 	Retry []protocol.StepID `json:"retry,omitempty"`
+	// Again names the steps of Retry that this run tries again although they have a final outcome. A call gets a new
+	// operation, and a child a new run.
+	Again []protocol.StepID `json:"again,omitempty"`
 	// Overtaken says that a bug kept the steps in Retry from starting, while later steps started.
 	Overtaken bool `json:"overtaken,omitempty"`
 	// Restart names the futures that the workflow cancelled after a step in Retry failed. A retry starts them again.

@@ -1,6 +1,7 @@
 package workflow
 
 import (
+	"cmp"
 	"encoding/json"
 	"slices"
 
@@ -59,6 +60,11 @@ func (j *journal) find(id protocol.StepID, match func(operation) bool) (operatio
 		}
 	}
 	return operation{}, false
+}
+
+// versionInCode returns the effect version that the workflow's code has asked for, or that an amendment has given op.
+func (j *journal) versionInCode(op operation) protocol.EffectVersion {
+	return cmp.Or(j.requested[op.ID], op.Version)
 }
 
 // last returns the current state of op, or of what it was amended to as far as that is known.

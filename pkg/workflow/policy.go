@@ -16,8 +16,8 @@ import (
 
 // Policy controls the local steps of [Step] and [Map]. The zero value behaves like [Do].
 type Policy struct {
-	// Attempts is the most times that a failing step runs. The last attempt's error is permanent, as is any error
-	// marked with [Fail]. With 0, the step is retried only by the run's own attempts.
+	// Attempts is the most times that a failing step runs before the workflow gets its error. An error marked with [Fail]
+	// is not retried. With 0, the step is retried only by the run's own attempts.
 	Attempts int
 	// Backoff is the durable pause after the first attempt (default 1 s). It doubles up to
 	// MaxBackoff (default 100 times Backoff).
@@ -109,7 +109,7 @@ func backoffBefore(id protocol.StepID, attempt int) protocol.StepID {
 // runLocal runs the steps in rounds, and sleeps between them. An error concerns all steps.
 func (r *Run) runLocal(ctx context.Context, id protocol.StepID, p Policy, steps []*localStep) error {
 	if min(p.Attempts, p.Concurrency) < 0 || min(p.Backoff, p.MaxBackoff, p.Timeout) < 0 {
-		return Fail(bug("a policy is invalid", fmt.Errorf("%w: policy of step %q has a negative value: %+v", protocol.ErrInvalid, id, p)))
+		return stepctx.Undecided(bug("a policy is invalid", fmt.Errorf("%w: policy of step %q has a negative value: %+v", protocol.ErrInvalid, id, p)))
 	}
 	lasting, failures := stepFailure{journaled: true}, len(r.failures)
 	pause := cmp.Or(p.Backoff, time.Second)
@@ -205,8 +205,8 @@ func (r *Run) runRound(ctx context.Context, id protocol.StepID, p Policy, attemp
 		if s.err == nil {
 			continue
 		}
-		if p.Attempts > 0 && attempt >= p.Attempts {
-			s.err = Fail(s.err)
+		if p.Attempts > 0 && attempt >= p.Attempts && !final(s.err) {
+			s.err = stepctx.Undecided(s.err)
 		}
 		s.err = r.fail(s.attempt, s.err)
 	}

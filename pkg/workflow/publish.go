@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -26,7 +27,7 @@ func Publish[T any](ctx context.Context, run *Run, id StepID, name string, value
 	_, err := run.do(ctx, id, doOptions{publishAs: name}, func(context.Context) (any, error) {
 		data, err := encodePublished(name, value)
 		if err != nil {
-			return nil, Fail(fmt.Errorf("step %q: publish %q: %w", id, name, err))
+			return nil, stepctx.Limit("a value cannot be published", fmt.Errorf("step %q: publish %q: %w", id, name, err))
 		}
 		return data, nil
 	})

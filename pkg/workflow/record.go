@@ -47,10 +47,6 @@ type record struct {
 	Shape  string              `json:"shape,omitempty"`
 	Shapes map[string][]string `json:"shapes,omitempty"`
 
-	// RetryInsteadOfUndo is set in the first record that is written with that option. The database reads it when the run
-	// crashes its workers, and when a descendant's attempts run out.
-	RetryInsteadOfUndo bool `json:"retry_instead_of_undo,omitempty"`
-
 	// startsCall marks a record that registers the call of a future, if its step has no earlier operation. Such a record can
 	// be buffered. The field is not stored.
 	startsCall bool
@@ -120,6 +116,8 @@ type callRecord struct {
 	Compensate *Undo `json:"compensate,omitempty"`
 	// Once has the database refuse to register this operation if an earlier version of the call has been sent in the meantime.
 	Once bool `json:"once,omitempty"`
+	// Requested is the effect version that the code asked for, if the operation has a higher one because its step was tried again.
+	Requested protocol.EffectVersion `json:"requested_version,omitempty"`
 	// Undoes is the step whose compensation the code runs with this operation.
 	Undoes protocol.StepID `json:"undoes,omitempty"`
 	// Follows is [Call.Follows].

@@ -44,35 +44,48 @@ func (r *Run) countValue(ctx context.Context, t reflect.Type) {
 	}
 }
 
+// ending is what the workflow did between the failures behind its returned error and its return.
+type ending struct {
+	// failed has the steps whose errors the returned error wraps.
+	failed []protocol.StepID
+	// timedOut is set if a durable deadline caused one of those errors, unless expiry.Renewed is set.
+	timedOut bool
+	// acted is set if the code has since started or cancelled a call or child. That may have been a refund for the failed
+	// step, so the step must not succeed in another attempt. acted is also set if keptByChoice is true for a step.
+	acted bool
+	// compensated is set if the code has since called Compensate.
+	compensated bool
+}
+
+// isFinal reports whether the run must not get another attempt, whatever the error is.
+func (e ending) isFinal() bool { return e.timedOut || e.acted }
+
 // judgeReturned decides what an error that the workflow returned means for later executions. It
 // returns the note that makes them repeat the failed steps, or nil if they do so anyway.
-//
-// The error is permanent if it comes from a deadline that has passed, unless expiry.Renewed is set, or from a step for
-// which keptByChoice is true. It is also permanent if the code has started or cancelled a call or child since the
-// failure. That action may have been a refund for the failed step, so the step must not succeed in another attempt.
-func (r *Run) judgeReturned(err error) (retry *note, permanent bool) {
+func (r *Run) judgeReturned(err error) (retry *note, end ending) {
 	returned, explained := r.wrappedFailures(err)
 	n, needed := note{SameDeadlines: true}, false
 	for _, i := range returned {
 		f := r.failures[i]
-		n.Retry = append(n.Retry, f.steps...)
+		end.failed = append(end.failed, f.steps...)
 		needed = needed || f.journaled || f.expiry != nil || i < r.flushed
-		permanent = permanent || f.actions < r.actions || slices.ContainsFunc(f.steps, r.keptByChoice)
+		end.acted = end.acted || f.actions < r.actions || slices.ContainsFunc(f.steps, r.keptByChoice)
+		end.compensated = end.compensated || i < r.compensatedAfter
 		if f.expiry != nil {
 			n.Overdue, n.SameDeadlines = true, n.SameDeadlines && !f.expiry.Renewed
-			permanent = permanent || !f.expiry.Renewed
+			end.timedOut = end.timedOut || !f.expiry.Renewed
 		}
 	}
-	needed = needed || slices.ContainsFunc(n.Retry, func(id protocol.StepID) bool { return r.journal.compensated[id] })
+	needed = needed || slices.ContainsFunc(end.failed, func(id protocol.StepID) bool { return r.journal.compensated[id] })
 	if len(returned) > 0 {
-		n.step, n.Restart = n.Retry[0], r.cancelledAfter(returned[0])
+		n.step, n.Restart = end.failed[0], r.cancelledAfter(returned[0])
 	}
-	n.Retry = sortedSet(append(n.Retry, n.Restart...))
-	n.Unclear = r.unclearSteps(returned, explained, permanent || final(err))
+	n.Retry = sortedSet(slices.Concat(end.failed, n.Restart))
+	n.Unclear = r.unclearSteps(returned, explained, end.isFinal() || final(err))
 	if !needed && n.Restart == nil && n.Unclear == nil {
-		return nil, permanent
+		return nil, end
 	}
-	return &n, permanent
+	return &n, end
 }
 
 // keptByChoice reports whether a step is unclear, and an operator has chosen not to repeat it in a task retry. Returning its

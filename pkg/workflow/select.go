@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -46,7 +47,7 @@ func (r *Run) race(ctx context.Context, id protocol.StepID, futures []*future, c
 		return Selection{}, err
 	}
 	if len(futures) == 0 {
-		return Selection{}, r.fail(id, Fail(fmt.Errorf("%w: step %q selects from no futures", protocol.ErrInvalid, id)))
+		return Selection{}, r.fail(id, stepctx.Limit("it selects from no futures", fmt.Errorf("%w: step %q selects from no futures", protocol.ErrInvalid, id)))
 	}
 	chosen, err := r.recordedSelection(id, futures)
 	if err == nil && chosen == nil {

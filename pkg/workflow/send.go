@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -65,7 +66,7 @@ func (s Signal[T]) send(ctx context.Context, r *Run, id StepID, data T, receiver
 	if done := r.journal.steps[id]; done.Send != nil {
 		err = r.checkSent(id, done.record, to, body)
 	} else if err = cmp.Or(err, protocol.ValidateSignalName(to.Name), encodeErr, checkStorable("a signal's data", data)); err != nil {
-		err = r.fail(id, Fail(bug("a signal cannot be sent", fmt.Errorf("signal of step %q: %w", id, err))))
+		err = r.fail(id, stepctx.Undecided(bug("a signal cannot be sent", fmt.Errorf("signal of step %q: %w", id, err))))
 	} else {
 		err = r.sendNew(ctx, id, to, body)
 	}

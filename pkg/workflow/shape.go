@@ -16,6 +16,7 @@ import (
 
 	"github.com/leasehold/leasehold/internal/hosted/hosting"
 	"github.com/leasehold/leasehold/pkg/internal/jsontype"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -336,7 +337,7 @@ func (r *Run) checkInputType(t valueType, keepsAll func(json.RawMessage) bool, e
 		err = r.checkContinuedState(v, t, keepsAll)
 	}
 	if err != nil {
-		return cmp.Or(r.endedError(), Fail(&protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))
+		return cmp.Or(r.endedError(), stepctx.Limit("its input does not fit its type", &protocol.FieldError{Field: "input", Err: errors.New(describeInvalid(err))}))
 	}
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/internal/jsontype"
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/reply"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
@@ -94,7 +95,7 @@ func (s Signal[T]) source(run *Run, id protocol.StepID, question string) (*signa
 	example, err := json.Marshal(new(T))
 	err = bug("a signal's name or type is invalid", cmp.Or(err, protocol.ValidateSignalName(src.name)))
 	if err := cmp.Or(err, bug("a question is too long", protocol.CheckSize(len(question), protocol.MaxSignalBytes))); err != nil {
-		return nil, Fail(fmt.Errorf("signal of step %q: %w", id, err))
+		return nil, stepctx.Undecided(fmt.Errorf("signal of step %q: %w", id, err))
 	}
 	run.compareResultType(id, src.data)
 	step, hosted := run.hosted[id]
@@ -228,7 +229,7 @@ func (s *signalSource) outcome(ctx context.Context) (json.RawMessage, error) {
 	}
 	got, _ := s.next()
 	if deadline, bounded := ctx.Deadline(); got == nil || bounded && s.local(got.At).After(deadline) {
-		return nil, s.fail(s.id, Fail(s.interrupted(ctx, s.id, false)))
+		return nil, s.fail(s.id, decision(s.interrupted(ctx, s.id, false)))
 	}
 	err := s.receive(ctx, s.id, *got, s.data)
 	if errors.Is(err, errCorrected) {

@@ -75,5 +75,5 @@ func (s timerSource) outcome(ctx context.Context) (json.RawMessage, error) {
 	case s.sleeps:
 		return nil, s.fail(s.id, s.interruption(ctx))
 	}
-	return nil, s.fail(s.id, Fail(s.interrupted(ctx, s.id, false)))
+	return nil, s.fail(s.id, decision(s.interrupted(ctx, s.id, false)))
 }

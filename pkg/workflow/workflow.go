@@ -14,10 +14,9 @@ type TaskID = protocol.TaskID
 // numbers and model calls inside steps. The run is blocked if the code skips a recorded
 // operation, and then requests a new one or returns.
 //
-// The result is stored as JSON. An error marked with [Fail] or wrapping a
-// [CallError] fails the run. So does a step's error if its deadline has passed, or if
-// the code has since started or cancelled a call or child, or sent a signal. Other errors are retried
-// until the run's attempts are exhausted; see [Definition.RetryInsteadOfUndo].
+// The result is stored as JSON. A decision fails the run at once, and starts its undos: an error marked with [Fail], a
+// service's rejection, an operator's denial, a [RepeatError], a durable timeout, or a child that one of these has ended.
+// Other errors are retried. They fail the run only if no undo is at stake in its family; otherwise it is blocked.
 type Workflow interface {
 	Name() string
 	Run(ctx context.Context, run *Run) (any, error)
@@ -36,7 +35,7 @@ type Options struct {
 	// Errors lists sentinel errors and sample values of error types. A replay restores a listed error with its original identity
 	// or type. That is needed only for ==, type switches, errors.As with an interface, and Is methods that match another type.
 	Errors []error
-	// RetryInsteadOfUndo is described at [Definition.RetryInsteadOfUndo].
+	// Deprecated: It does nothing, because every workflow behaves that way.
 	RetryInsteadOfUndo bool
 }
 
@@ -89,11 +88,7 @@ func Define[In, Out any](name string, fn func(ctx context.Context, run *Run, inp
 	return Definition[In, Out]{Child[In, Out](name), configured{wf, Options{Errors: knownErrors}}}
 }
 
-// RetryInsteadOfUndo returns d with attempts that do not run out while the run's failure could start an undo. After its last
-// attempt, such a run is shown as blocked, and is retried until the error ends. Its descendants behave in the same way.
+// RetryInsteadOfUndo returns d unchanged.
 //
-// The errors that [Workflow] lists as failing the run still do so at once. A run with nothing to undo fails after its last attempt.
-func (d Definition[In, Out]) RetryInsteadOfUndo() Definition[In, Out] {
-	d.options.RetryInsteadOfUndo = true
-	return d
-}
+// Deprecated: Every workflow is retried instead of undone.
+func (d Definition[In, Out]) RetryInsteadOfUndo() Definition[In, Out] { return d }

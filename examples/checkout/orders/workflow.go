@@ -23,7 +23,7 @@ var checkout = workflow.Define("checkout", func(ctx context.Context, run *workfl
 		return Parcel{}, err
 	}
 	return ship.Call(ctx, run, "ship", Shipment{Order: order.ID, Payment: payment.ID, Country: order.Country})
-}).RetryInsteadOfUndo()
+})
 
 // Program returns the code of all three roles.
 func Program() runner.Program {

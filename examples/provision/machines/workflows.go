@@ -25,7 +25,6 @@ const largestWithoutApproval = 4
 var approval = workflow.Signal[bool]("approve")
 
 // cluster gets its machines by name, and creates all or none. If one fails, the others are stopped and undone.
-// The machines inherit RetryInsteadOfUndo, so an outage deletes none of them.
 var cluster = workflow.Define("cluster", func(ctx context.Context, run *workflow.Run, specs map[string]Spec) ([]Server, error) {
 	if len(specs) > largestWithoutApproval {
 		approved, err := approval.Ask(ctx, run, "approval", fmt.Sprintf("Create %d machines?", len(specs))).Get(ctx)
@@ -52,7 +51,7 @@ var cluster = workflow.Define("cluster", func(ctx context.Context, run *workflow
 		return nil, err
 	}
 	return servers, workflow.Publish(ctx, run, "ready", "status", "ready")
-}).RetryInsteadOfUndo()
+})
 
 var machine = workflow.Define("machine", func(ctx context.Context, run *workflow.Run, spec Spec) (Server, error) {
 	volume, err := createVolume.Call(ctx, run, "volume", spec)

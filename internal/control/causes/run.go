@@ -216,8 +216,7 @@ func (d Diagnosis) retryCause(f dbquery.RunFacts) *store.Cause {
 		}
 		return newCause(store.CauseRetrying, since, attempt+" failed: "+ErrorText(f.AttemptError),
 			"Fix the cause of the error"+orCancel(f)+
-				" After its last attempt it is blocked and retried if failing could start an undo, provided that it has RetryInsteadOfUndo,"+
-				" or that the error comes from framework.Run. Otherwise it fails and starts its undos.")
+				" After its last attempt it fails, or is blocked and still retried if failing could start an undo.")
 	case f.ModelError != nil:
 		var reply struct{ Fallback, Brief string }
 		model := "model " + f.Model

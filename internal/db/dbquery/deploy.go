@@ -52,12 +52,3 @@ func IsLastAttempt(ctx context.Context, db Database, lease protocol.Lease) (bool
 	call := dbcall.Retried("read the run's attempts", isLastAttemptSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch))
 	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool]))
 }
-
-const retriesInsteadOfUndoSQL = `SELECT leasehold.retries_instead_of_undo($1, $2, $3, $4)`
-
-// RetriesInsteadOfUndo reports whether an error must block the run instead of using up the attempt under this lease. asked says
-// that the run's own workflow wants that for its last attempt.
-func RetriesInsteadOfUndo(ctx context.Context, db Database, lease protocol.Lease, asked bool) (bool, error) {
-	call := dbcall.Retried("look for undos", retriesInsteadOfUndoSQL, lease.RunID.String(), lease.Owner.String(), int64(lease.Epoch), asked)
-	return first(dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool]))
-}

@@ -110,8 +110,6 @@ type Engine interface {
 	// RanAhead reports how long work that was started through Ahead took. Call it just before the step that journals that work.
 	RanAhead(took time.Duration)
 
-	// RetryInsteadOfUndo sets the workflow's option of that name. Call it before Begin.
-	RetryInsteadOfUndo()
 	// Begin precedes the first step. End follows the last one, with the error that the workflow returns.
 	Begin(input, result Type)
 	End(err error)

@@ -27,8 +27,6 @@ type Scope interface {
 	Contexts() (root, steps context.Context)
 	// GoesOnAfter reports whether the workflow, in an earlier execution, has taken another step after all of these.
 	GoesOnAfter(steps []protocol.StepID) bool
-	// Failed notes that the framework has ended with err, or with a panic if err is nil. Call it after Close.
-	Failed(err error)
 	// Close gives the run back to the workflow. It returns the error that has ended the execution, or nil.
 	Close() error
 }

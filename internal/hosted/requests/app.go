@@ -24,9 +24,6 @@ func ServeApp(
 	defer e.close()
 	defer context.AfterFunc(ctx, conn.Close)() // a write to a frozen app must not outlast the lease
 
-	if app.RetryInsteadOfUndo {
-		engine.RetryInsteadOfUndo()
-	}
 	engine.Begin(app.Input, app.Result)
 	e.send(startOrder{TaskID: run.TaskID(), Value: run.RawInput(), TraceParent: worker.TraceParent()})
 	result, err := e.serveAll(ctx)

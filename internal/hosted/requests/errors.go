@@ -72,7 +72,7 @@ func (r *raised) ofWorkflow(returned map[int]error) error {
 
 func (r *raised) mark(err error) error {
 	if r.Permanent {
-		return workflow.Fail(err)
+		return workflow.Fail(err) //nolint:forbidigo // the app's own decision; a bug blocks all the same
 	}
 	return err
 }

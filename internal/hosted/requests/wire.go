@@ -47,8 +47,6 @@ type Welcome struct {
 	Replay bool `json:"replay"`
 	// Room is how many parked executions the app has memory and descriptors for.
 	Room int64 `json:"room"`
-	// RetryInsteadOfUndo is the workflow's option of that name.
-	RetryInsteadOfUndo bool `json:"retry_instead_of_undo"`
 }
 
 func writeOrder(c Connection, o order) error {

@@ -93,6 +93,7 @@ BEGIN
   DELETE FROM run_journal x WHERE x.run_id = ANY (p_runs);
   DELETE FROM run_blocks x WHERE x.run_id = ANY (p_runs);
   DELETE FROM stopped_compensations x WHERE x.run_id = ANY (p_runs);
+  DELETE FROM family_undos x WHERE x.run_id = ANY (p_runs);
   DELETE FROM retry_choices x WHERE x.run_id = ANY (p_runs);
   DELETE FROM amended_steps x WHERE x.run_id = ANY (p_runs);
   DELETE FROM running_steps x WHERE x.run_id = ANY (p_runs);

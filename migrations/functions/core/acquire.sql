@@ -234,7 +234,7 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.acquire_lease TO leasehold_worker;
 
 -- start_leases gives each free lease its new owner and the next epoch, and fails the runs that have
--- no attempts or time left. A run that block_crashed blocks instead gets no row, so no worker executes it.
+-- no attempts or time left. A run that block_exhausted blocks instead gets no row, so no worker executes it.
 -- The caller holds the locks of the leases and runs, and has entered the gate. p_pending and p_limited only save work: the
 -- caller may pass false if it knows that no run is pending, or that none has a deadline or has used up its attempts.
 --
@@ -304,7 +304,7 @@ BEGIN
   FROM started r WHERE r.run_id <> ALL (v_exhausted);
 
   IF cardinality(v_exhausted) > 0 THEN
-    v_exhausted := block_crashed(v_exhausted, p_ttl, p_at);
+    v_exhausted := block_exhausted(v_exhausted, p_ttl, p_at);
     PERFORM fail_exhausted(v_exhausted, p_at);
     RETURN QUERY SELECT a.* FROM describe_leases(v_exhausted) a;
   END IF;

@@ -61,6 +61,7 @@ DECLARE
   v_ending uuid[];
   v_slow   boolean;
   v_once   boolean;  -- whether any item calls a tool with once_within
+  v_undos  boolean;  -- whether any item declares an undo
   -- The capabilities that each tool's rules require.
   v_required jsonb;
 BEGIN
@@ -86,8 +87,8 @@ BEGIN
              OR CASE WHEN o.capabilities ? 'once_within_ms' THEN lacks_intent(o.capabilities, p_op_body[o.i]) ELSE o.capabilities ? 'intent_key' END
              OR lacks_rules(o.capabilities, v_required -> o.tool, true)
              OR EXISTS (SELECT FROM tool_operations x WHERE x.run_id = p_run[o.item] AND x.step_id = o.step_id OFFSET 0)),
-           bool_or(o.capabilities ? 'once_within_ms')
-    INTO v_slow, v_once
+           bool_or(o.capabilities ? 'once_within_ms'), bool_or(p_payload[o.item] @? '$.calls[*].compensate')
+    INTO v_slow, v_once, v_undos
     FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_capabilities) WITH ORDINALITY AS o(item, id, step_id, tool, capabilities, i);
   END IF;
   IF 'complete' = ANY (p_kind) AND v_slow IS NOT TRUE THEN
@@ -127,6 +128,9 @@ BEGIN
            lane_of(v_runs[o.item].priority, v_runs[o.item].tenant_id), value_at_pointer(o.capabilities ->> 'intent_key', o.body)
     FROM unnest(p_op_item, p_op_id, p_op_step, p_op_tool, p_op_digest, p_op_body, p_op_capabilities, p_op_hold)
            AS o(item, id, step_id, tool, digest, body, capabilities, hold), database_gate g;
+    IF v_undos THEN
+      PERFORM note_undos(array_agg(q.run_id), array_agg(q.payload)) FROM unnest(p_run, p_kind, p_payload) AS q(run_id, kind, payload) WHERE q.kind = 'plan';
+    END IF;
     IF v_once THEN
       PERFORM register_intents(p_op_id, p_op_item, p_payload, v_at);
     END IF;

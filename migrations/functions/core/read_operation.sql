@@ -21,7 +21,8 @@ BEGIN
            CASE WHEN o.status IN ('failed_final','cancelled') AND s.status = o.status THEN rejection_reason(o.operation_id) ELSE '' END,
            CASE WHEN o.status = 'cancelled' OR o.amended_version IS NOT NULL THEN cancellation_detail(o.operation_id)
                 WHEN o.status = 'succeeded' AND o.settled_at IS NOT NULL THEN settlement_detail(o.operation_id)
-                WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision) END
+                WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision)
+                WHEN o.status = 'failed_final' THEN jsonb_build_object('undecided', failed_undecided(o.operation_id, o.revision)) END
     FROM unnest(v_held) AS h(id)
     CROSS JOIN LATERAL (
       SELECT h.id AS run_id, 0 AS depth
@@ -56,7 +57,8 @@ BEGIN
            CASE WHEN o.status IN ('failed_final','cancelled') THEN rejection_reason(o.operation_id) ELSE '' END,
            o.first_send_at, CASE WHEN o.status = 'cancelled' OR o.amended_version IS NOT NULL THEN cancellation_detail(o.operation_id)
                 WHEN o.status = 'succeeded' AND o.settled_at IS NOT NULL THEN settlement_detail(o.operation_id)
-                WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision) END
+                WHEN o.resolved_by = 'operator' THEN decision_detail(o.operation_id, o.revision)
+                WHEN o.status = 'failed_final' THEN jsonb_build_object('undecided', failed_undecided(o.operation_id, o.revision)) END
     FROM unnest(p_ids) AS i(id)
     CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.operation_id = i.id OFFSET 0) o
     WHERE o.status IN ('succeeded','failed_final','cancelled') AND o.run_id = ANY (v_held);
@@ -79,6 +81,17 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
   FROM tool_operations o
   LEFT JOIN operation_journal j ON j.operation_id = p_id AND j.revision = o.revision AND j.entry = 0
   WHERE o.operation_id = p_id
+$$;
+
+-- failed_undecided reports whether an operation has failed at p_revision although nobody has refused it. Either a query has proven
+-- that a write had no effect, or a read has used up its attempts or has found no route. Such a failure starts no undo.
+CREATE OR REPLACE FUNCTION leasehold.failed_undecided(p_id text, p_revision bigint) RETURNS boolean
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+  SELECT EXISTS (
+    SELECT FROM operation_journal j WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry = 0 AND CASE j.basis
+      WHEN 'rejected' THEN j.evidence ? 'ended'
+      -- The query may only have shown that the attempts before a rejected one had no effect either.
+      WHEN 'absent' THEN NOT EXISTS (SELECT FROM operation_journal e WHERE e.operation_id = p_id AND e.trusted AND e.basis = 'rejected') END)
 $$;
 
 -- cancellation_detail returns what workflow code can learn about a cancelled operation. It is one of:

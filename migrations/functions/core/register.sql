@@ -90,6 +90,7 @@ BEGIN
   END IF;
   SELECT bool_or(o.effect_version > 1) AS versions, bool_or(o.capabilities ?| '{intent_key,once_within_ms}') AS intents,
          array_agg(o.operation_id) FILTER (WHERE starts_with(o.hold, 'schema,')) AS misfits,
+         bool_or(p_plans[o.item] @? '$.calls[*].compensate') AS undos,
          EXISTS (SELECT FROM agent_runs r WHERE r.run_id = ANY (array_agg(o.run_id)) AND r.resumed_from IS NOT NULL) AS resumed
   INTO v_has FROM unnest(p_operations) o;
   IF v_has.versions THEN
@@ -109,6 +110,9 @@ BEGIN
   ON CONFLICT (operation_id) DO NOTHING;
   IF v_waiting IS NOT NULL OR v_has.misfits IS NOT NULL THEN
     PERFORM hold_for_rules(v_waiting, v_has.misfits);
+  END IF;
+  IF v_has.undos THEN
+    PERFORM note_undos(array_agg(e.run_id), array_agg(p_plans[e.item])) FROM (SELECT DISTINCT o.run_id, o.item FROM unnest(p_operations) o) e;
   END IF;
   IF v_has.intents THEN
     PERFORM guard_repeats(p_operations, p_plans, p_at);

@@ -32,6 +32,8 @@ BEGIN
   IF v_count < cardinality(p_children) THEN
     RAISE EXCEPTION 'task id % is taken, or does not name a child of this run', array_to_string(v_new.tasks, ' or ') USING ERRCODE = 'LH003';
   END IF;
+  PERFORM note_earlier_undos(p.id) FROM (SELECT DISTINCT unnest(p_parents)) p(id)
+  WHERE CASE WHEN NOT EXISTS (SELECT FROM child_tasks c WHERE c.parent_run_id = p.id OFFSET 0) THEN NOT starts_with(run_task(p.id), 'child/') END;
   INSERT INTO child_tasks (task_id, parent_run_id, in_lineage) SELECT *, true FROM unnest(v_new.tasks, p_parents);
   PERFORM add_derived_runs(v_new.runs, p_parents, v_new.tasks, v_new.inputs, NULL, v_new.queues, p_times);
   PERFORM commit_durably();

@@ -54,6 +54,7 @@ BEGIN
   -- This transaction already holds the run's lease lock. Other functions lock the task first, so waiting for it could deadlock.
   PERFORM FROM agent_tasks t WHERE t.task_id = v_task FOR NO KEY UPDATE NOWAIT;
   PERFORM add_derived_runs(ARRAY[v_new], ARRAY[p_run], ARRAY[v_task], ARRAY[p_input], NULL, NULL, ARRAY[p_at]);
+  DELETE FROM family_undos u WHERE u.run_id = p_run AND NOT u.inherited;
   UPDATE run_events e SET run_id = v_new WHERE e.run_id = p_run AND NOT e.received AND e.to_task;
   -- Move the live children to the new run. Leave out those that the workflow has cancelled, or a retry of the new run would
   -- resume them.

@@ -21,6 +21,7 @@ BEGIN
     PERFORM start_children(array_agg(e.run_id), array_agg(e.payload -> 'child'), array_agg(e.at))
     FROM unnest(p_runs, p_payloads, p_times) AS e(run_id, payload, at) WHERE event_action(e.payload) = 'start' HAVING count(*) > 0;
     PERFORM send_family_signal(e.run_id, e.payload) FROM unnest(p_runs, p_payloads) AS e(run_id, payload) WHERE event_action(e.payload) = 'send';
+    PERFORM forget_inherited_undos(e.payload ->> 'discharged_child') FROM unnest(p_payloads) AS e(payload) WHERE e.payload ? 'discharged_child';
   END CASE;
 END $$;
 

@@ -39,6 +39,8 @@ BEGIN
     SELECT e.child, 'ended', g.run_id FROM parent_edges(run_task((SELECT t.compensates FROM agent_tasks t WHERE t.task_id = r.task_id))) e
     WHERE starts_with(r.task_id, 'compensate/') AND r.status = 'succeeded'
     OFFSET 0) u;
+  DELETE FROM family_undos u USING gone g
+  WHERE u.run_id = ANY (ARRAY[g.run_id]) AND (NOT u.inherited OR (SELECT r.status <> 'succeeded' FROM agent_runs r WHERE r.run_id = g.run_id));
   INSERT INTO stopped_compensations (run_id, stopped_at)
   SELECT t.compensates, r.finished_at FROM gone g
   CROSS JOIN LATERAL (SELECT x.task_id, x.status, x.finished_at FROM agent_runs x WHERE x.run_id = g.run_id OFFSET 0) r

@@ -129,6 +129,8 @@ CREATE OR REPLACE TRIGGER queue_canaries_untruncated BEFORE TRUNCATE ON leasehol
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER queue_pauses_untruncated BEFORE TRUNCATE ON leasehold.queue_pauses
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
+CREATE OR REPLACE TRIGGER family_undos_untruncated BEFORE TRUNCATE ON leasehold.family_undos
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER run_blocks_untruncated BEFORE TRUNCATE ON leasehold.run_blocks
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('rows cannot be deleted');
 CREATE OR REPLACE TRIGGER operation_holds_untruncated BEFORE TRUNCATE ON leasehold.operation_holds

@@ -1,6 +1,6 @@
 -- Blocked runs. A worker whose code does not fit a run's journal parks the run, and tries again later. It records the
 -- mismatch in the payload of the run's 'park' journal entry. The run keeps the status 'running', and uses no attempt.
--- A run is blocked in the same way if using up its attempts would start an undo (undo/attempts.sql).
+-- A run is blocked in the same way if its failure would start an undo without a decision (undo/stake.sql).
 
 CREATE OR REPLACE FUNCTION leasehold.blocked_runs() RETURNS TABLE (run_id uuid, mismatch jsonb, since timestamptz)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$

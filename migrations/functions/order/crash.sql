@@ -1,8 +1,8 @@
--- A crash must not start an undo. A run that has used up its attempts is blocked instead of failed if one of them lost its
--- lease, and if its failure could start an undo.
+-- Running out of attempts must not start an undo. If its failure could start one, such a run is blocked instead. The worker does
+-- that for an attempt that returns an error. This file does it after a crash, and if an undo has appeared since the last attempt.
 
 -- last_attempt_end returns the newest journal entry of a run that shows how an attempt went: progress, an error or a block.
--- crashed is true if block_crashed wrote that entry, and needs_operator if nothing retries the run by itself.
+-- crashed is true if block_exhausted wrote that entry after a crash, and needs_operator if nothing retries the run by itself.
 CREATE OR REPLACE FUNCTION leasehold.last_attempt_end(p_run uuid, OUT epoch bigint, OUT crashed boolean, OUT needs_operator boolean)
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
@@ -27,48 +27,36 @@ BEGIN
   RETURN EXISTS (SELECT FROM lease_journal j WHERE j.run_id = p_run AND j.epoch > coalesce(v_progressed + 1, 0) AND j.previous_owner IS NOT NULL);
 END $$;
 
--- crashed_runs returns those of p_runs that must be blocked. The runs have no attempts or time left, and the caller has just taken
--- their leases. retrying is true if a run with RetryInsteadOfUndo has lost only one lease since its last error. Such a run may
--- wait out a long outage, and a worker that happens to die meanwhile is no reason to call an operator.
-CREATE OR REPLACE FUNCTION leasehold.crashed_runs(p_runs uuid[], p_at timestamptz) RETURNS TABLE (run_id uuid, retrying boolean)
-LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
-BEGIN
-  RETURN QUERY
-    -- Read each family's undos once, because a dead worker may have held a hundred children of one parent.
-    WITH family AS MATERIALIZED (
-      SELECT array_agg(r.run_id) AS runs FROM agent_runs r
-      WHERE r.run_id = ANY (p_runs) AND (r.deadline <= p_at) IS NOT TRUE AND r.workflow <> 'compensation'
-        AND has_lost_an_attempt(r.run_id)
-      GROUP BY root_task(r.run_id)
-    ), at_stake AS MATERIALIZED (
-      SELECT unnest(f.runs) AS id FROM family f WHERE has_undos_at_stake(f.runs[1], '')
-    )
-    SELECT s.id, CASE WHEN e.crashed OR (SELECT count(j.previous_owner) FROM lease_journal j WHERE j.run_id = s.id AND j.epoch > e.epoch) > 1
-                      THEN false ELSE has_retry_option(run_task(s.id)) END
-    FROM at_stake s, last_attempt_end(s.id) e;
-END $$;
-
--- block_crashed blocks the crashed_runs among p_runs, under the leases that the caller has just taken, and returns the others.
--- Each blocked run keeps one attempt. A retrying run uses it after p_pause. Any other run could kill the next worker too, so it
--- waits for continue_run. That function only advances a queue row, so the run is queued for a time that never comes.
-CREATE OR REPLACE FUNCTION leasehold.block_crashed(p_runs uuid[], p_pause interval, p_at timestamptz) RETURNS uuid[]
+-- block_exhausted blocks those of p_runs whose failure could start an undo, and returns the others. The runs have no attempts or
+-- time left, and the caller has just taken their leases. Each blocked run keeps one attempt.
+--
+-- A run that has lost several leases since its last error could kill the next worker too, so it waits for continue_run. That
+-- function only advances a queue row, so the run is queued for a time that never comes. Any other run is retried after p_pause:
+-- it may be waiting out a long outage, and one worker that happens to die meanwhile is no reason to call an operator.
+CREATE OR REPLACE FUNCTION leasehold.block_exhausted(p_runs uuid[], p_pause interval, p_at timestamptz) RETURNS uuid[]
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_run record;
 BEGIN
   FOR v_run IN
-    SELECT c.retrying, l.owner, l.epoch, r.run_id, r.revision, r.tenant_id, r.workflow, r.queue, r.priority, r.deadline, r.created_at
-    FROM crashed_runs(p_runs, p_at) c JOIN agent_runs r USING (run_id) JOIN worker_leases l USING (run_id) ORDER BY c.run_id
+    SELECT c.crashed, l.owner, l.epoch, r.run_id, r.revision, r.tenant_id, r.workflow, r.queue, r.priority, r.deadline, r.created_at,
+           NOT (c.crashed AND (e.crashed OR (SELECT count(j.previous_owner) FROM lease_journal j WHERE j.run_id = r.run_id AND j.epoch > e.epoch) > 1))
+             AS retrying
+    FROM (SELECT x.* FROM agent_runs x WHERE x.run_id = ANY (p_runs)
+            AND CASE WHEN (x.deadline <= p_at) IS NOT TRUE THEN has_undos_at_stake(x.run_id, '') END OFFSET 0) r
+    JOIN worker_leases l USING (run_id), has_lost_an_attempt(r.run_id) AS c(crashed), last_attempt_end(r.run_id) e
+    ORDER BY r.run_id
   LOOP
     INSERT INTO run_journal (run_id, revision, kind, payload, owner, epoch, call_id, created_at)
     VALUES (v_run.run_id, v_run.revision + 1, 'park', jsonb_strip_nulls(jsonb_build_object(
       'since', p_at,
       'blocked', jsonb_build_object(
-        'reason', 'its attempts are used up, and a worker died or stalled during them',
+        'reason', 'its attempts are used up, and ' ||
+          CASE WHEN v_run.crashed THEN 'a worker died or stalled during them' ELSE 'failing it could start undos' END,
         -- Programs offer to continue a run only if 'recorded' has a text. The epoch tells this block from the next one.
         'recorded', CASE WHEN v_run.retrying THEN '' ELSE format('the attempts before epoch %s', v_run.epoch) END,
         'requested', 'one more attempt'),
-      'blocked_detail', jsonb_build_object('crashed', true, 'retrying', nullif(v_run.retrying, false)))),
+      'blocked_detail', jsonb_build_object('crashed', nullif(v_run.crashed, false), 'retrying', nullif(v_run.retrying, false)))),
       v_run.owner, v_run.epoch, gen_random_uuid(), p_at);
     UPDATE agent_runs r SET revision = r.revision + 1, attempts = r.max_attempts - 1 WHERE r.run_id = v_run.run_id;
     UPDATE worker_leases l SET owner = NULL, expires_at = p_at WHERE l.run_id = v_run.run_id;

@@ -1,6 +1,6 @@
 -- A run that crashes its worker also ends the leases of the worker's other runs. A worker that took them all over would
 -- crash too, and so on until all the runs had used up their attempts. So a worker tries runs that have lost two leases
--- (suspects) one at a time, and fills its other slots as usual. A run that an operator continues after block_crashed is a
+-- (suspects) one at a time, and fills its other slots as usual. A run that an operator continues after block_exhausted is a
 -- suspect too.
 
 -- takeover_of returns the worker and the start of an owned lease, if it followed one that had expired.
@@ -22,7 +22,7 @@ BEGIN
 END $$;
 
 -- is_suspect reports whether a run has an attempt left, and has lost its last lease and an earlier one, or waits for the attempt
--- that block_crashed has left it.
+-- that block_exhausted has left it.
 CREATE OR REPLACE FUNCTION leasehold.is_suspect(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN

@@ -106,6 +106,11 @@ BEGIN
      AND NOT EXISTS (SELECT FROM unaccounted_effects(p.run_id) e WHERE e.run_id <> p.run_id OR split_part(e.operation_id, '/', 3) = p.step_id);
 END $$;
 
+-- may_be_made_again reports whether the write p can use up its attempts while the service still knows its key. Its run may then
+-- have made the call again in the lost history, under the next effect version and so with another key.
+CREATE OR REPLACE FUNCTION leasehold.may_be_made_again(p leasehold.tool_operations) RETURNS boolean
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$ SELECT p.capabilities @? '$.attempts ? (@ > 0)' $$;
+
 -- key_protects_until returns the time until which p is safe to send, because the tool would deduplicate it against a
 -- send in the lost history. Deduplication needs the same request under the same operation id. After the loss, a Go
 -- workflow or a model may choose another request. The function returns '-infinity' unless the request is sure to be the
@@ -129,7 +134,7 @@ BEGIN
     v_same_request := v_run.workflow = 'plan' AND v_run.created_at < p_loss.acknowledged_at AND has_fixed_request(p) AND NOT v_once_within
                       AND NOT timing_is_uncertain(root_task(p.run_id));
   END IF;
-  IF v_same_request IS NOT TRUE THEN
+  IF v_same_request IS NOT TRUE OR may_be_made_again(p) THEN
     RETURN '-infinity';
   END IF;
   -- The key's retention counts from the earliest time at which the lost history could have sent it.

@@ -35,7 +35,7 @@ CREATE OR REPLACE FUNCTION leasehold.lost_key_expiry(p leasehold.tool_operations
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   p.first_send_at := least(p.first_send_at, (SELECT l.since FROM lost_history l));
-  RETURN resend_until(p);
+  RETURN CASE WHEN may_be_made_again(p) THEN '-infinity' ELSE resend_until(p) END;
 END $$;
 
 -- call_question returns the question for an operator about the call p, or no row. answers lists the allowed answers. It

@@ -18,6 +18,7 @@ BEGIN
                      d.detail -> 'repeats' AS repeats, d.detail -> 'request' AS comparison, d.detail -> 'changed_by' AS changed_by,
                      d.detail -> 'waited' AS waited, d.detail -> 'amended_request' AS amended_request,
                      CASE WHEN t.status = 'succeeded' AND t.settled_at IS NOT NULL THEN settlement_detail(t.operation_id) -> 'settled' END AS settled,
+                     CASE WHEN t.status = 'failed_final' THEN failed_undecided(t.operation_id, t.revision) END AS undecided,
                      CASE WHEN t.resolved_by = 'operator' THEN decision_detail(t.operation_id, t.revision) -> 'tool_error' END AS tool_error
               FROM tool_operations t, cancellation_detail(t.operation_id) AS d(detail), replayed_status(t.operation_id) AS s(status)
               WHERE t.run_id = a.run_id OFFSET 0) o) AS operations,

@@ -14,6 +14,7 @@ import (
 	"encoding/json"
 
 	"github.com/leasehold/leasehold/internal/tool/schemas"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -65,12 +66,12 @@ func New(cfg Config) workflow.Definition[Input, Output] {
 		in.continued = nil
 		in.inherited = nil
 		if err := in.Validate(nil, nil); err != nil {
-			return Output{}, workflow.Fail(err)
+			return Output{}, stepctx.Limit("the agent's input is invalid", err)
 		}
 		a := &agent{cfg: cfg, run: run, in: in, bounds: bounds, turn: 1, limits: Limits{cmp.Or(in.MaxTurns, DefaultMaxTurns), in.MaxTokens}}
 		state, err := decodeState(continued, in)
 		if err != nil {
-			return Output{}, workflow.Fail(&protocol.FieldError{Field: "input.continued", Err: err})
+			return Output{}, stepctx.Limit("the agent's input is invalid", &protocol.FieldError{Field: "input.continued", Err: err})
 		}
 		if state != nil {
 			a.tools = state.Tools

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/leasehold/leasehold/internal/tool/schemas"
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -88,7 +89,7 @@ func (a *agent) fitBounds(ctx context.Context) error {
 			}
 		}
 		if v.errs != nil {
-			return false, workflow.Fail(errors.Join(v.errs...))
+			return false, stepctx.Limit("the agent's bind or approve_unless does not fit its tools", errors.Join(v.errs...))
 		}
 		return true, nil
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
 const (
@@ -79,6 +80,14 @@ func (a *agent) prepareRetry(ctx context.Context, waitStep protocol.StepID, repl
 
 // isFinal reports whether the call has failed and nothing is left to try.
 func (r Reply) isFinal() bool { return r.Failure == Rejected && r.NextModel == "" }
+
+// fail makes the error of a failed reply final. Only the provider's own refusal is a decision.
+func (r Reply) fail(err error) error {
+	if r.OwnLimit || r.Failure == ContextFull {
+		return stepctx.Limit("its model's context is full, or the model gives no whole reply", err)
+	}
+	return workflow.Fail(err) //nolint:forbidigo // a service's rejection is a decision
+}
 
 // modelName returns the model to call. A fallback that another worker chose may not exist on this one.
 func (a *agent) modelName(tried retries) string {
@@ -217,7 +226,7 @@ func (p *probe) reclassify(failure ModelError) ModelError {
 	case failure.Kind == Rejected && failure.Account:
 		failure.Kind = Unavailable
 	case failure.Kind == ContextFull && !p.lastResort && !p.compactsInstead():
-		failure.Kind = Rejected
+		failure.Kind, failure.overflows = Rejected, true
 	}
 	return failure
 }
@@ -229,7 +238,7 @@ func (a *agent) lostReply(req request, cause string) Reply {
 
 // failedReply decides what follows a failed call.
 func (a *agent) failedReply(req request, failure ModelError, tried retries) Reply {
-	reply := Reply{Failure: failure.Kind, Error: shorten(failure.Message, maxProblemBytes)}
+	reply := Reply{Failure: failure.Kind, Error: shorten(failure.Message, maxProblemBytes), OwnLimit: failure.overflows}
 	switch failure.Kind {
 	case ContextFull, SafetyStop:
 		return reply
@@ -244,6 +253,7 @@ func (a *agent) failedReply(req request, failure ModelError, tried retries) Repl
 		reply = a.lostReply(req, reply.Error)
 		if tried.lost+1 >= maxLost {
 			reply.Failure, reply.Error = Rejected, fmt.Sprintf("%d calls in a row failed: %s", maxLost, reply.Error)
+			reply.OwnLimit = true
 			return reply
 		}
 	}

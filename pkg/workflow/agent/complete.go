@@ -35,7 +35,7 @@ func WithConfig(ctx context.Context, cfg Config) context.Context {
 // the arguments are encrypted by that tool's data policy.
 //
 // A [*ModelError] of the kind [Rejected] or [ContextFull] is a permanent failure of the step. An answer that is cut off
-// at the output limit counts as [Rejected].
+// at the output limit counts as [Rejected]. Returning the error starts undos only if the provider has refused the request.
 func Complete(ctx context.Context, run *workflow.Run, id workflow.StepID, model string, req Request) (Response, error) {
 	configured, _ := ctx.Value(relay.AgentKey{}).(relayAgent)
 	a := newCompleter(configured.cfg, run, model, req)
@@ -94,17 +94,17 @@ func newCompleter(cfg Config, run *workflow.Run, model string, req Request) *age
 // complete is the function of a step of Complete.
 func (a *agent) complete(ctx context.Context, step protocol.StepID, tried retries) (adaptedReply, error) {
 	if err := a.checkRequest(); err != nil {
-		return adaptedReply{}, workflow.Fail(fmt.Errorf("step %q: %w", step, err))
+		return adaptedReply{}, stepctx.Limit("a model's request is invalid", fmt.Errorf("step %q: %w", step, err))
 	}
 	if a.cfg.Models[a.in.Model] == nil {
 		return adaptedReply{}, fmt.Errorf("step %q: model %w", step, errNoModel(a.in.Model))
 	}
 	reply, err := a.callModel(ctx, step, len(a.history.exchanges), request{InputTokens: estimateTokens(a.history.size)}, tried)
 	if reply.Problem == answerCutOff {
-		reply.Failure, reply.Error = Rejected, "the answer was cut off at the output limit"
+		reply.Failure, reply.Error, reply.OwnLimit = Rejected, "the answer was cut off at the output limit", true
 	}
 	if err == nil && (reply.isFinal() || reply.Failure == ContextFull) {
-		err = workflow.Fail(&ModelError{Kind: reply.Failure, Message: fmt.Sprintf("model %q: %s", a.modelName(tried), reply.Error)})
+		err = reply.fail(&ModelError{Kind: reply.Failure, Message: fmt.Sprintf("model %q: %s", a.modelName(tried), reply.Error)})
 	}
 	reply.Problem = ""
 	return reply, err

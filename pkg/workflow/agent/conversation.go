@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -64,7 +65,7 @@ func (a *agent) isDueToContinue() bool {
 func (a *agent) continueAsNew() error {
 	state, err := a.encodeState()
 	if err != nil {
-		return workflow.Fail(fmt.Errorf("continue the conversation: %w", err))
+		return stepctx.Limit("the conversation's state is too large", fmt.Errorf("continue the conversation: %w", err))
 	}
 	next := inputFields(a.in)
 	next.Prompt, next.Images, next.Messages = "", nil, nil

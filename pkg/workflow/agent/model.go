@@ -169,6 +169,9 @@ type ModelError struct {
 	// Account marks a rejection that concerns the account and not the request, such as an invalid API key. An agent
 	// treats such a rejection as [Unavailable].
 	Account bool
+
+	// overflows marks a [ContextFull] error that the agent has turned into a rejection, so that a fallback gets the request.
+	overflows bool
 }
 
 func (e *ModelError) Error() string { return e.Message }

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
@@ -116,7 +117,7 @@ func (a *agent) listServers(ctx context.Context) error {
 			a.tools = expanded.Offers
 			return nil
 		case mine:
-			return workflow.Fail(errors.New(expanded.Problem))
+			return stepctx.Limit("the agent's tools cannot be offered", errors.New(expanded.Problem))
 		}
 	}
 	return nil

@@ -80,6 +80,9 @@ type Reply struct {
 	// Failure and Error are set if the call has no usable reply.
 	Failure ErrorKind `json:"failure,omitempty"`
 	Error   string    `json:"error,omitempty"`
+	// OwnLimit is set if the Failure is Rejected although the provider has not refused the request, as when it does not fit the
+	// context window. Such a failure starts no undo.
+	OwnLimit bool `json:"own_limit,omitempty"`
 	// RetryMS is the delay before the next attempt.
 	RetryMS int64 `json:"retry_ms,omitempty"`
 	// NextModel is the fallback that the next attempt calls at once.

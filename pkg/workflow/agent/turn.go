@@ -94,7 +94,7 @@ func (a *agent) nextReply(ctx context.Context, turn int) (adaptedReply, error) {
 		case reply.isFinal() && mine:
 			// Returning the errors of sub-agents makes a task retry resume them.
 			failure := rejectedError(fmt.Sprintf("model %q: %s", a.orOwn(reply.Fallback), reply.Error))
-			return adaptedReply{}, workflow.Fail(errors.Join(append([]error{failure}, a.unanswered...)...))
+			return adaptedReply{}, reply.fail(errors.Join(append([]error{failure}, a.unanswered...)...))
 		case reply.isFinal():
 			// This failure comes from the journal, so it has already failed a run and an operator has retried the task.
 			// Call the model again, from a clean state.
@@ -150,6 +150,7 @@ func (a *agent) awaitEncryption() error {
 func (a *agent) takeTurn(ctx context.Context, at attempt, req request, tried retries) (adaptedReply, error) {
 	reply, err := a.callModel(ctx, at.step("reply"), at.turn, req, tried)
 	if reply.Failure == ContextFull && !a.history.canShrink(req) {
+		reply.OwnLimit = true
 		reply.Failure, reply.Error = Rejected, "the prompt and the tools do not fit the context window: "+reply.Error
 	}
 	if isAnswer := reply.Failure == "" && reply.Compacts == 0 && reply.Calls == nil && reply.Problem == ""; isAnswer && a.in.Conversation {

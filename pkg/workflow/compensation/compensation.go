@@ -51,14 +51,14 @@ type result struct {
 func (undoer) Run(ctx context.Context, r *workflow.Run) (any, error) {
 	var in input
 	if err := json.Unmarshal(r.RawInput(), &in); err != nil {
-		return nil, workflow.Fail(fmt.Errorf("input: %w: %w", protocol.ErrInvalid, err))
+		return nil, stepctx.Undecided(fmt.Errorf("input: %w: %w", protocol.ErrInvalid, err))
 	}
 	out := result{Compensated: []protocol.OperationID{}, Skipped: []protocol.OperationID{}}
 	for _, st := range in.Steps {
 		original, err := r.Original(ctx, st.OperationID)
 		if errors.Is(err, protocol.ErrNotFound) {
 			// The task was created manually and compensates no run.
-			err = workflow.Fail(err)
+			err = stepctx.Undecided(err)
 		}
 		if err != nil {
 			return nil, err
@@ -82,7 +82,7 @@ func undo(ctx context.Context, r *workflow.Run, st step, result json.RawMessage)
 	})
 	if err != nil {
 		// The stored result is final, so a retry would fail the same way.
-		return workflow.Fail(fmt.Errorf("step %q: request: %w", st.ID, err))
+		return stepctx.Undecided(fmt.Errorf("step %q: request: %w", st.ID, err))
 	}
 	ctx = stepctx.WithUndoSignature(ctx, st.ID, st.Signature)
 	results, err := r.CallAll(ctx, workflow.Call{Step: st.ID, Tool: st.Tool, Request: request})

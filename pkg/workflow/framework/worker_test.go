@@ -167,15 +167,10 @@ func TestAnyFailureOfAnAgentUndoesNothing(t *testing.T) {
 		fail func() error
 		// handle gets the error of framework.Run, and returns that of the workflow.
 		handle func(context.Context, *workflow.Run, error) error
-		want   string
 	}{
-		"last reply":     {func() error { return prose }, nil, "retrying"},
-		"panic":          {func() error { panic(prose) }, nil, "retrying"},
-		"reworded error": {func() error { return prose }, func(context.Context, *workflow.Run, error) error { return errors.New("no data") }, "retrying"},
-		"a later step's error": {func() error { return prose }, func(ctx context.Context, run *workflow.Run, _ error) error {
-			_, err := workflow.Do(ctx, run, "fallback", func(context.Context) (int, error) { return 0, errors.New("down") })
-			return err
-		}, "failed"},
+		"last reply":     {func() error { return prose }, nil},
+		"panic":          {func() error { panic(prose) }, nil},
+		"reworded error": {func() error { return prose }, func(context.Context, *workflow.Run, error) error { return errors.New("no data") }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -191,7 +186,7 @@ func TestAnyFailureOfAnAgentUndoesNothing(t *testing.T) {
 				return "", err
 			}))
 			s.succeed("pay")
-			if got := s.outcome(); !strings.Contains(got, c.want) || c.want == "failed" && got != c.want {
+			if got := s.outcome(); !strings.Contains(got, "retrying") {
 				t.Errorf("the outcome is %s", got)
 			}
 		})

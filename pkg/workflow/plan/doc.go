@@ -16,8 +16,8 @@
 //
 // The whole plan is validated first. Steps whose dependencies have succeeded are
 // registered together, in list order. If one fails, the run waits for the rest of
-// that group and then fails, naming the step. The run's result is {"steps": {ID:
-// result}}.
+// that group and then fails, naming the step. But a step that nobody has refused is
+// made again if failing could start an undo. The run's result is {"steps": {ID: result}}.
 //
 // # Step options
 //

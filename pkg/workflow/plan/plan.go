@@ -50,7 +50,7 @@ func (r result) reuse(repeat *workflow.RepeatError) json.RawMessage {
 func (executor) Run(ctx context.Context, r *workflow.Run) (any, error) {
 	s, err := parse(r.RawInput())
 	if err != nil {
-		return nil, workflow.Fail(err)
+		return nil, stepctx.Limit("the plan is invalid", err)
 	}
 	results := make(map[protocol.StepID]json.RawMessage, len(s.steps))
 	out := result{results, map[protocol.StepID]reused{}}
@@ -71,7 +71,7 @@ func (executor) Run(ctx context.Context, r *workflow.Run) (any, error) {
 		answers, err := s.call(ctx, r, wave, out)
 		if errors.Is(err, protocol.ErrInvalid) {
 			// The stored results are final, so an invalid request can never become valid.
-			err = workflow.Fail(err)
+			err = stepctx.Limit("a request of the plan is invalid", err)
 		}
 		if err != nil {
 			return nil, err
@@ -92,11 +92,11 @@ func (executor) Run(ctx context.Context, r *workflow.Run) (any, error) {
 			}
 		}
 		if len(failed) > 0 {
-			return nil, workflow.Fail(errors.Join(failed...))
+			return nil, errors.Join(failed...)
 		}
 		// A run that can no longer succeed must not cause further effects.
 		if err := protocol.CheckSize(size, protocol.MaxValueBytes); err != nil {
-			return nil, workflow.Fail(fmt.Errorf("result of the run, after %d of %d steps succeeded: %w", len(results), len(s.steps), err))
+			return nil, stepctx.Limit("the plan's result is too large", fmt.Errorf("result of the run, after %d of %d steps succeeded: %w", len(results), len(s.steps), err))
 		}
 	}
 	return out, nil
@@ -110,7 +110,7 @@ func (s spec) call(ctx context.Context, r *workflow.Run, wave []step, earlier re
 		calls[i] = workflow.Call{Step: st.id, Tool: st.tool, Version: st.version, Compensate: st.compensate, Follows: st.follows}
 		if ctx, calls[i].Request, err = stepctx.Fill(ctx, st.id, st.request, fill); err != nil {
 			// The stored results are final, so a retry would fail the same way.
-			return nil, workflow.Fail(fmt.Errorf("step %q: request: %w", st.id, err))
+			return nil, stepctx.Limit("a reference in a request cannot be filled", fmt.Errorf("step %q: request: %w", st.id, err))
 		}
 		if st.approval {
 			calls[i].Hold = workflow.HoldApproval

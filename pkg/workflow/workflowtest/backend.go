@@ -55,12 +55,8 @@ func (b backend) Commit(_ context.Context, rec workflow.Record) error {
 		return nil
 	}
 	s.Journal = append(s.Journal, workflow.Entry{Step: rec.Step, Payload: rec.Payload, CreatedAt: now, RunID: s.RunID})
-	step := decode[struct {
-		Sleep              *struct{ MS int64 }
-		RetryInsteadOfUndo bool `json:"retry_instead_of_undo"`
-	}](b.env.t, "journal", rec.Payload)
+	step := decode[struct{ Sleep *struct{ MS int64 } }](b.env.t, "journal", rec.Payload)
 	b.outage.note(rec.Payload)
-	b.hasRetryOption = b.hasRetryOption || step.RetryInsteadOfUndo
 	if step.Sleep != nil {
 		b.line().timers = append(b.line().timers, now.Add(time.Duration(step.Sleep.MS)*time.Millisecond))
 	}

@@ -157,8 +157,3 @@ func (e *Env) hasUndosAtStake() bool {
 		return open && (op.undo.Inherited && !l.task.discharged || l == l.task.line() && !l.task.status.Terminal())
 	})
 }
-
-// inheritsRetryOption reports whether an ancestor has the option RetryInsteadOfUndo.
-func (t *task) inheritsRetryOption() bool {
-	return t.parent != nil && (t.parent.task.hasRetryOption || t.parent.task.inheritsRetryOption())
-}

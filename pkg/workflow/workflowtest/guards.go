@@ -16,16 +16,11 @@ var (
 	_ engine.Backend[workflow.Record, workflow.Operation] = backend{}
 )
 
-// BlocksOnBug answers as a worker does. A blocked run fails the test.
-func (b backend) BlocksOnBug() bool {
-	return !engine.IsBuiltIn(b.workflow) && b.env.hasUndosAtStake()
-}
+// FailureMayUndo answers as a worker does. A run that stays blocked fails the test.
+func (b backend) FailureMayUndo() bool { return b.env.hasUndosAtStake() }
 
 // IsLastAttempt is false, because any concurrent use fails the test.
 func (backend) IsLastAttempt() bool { return false }
-
-// RetryInsteadOfUndo is noted, because a run that a worker would block at its last attempt fails the test.
-func (b backend) RetryInsteadOfUndo() { b.retriesInsteadOfUndo = true }
 
 // InputType is nil unless the test has passed the tool to UseTools.
 func (b backend) InputType(tool string) engine.InputType { return b.env.tool(tool).input }

@@ -200,6 +200,8 @@ func (t *task) resume() {
 
 // adopt mirrors the SQL function adopt_child.
 func (t *task) adopt(resume bool) {
+	parent := t.parent.task
+	parent.mailbox = slices.DeleteFunc(parent.mailbox, func(e protocol.Event) bool { return e.Name == string(t.id) })
 	if resume && t.err != nil && t.refusal() == nil {
 		t.resume()
 	} else if t.status.Terminal() {

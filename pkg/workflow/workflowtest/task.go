@@ -40,9 +40,8 @@ type task struct {
 	discharged bool
 	// independentUndo is the child's option of that name.
 	independentUndo bool
-	// retriesInsteadOfUndo is set if the latest execution has asked for that. hasRetryOption is set once the workflow's option
-	// is journaled, which makes it apply to the descendants.
-	retriesInsteadOfUndo, hasRetryOption bool
+	// blocks counts how often a step that ended without a decision was tried again.
+	blocks int
 
 	// lines has one more element after each continue-as-new.
 	lines   []*line
@@ -130,7 +129,6 @@ func (t *task) execute() {
 	if !ok {
 		e.t.Fatalf("child workflow %q is unknown; pass it to workflowtest.New", t.workflow)
 	}
-	t.retriesInsteadOfUndo = false
 	isReadOnly := stepctx.ReadOnlyCheck(func(tool string) bool { return e.tool(tool).linked.Capabilities.ReadOnly })
 	ctx := e.Context
 	if ctx.Value(stepctx.ReadOnlyKey{}) == nil {
@@ -145,6 +143,13 @@ func (t *task) execute() {
 		t.misfit, t.wait = fmt.Sprintf("signal %s does not fit its type: %s", name, out.Detail.Error), &workflow.Awaited{Events: []string{name}}
 		return
 	}
+	if out.Detail.Retrying && t.blocks < maxAttempts {
+		t.blocks++
+		return
+	}
+	if out.Detail.Retrying {
+		t.reportRetrying(out.Detail.Error)
+	}
 	if blocked, ok := errors.AsType[*workflow.MismatchError](out.Err); ok && out.Detail.Error != "" {
 		e.t.Fatalf("workflow %q would be blocked: %s: %s\n%s", t.workflow, blocked.Reason, out.Detail.Error, out.Detail.Traceback)
 	}
@@ -155,10 +160,11 @@ func (t *task) execute() {
 	case out.Kind == workflow.Over:
 	case out.Kind == workflow.Retry && t.line().state.Attempt < maxAttempts:
 		t.line().state.Attempt++
-	case out.Kind == workflow.Retry && (t.retriesInsteadOfUndo || t.inheritsRetryOption()) && e.hasUndosAtStake():
-		e.t.Fatalf("workflow %q would be blocked and retried, because failing it after %d attempts could start undos: %v", t.workflow, maxAttempts, out.Err)
+	case out.Kind == workflow.Retry && e.hasUndosAtStake():
+		t.reportRetrying(out.Err.Error())
 	case out.Kind != workflow.Succeeded:
-		t.end(protocol.RunFailed, encode(e.t, map[string]string{"error": out.Err.Error()}), out.Err)
+		out.Ending.Undecided = out.Ending.Undecided || out.Kind == workflow.Retry
+		t.end(protocol.RunFailed, encode(e.t, storedFailure{out.Ending, out.Err.Error()}), out.Err)
 	case len(t.openOperations()) > 0:
 		t.wait = &workflow.Awaited{Operations: t.openOperations()}
 	case out.Continued:
@@ -166,6 +172,20 @@ func (t *task) execute() {
 	default:
 		t.end(protocol.RunSucceeded, out.Result, nil)
 	}
+}
+
+// storedFailure is what a parent reads of a failed run.
+type storedFailure struct {
+	workflow.Ending
+
+	Error string `json:"error"`
+}
+
+// reportRetrying fails the test for a run that a worker would retry until its error ends.
+func (t *task) reportRetrying(cause string) {
+	t.env.t.Helper()
+	t.env.t.Fatalf("workflow %q would be blocked and retried, because its error is no decision and failing it could start undos. "+
+		"If it should fail and undo, return workflow.Fail(err): %s", t.workflow, cause)
 }
 
 // checkReplay replays the journal so far. result is nil unless the run has succeeded.

@@ -34,13 +34,12 @@ func TestRunThatWouldOutlastItsAttemptsFailsTheTest(t *testing.T) {
 		return workflow.Do(ctx, r, "stock", func(context.Context) (int, error) { return 0, errors.New("the service is down") })
 	})
 	for name, c := range map[string]struct {
-		option, creates, inChild bool
-		want                     string
+		creates, inChild bool
+		want             string
 	}{
-		"own error":       {true, true, false, "the service is down"},
-		"a child's error": {true, true, true, "the service is down"},
-		"no option":       {false, true, false, ""},
-		"nothing to undo": {true, false, true, ""},
+		"own error":       {true, false, "return workflow.Fail(err): the service is down"},
+		"a child's error": {true, true, "the service is down"},
+		"nothing to undo": {false, true, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -54,14 +53,34 @@ func TestRunThatWouldOutlastItsAttemptsFailsTheTest(t *testing.T) {
 				_, failed := read.Run(ctx, r)
 				return 0, errors.Join(err, failed)
 			})
-			if c.option {
-				order = order.RetryInsteadOfUndo()
-			}
 			fails(t, c.want, func(tb testing.TB) {
 				if _, err := workflowtest.Run(newCloud(tb, func(string) (string, error) { return "", nil }, read), order, 0); err == nil {
 					tb.Errorf("the run has succeeded")
 				}
 			})
+		})
+	}
+}
+
+func TestUsedUpPolicyIsTriedAgainWhileAnUndoIsAtStake(t *testing.T) {
+	t.Parallel()
+	for outage, want := range map[int]string{3: "", 100: "return workflow.Fail(err): the service is down"} {
+		reads := 0
+		order := workflow.Define("order", func(ctx context.Context, r *workflow.Run, _ int) (int, error) {
+			if _, err := create(ctx, r, "a"); err != nil {
+				return 0, err
+			}
+			return workflow.Step(ctx, r, "stock", workflow.Policy{Attempts: 2}, func(context.Context) (int, error) {
+				if reads++; reads <= outage {
+					return 0, errors.New("the service is down")
+				}
+				return 1, nil
+			})
+		})
+		fails(t, want, func(tb testing.TB) {
+			if _, err := workflowtest.Run(newCloud(tb, func(string) (string, error) { return "", nil }), order, 0); err != nil {
+				tb.Errorf("the run has failed: %v", err)
+			}
 		})
 	}
 }

@@ -38,11 +38,11 @@ func deciding() []mutant {
 	return []mutant{
 		{
 			"undo: crash", "a run that keeps killing its worker is undone",
-			sql("crashed_runs", "has_lost_an_attempt(r.run_id)", "false"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
+			without("block_exhausted", "has_undos_at_stake(x.run_id, '')"), store("TestCrashesBlockARunOnlyIfItsFailureCouldUndo"),
 		},
 		{
 			"undo: crash while retrying", "a retrying run kills workers without limit",
-			without("crashed_runs", "e.crashed"), store("TestOneLostLeaseDuringRetriesNeedsNoOperator"),
+			without("block_exhausted", "e.crashed"), store("TestOneLostLeaseDuringRetriesNeedsNoOperator"),
 		},
 		{
 			"undo: continued crashes", "one continued run kills the others again",

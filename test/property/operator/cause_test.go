@@ -22,8 +22,6 @@ const (
 	byCallError  = "final error of a call"
 	byCancel     = "cancel"
 	byDeadline   = "deadline"
-	// byAttempts is an outage that outlasts the attempts of a workflow without RetryInsteadOfUndo.
-	byAttempts = "unprotected attempts"
 )
 
 // decision is the origin of an undo. The zero value means that there is none.
@@ -195,10 +193,6 @@ func (t trace) failuresAt(s script.Step) []decision {
 		})
 	case script.Fail:
 		return t.decisions(byFail, "", func(e event) bool { return e.is(script.Fail) && e.request.Step == s.ID })
-	case script.Read:
-		return t.decisions(byAttempts, "", func(e event) bool {
-			return e.request.Step == s.ID && !t.Retrying && e.is(outage)
-		})
 	case script.Child:
 		if !s.Optional || t.hasFailedUndo(s) {
 			return t.failures(s.ID)

@@ -93,9 +93,7 @@ func (j *activeJob) submit() bool {
 	case familyJob:
 		workflow, input = script.Name, toJSON(script.Input{ReportURL: j.serviceURL + "/reports/" + j.name, Steps: j.Steps})
 		// The suite hurries the timers of script.Name, and would so continue a run that has crashed.
-		if j.Retrying {
-			workflow = script.RetryingName
-		} else if j.Attempts > 0 {
+		if j.Attempts > 0 {
 			workflow = script.TimedName
 		}
 	case timedJob:

@@ -6,8 +6,7 @@
 // shrunk, and printed as a file for testdata.
 //
 // In every trial, cause_test.go traces each undo to its decision: Compensate, Fail, the final error of a call, a
-// cancellation or a deadline. Running out of attempts counts only where it still fails a run: in an outage
-// without RetryInsteadOfUndo. cancel_test.go compares the dry
+// cancellation or a deadline. Running out of attempts is none. cancel_test.go compares the dry
 // run of a root's cancellation with the undos that follow, or with the effects that are given up.
 //
 // A seed gives 60 jobs and one kind of operator, which ONLY can select:

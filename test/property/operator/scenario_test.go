@@ -42,8 +42,6 @@ type job struct {
 	Dated bool `json:"dated,omitempty"`
 	// Attempts, if set, limits those of each run of a family. A job with a script.Read needs it.
 	Attempts int `json:"attempts,omitempty"`
-	// Retrying gives the root of such a family RetryInsteadOfUndo.
-	Retrying bool `json:"retrying,omitempty"`
 	// DeadlineSeconds is the time from the submission to the task's deadline, or 0.
 	DeadlineSeconds int `json:"deadline_seconds,omitempty"`
 }

@@ -58,15 +58,15 @@ func (g *generator) undoVerbs() (list string) {
 
 func (g *generator) undoJob() job {
 	g.steps = 0
-	j := job{Kind: familyJob, Slow: g.chance(40), Attempts: 2 + g.IntN(2), Retrying: g.chance(50)}
-	j.Steps = g.undoSteps(j, 0)
+	j := job{Kind: familyJob, Slow: g.chance(40), Attempts: 2 + g.IntN(2)}
+	j.Steps = g.undoSteps(0)
 	if g.chance(15) {
 		j.Steps = slices.Insert(j.Steps, 1, script.Step{ID: g.id(), Kind: script.Continue})
 	}
 	if g.chance(70) {
 		wait := script.Step{ID: g.id(), Kind: script.Wait}
 		if g.chance(25) {
-			wait.Kind, wait.Steps, wait.Independent = script.Abandon, g.undoSteps(j, 1), g.chance(50)
+			wait.Kind, wait.Steps, wait.Independent = script.Abandon, g.undoSteps(1), g.chance(50)
 		}
 		j.Steps = append(j.Steps, wait)
 	}
@@ -77,11 +77,11 @@ func (g *generator) undoJob() job {
 }
 
 // undoSteps returns calls and children, sometimes with a step among them that crashes, meets an outage or fails.
-func (g *generator) undoSteps(j job, depth int) (steps []script.Step) {
+func (g *generator) undoSteps(depth int) (steps []script.Step) {
 	for range []int{2, 1, 1}[depth] + g.IntN(2) {
 		if depth < 2 && g.chance(40) {
 			child := script.Step{ID: g.id(), Kind: script.Child, Optional: g.chance(25), Independent: g.chance(60)}
-			child.Steps = g.undoSteps(j, depth+1)
+			child.Steps = g.undoSteps(depth + 1)
 			steps = append(steps, child)
 			continue
 		}
@@ -93,10 +93,8 @@ func (g *generator) undoSteps(j job, depth int) (steps []script.Step) {
 	}
 	switch {
 	case g.chance([]int{45, 20, 20}[depth]):
-		read := script.Step{ID: g.id(), Kind: script.Read, Fault: g.pick(crash, crash, crash, outage)}
-		if j.Retrying {
-			read.Fault = g.pick(crash, outage, outage, outageWithCrash)
-		}
+		read := script.Step{ID: g.id(), Kind: script.Read, Fault: g.pick(crash, crash, crash, outage, outage, outage, outageWithCrash)}
+		read.OneAttempt = read.Fault == outage && g.chance(50)
 		steps = slices.Insert(steps, max(g.IntN(len(steps)+1), g.IntN(len(steps)+1)), read)
 	case depth > 0 && g.chance(8):
 		steps = append(steps, script.Step{ID: g.id(), Kind: script.Fail})

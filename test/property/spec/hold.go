@@ -52,6 +52,9 @@ func (s *restoreScenario) hasCertainID(r *row) bool { return !r.isNew || s.workf
 
 // lostKeyExpiry returns for how long a request still meets the key of any request in the lost period.
 func (s *restoreScenario) lostKeyExpiry(r *row, loss recovery) timer {
+	if s.Attempts > 0 {
+		return 0 // may_be_made_again
+	}
 	if s.Class == tools.ClassDeterministicID {
 		return never
 	}

@@ -23,6 +23,9 @@ func (s *scenario) violation(w world) string {
 		}
 	}
 	a, b := &w.calls[0], &w.calls[1]
+	if s.makesAgain && a.effects+b.effects > 1+a.duplicates+b.duplicates {
+		return "two effects of a call that was made again"
+	}
 	withinWindow := a.recentEffect > 0 && b.recentEffect > 0
 	if a.underRule && b.underRule && withinWindow && a.effects+b.effects > 1+a.duplicates+b.duplicates {
 		return "two effects of one intent"
@@ -55,7 +58,8 @@ func (s *scenario) mayRest(w world) bool {
 	for i := range s.callCount() {
 		c, other := &w.calls[i], &w.calls[1-i]
 		needsOperator := c.inInbox && !s.ReadOnly || c.held && other.inInbox
-		if open := !c.status.isFinal() && !c.settled; open && !needsOperator || s.undoIsDue(&c.row) {
+		isNeedless := s.makesAgain && i == 1 && !other.undecided
+		if open := !c.status.isFinal() && !c.settled && !isNeedless; open && !needsOperator || s.undoIsDue(&c.row) {
 			return false
 		}
 	}

@@ -137,6 +137,7 @@ func (x *trial) compareRows() (diff string) {
 type view struct {
 	Status        protocol.OperationStatus
 	Held, MaySend bool
+	Undecided     bool
 	Unknown       unknownView
 }
 
@@ -147,7 +148,7 @@ type unknownView struct {
 }
 
 func (s *scenario) view(r *row, ruleInForce bool) view {
-	v := view{Status: statuses[r.status], Held: r.showsHold(), MaySend: s.sendFence(r, ruleInForce) == ""}
+	v := view{Status: statuses[r.status], Held: r.showsHold(), Undecided: r.undecided, MaySend: s.sendFence(r, ruleInForce) == ""}
 	if r.status == unknown {
 		v.Unknown = unknownView{
 			Basis: string(kinds[r.basis]), Late: string(statuses[s.lateVerdict(r)]), InInbox: r.inInbox, Due: r.due == 0,
@@ -159,6 +160,7 @@ func (s *scenario) view(r *row, ruleInForce bool) view {
 }
 
 const viewSQL = `SELECT o.status, o.hold IS NOT NULL,
+    $3 AND o.status = 'failed_final' AND leasehold.failed_undecided($1, o.revision) AND (r.finished_at <= o.updated_at) IS NOT TRUE,
     leasehold.send_fence(o, leasehold.run_wants(r, o), (SELECT min(starts_at) FROM leasehold.operation_holds WHERE operation_id = $1),
       leasehold.required_of(o.tool_name), now(), now() + $2::interval) IS NULL,
     coalesce(leasehold.last_basis($1), ''), coalesce((SELECT l.to_status FROM leasehold.late_verdict(o) l), ''),
@@ -172,8 +174,8 @@ func (x *trial) view(id protocol.OperationID) (v view) {
 		u        unknownView
 		inFlight time.Duration
 	)
-	check(x.probe.QueryRow(x.ctx, viewSQL, string(id), x.scenario.claim.duration()).Scan(
-		(*string)(&v.Status), &v.Held, &v.MaySend, &u.Basis, &u.Late, &u.InInbox, &u.Due, &u.NoneExecuted, &u.NoEffect,
+	check(x.probe.QueryRow(x.ctx, viewSQL, string(id), x.scenario.claim.duration(), x.scenario.makesAgain).Scan(
+		(*string)(&v.Status), &v.Held, &v.Undecided, &v.MaySend, &u.Basis, &u.Late, &u.InInbox, &u.Due, &u.NoneExecuted, &u.NoEffect,
 		&u.Covered, &u.Absent, &u.Proof, &u.Retained, &u.MayChange, &inFlight))
 	if v.Status == protocol.OperationUnknown {
 		u.InFlight = ticks(inFlight) // a behaviour takes far less real time than a tick

@@ -2,6 +2,7 @@ package spec
 
 import (
 	"flag"
+	"fmt"
 	"maps"
 	"slices"
 	"testing"
@@ -20,6 +21,7 @@ func restoreScenarios() (list []*restoreScenario) {
 		{name: "key-first", Capabilities: caps{Class: tools.ClassIdempotencyKey, KeyCheckedFirst: true}, retention: 5},
 		{name: "key-query", Capabilities: caps{Class: tools.ClassIdempotencyKey, Query: true}, retention: 5},
 		{name: "key-proof", Capabilities: caps{Class: tools.ClassIdempotencyKey, Query: true, AbsenceIsProof: true}, retention: 5},
+		{name: "key-attempts", Capabilities: caps{Class: tools.ClassIdempotencyKey, Query: true, AbsenceIsProof: true, Attempts: 2}, retention: 5},
 		{name: "id", Capabilities: caps{Class: tools.ClassDeterministicID, Query: true}},
 	}
 	for _, service := range services {
@@ -40,6 +42,14 @@ func restoreScenarios() (list []*restoreScenario) {
 			// The task leaves the recovery as idle, and the client repeats the signal later. Only the lookup stops a duplicate.
 			add("missed-signal", 1, restoreScenario{workflow: patientWorkflow, without: inputsAreRepeated})
 		}
+	}
+	// The lost history may have made a call again, under an id that the restored database does not know. The operator is absent,
+	// because these check what is sent without one.
+	for _, attempts := range []int{0, 1} {
+		keyed := caps{Class: tools.ClassIdempotencyKey, Query: true, AbsenceIsProof: true, Attempts: attempts}
+		s := &scenario{name: fmt.Sprintf("key-attempts-%d/again", attempts), Capabilities: keyed, retention: 7, makesAgain: true}
+		s.fillTimes()
+		list = append(list, &restoreScenario{scenario: s, workflow: planWorkflow, operatorIsAbsent: true})
 	}
 	return list
 }

@@ -19,6 +19,8 @@ type row struct {
 	resolvedBy source
 	inInbox    bool
 	runEnded   bool
+	// undecided is failed_undecided: a query has proven that a write had no effect, and no attempt was rejected.
+	undecided bool
 
 	// claimLeft is the rest of the claim or reservation, and due the time until the next round.
 	claimLeft, due timer

@@ -54,6 +54,9 @@ func scenarios() []*scenario {
 		{name: "undo-id", Capabilities: id, hasUndo: true},
 		{name: "undo-job", Capabilities: idComplete, hasUndo: true, hasJobs: true, saysAccepted: true},
 
+		{name: "again-proof", Capabilities: proof, makesAgain: true, settle: 1},
+		{name: "again-key", Capabilities: keyAttempts, makesAgain: true, retention: 5},
+
 		{name: "approval-none", Capabilities: none, rule: approvalRule},
 		{name: "approval-attempts", Capabilities: keyAttempts, rule: approvalRule, retention: 5},
 
@@ -80,7 +83,7 @@ func (s *scenario) fillTimes() {
 type bounds struct{ oneTask, twoTasks int }
 
 func (b bounds) of(s *scenario) int {
-	if s.callCount() > 1 {
+	if s.callCount() > 1 && !s.makesAgain { // calls that follow each other have few states together
 		return b.twoTasks
 	}
 	return b.oneTask

@@ -59,6 +59,8 @@ type trial struct {
 	scenario *scenario
 	tool     string
 	ops      [2]operation
+	// lease is that under which the latest run has registered its first call.
+	lease store.Acquired
 }
 
 type operation struct {
@@ -127,25 +129,35 @@ func (x *trial) acquire(workflow string) []store.Acquired {
 
 // register commits a plan with one call. members are added to the call's record in the run's journal.
 func (x *trial) register(a store.Acquired, step protocol.StepID, tool, members string) protocol.OperationID {
-	id := must(protocol.NewOperationID("default", a.Lease.RunID, step, 1))
+	version := protocol.EffectVersion(1)
+	if x.scenario.makesAgain && x.call == 1 {
+		version, members = 2, `, "once": true`
+	}
+	id := must(protocol.NewOperationID("default", a.Lease.RunID, step, version))
 	check(x.worker.Commit(x.ctx, store.Write{
 		Lease: a.Lease, Expected: a.Revision, Call: protocol.NewCallID(), Kind: store.WritePlan, StepID: step, TTL: time.Hour,
 		Payload: fmt.Appendf(nil, `{"calls": [{"operation_id": %q%s}]}`, id, members),
 		Operations: []store.NewOperation{{
-			ID: id, StepID: step, EffectVersion: 1, Tool: tool, Digest: digest, Body: []byte(body), Capabilities: x.scenario.Snapshot(),
+			ID: id, StepID: step, EffectVersion: version, Tool: tool, Digest: digest, Body: []byte(body), Capabilities: x.scenario.Snapshot(),
 		}},
 	}).Err)
 	return id
 }
 
 func (x *trial) plan() error {
+	if x.scenario.makesAgain && x.call == 1 {
+		x.lease.Revision++
+		x.op().run, x.op().id = x.ops[0].run, x.register(x.lease, "pay", x.tool, "")
+		return nil
+	}
 	task := store.NewTask{TaskID: protocol.TaskID(uuid.NewString()), Workflow: "pay", Queue: x.tool}
 	x.op().run = must(x.operator.CreateTasks(x.ctx, person, []store.NewTask{task}))[0].RunID
 	undo := ""
 	if x.scenario.hasUndo {
 		undo = fmt.Sprintf(`, "compensate": {"tool": "refund", "request": %s}`, body)
 	}
-	x.op().id = x.register(x.acquire("pay")[0], "pay", x.tool, undo)
+	x.lease = x.acquire("pay")[0]
+	x.op().id = x.register(x.lease, "pay", x.tool, undo)
 	return nil
 }
 

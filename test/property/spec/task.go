@@ -49,6 +49,9 @@ func (s *restoreScenario) nextCall(w *restoreWorld) (int8, bool) {
 	case !first.isFinal():
 		return 0, true
 	}
+	if s.makesAgain {
+		return 1, w.calls[0].undecided
+	}
 	return 1, s.hasSecondCall && (s.workflow == goWorkflow || s.workflow == planWorkflow && first == succeeded)
 }
 
@@ -107,7 +110,7 @@ func (w *restoreWorld) signalIsMissing() bool { return w.signalSent && w.task.ph
 func (s *restoreSteps) ofFamily() {
 	w := &s.after
 	mayConfirm := w.stage == awaitingInputs && (!w.signalIsMissing() || !s.rules.assumes(inputsAreRepeated))
-	s.offer("confirm_inputs", s.rules.operatorIsAbsent, mayConfirm, func(*call) string {
+	s.offer("confirm_inputs", s.rules.operatorIsAbsent && !s.makesAgain, mayConfirm, func(*call) string {
 		w.inRecovery = !w.task.isIdle()
 		w.stage, w.task.postponed, s.to.noDispatch = inputsConfirmed, 0, false
 		s.advanceFamily()

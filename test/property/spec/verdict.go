@@ -55,7 +55,10 @@ func (s *scenario) storeResult(r *row, number int8, c conclusion, ruleInForce bo
 	case r.status == unknown && !s.verdictIsProven(*r, number, c):
 		return notAllowed
 	default:
+		wasRejected := r.countGrants(func(g grant) bool { return g.response == rejected }) > 0
+		undecided := s.makesAgain && c.basis == absent && !wasRejected && !r.runEnded
 		s.finish(r, c.status, c.resolvedBy)
+		r.undecided = undecided
 	}
 	return ok
 }

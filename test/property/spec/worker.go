@@ -3,7 +3,7 @@ package spec
 // ofWorker has what workers do with a call: plan it, decide whether it is a repeat, and undo it.
 func (s *steps) ofWorker(c *call) {
 	other := &s.from.calls[1-s.call].row
-	isNext := s.call == 0 || other.status != unplanned
+	isNext := s.call == 0 || other.status != unplanned && (!s.makesAgain || other.undecided)
 	s.healthy("plan", c.status == unplanned && isNext, func(c *call) string {
 		c.status = prepared
 		if s.from.ruleInForce {

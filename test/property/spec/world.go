@@ -21,6 +21,8 @@ type scenario struct {
 	isAmbiguous bool
 	// hasSecondCall gives one task two calls. Only the scenarios with a restore set it.
 	hasSecondCall bool
+	// makesAgain makes the second call a repeat of the first, which follows if that has failed without a decision.
+	makesAgain bool
 }
 
 type rule uint8
@@ -33,7 +35,7 @@ const (
 
 // callCount returns the number of calls. Under once_within, two tasks make a call with the same intent.
 func (s *scenario) callCount() int8 {
-	if s.rule == onceWithinRule || s.hasSecondCall {
+	if s.rule == onceWithinRule || s.hasSecondCall || s.makesAgain {
 		return 2
 	}
 	return 1

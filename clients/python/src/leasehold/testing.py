@@ -335,8 +335,10 @@ class Task[T]:
                     continue  # the test may have just sent a corrected signal
                 if ("blocked" in run or cause.get("kind") == "review") and self._owns(run["run_id"]):
                     why = run["why"] if "blocked" in run else cause["summary"]
-                    error = run.get("blocked_detail", {}).get("error")
-                    raise AssertionError(f"{run['workflow']}: {why}" + (f": {error}" if error else ""))
+                    detail = run.get("blocked_detail", {})
+                    error = f": {detail['error']}" if detail.get("error") else ""
+                    hint = ". If it should fail and undo, raise PermanentError" if detail.get("retrying") else ""
+                    raise AssertionError(f"{run['workflow']}: {why}{error}{hint}")
             if time.monotonic() > deadline:
                 waits = [f"{run['workflow']}: {run.get('cause', {}).get('summary', run['why'])}" for run in runs]
                 raise AssertionError(f"timed out waiting for {awaited}. {'; '.join(waits)}")

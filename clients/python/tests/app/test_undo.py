@@ -19,24 +19,41 @@ def read_rate() -> int:
     return 19
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow(retry_instead_of_undo=False)  # it is still accepted, and changes nothing
 async def waits_for_rate(run: Run) -> int:
     await pay("ann")
     return await run.do("rate", read_rate)
 
 
 @app.workflow
-async def gives_up_on_rate(run: Run) -> int:
+async def uses_up_retries(run: Run) -> int:
     await pay("ann")
-    return await run.do("rate", read_rate)
+    return await run.do("rate", read_rate).retry(attempts=1)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
+async def gives_up_on_rate(run: Run) -> int:
+    try:
+        return await uses_up_retries(run)
+    except leasehold.StepError as error:
+        raise leasehold.PermanentError("no rate") from error
+
+
+@app.workflow
+async def sleeps_for_nan(run: Run) -> None:
+    await pay("ann")
+    try:
+        await run.sleep("forever", float("nan"))
+    except leasehold.LeaseholdError as error:
+        raise RuntimeError("a framework wraps it") from error
+
+
+@app.workflow
 async def delegates_rate(run: Run) -> int:
-    return await run.child("rate", gives_up_on_rate)
+    return await run.child("rate", waits_for_rate)
 
 
-@app.workflow(retry_instead_of_undo=True)
+@app.workflow
 async def fails_while_it_waits(run: Run) -> int:
     async def poll() -> None:
         await asyncio.sleep(0.2)
@@ -50,13 +67,13 @@ async def fails_while_it_waits(run: Run) -> int:
     return 19
 
 
-@pytest.mark.parametrize("workflow", [waits_for_rate, delegates_rate])
+@pytest.mark.parametrize("workflow", [waits_for_rate, delegates_rate, uses_up_retries])
 def test_outage_that_outlasts_the_attempts_fails_the_test_and_undoes_nothing(
     env: Env, workflow: Callable[[Run], Awaitable[int]]
 ) -> None:
     outages[:] = ["the service is down"]
     task = env.start(workflow)
-    with pytest.raises(AssertionError, match=r"attempts are used up.*the service is down"):
+    with pytest.raises(AssertionError, match=r"(?s)could start undos.*the service is down.*raise PermanentError"):
         task.result()
     outages.clear()
     until(lambda: run_of(task)["status"] == "succeeded")
@@ -70,11 +87,17 @@ def test_error_during_a_wait_undoes_nothing(env: Env) -> None:
     assert sent(env) == ["pay ann"]
 
 
-def test_run_without_the_option_is_undone(env: Env) -> None:
+def test_permanent_error_undoes(env: Env) -> None:
     outages[:] = ["the service is down"]
     with pytest.raises(leasehold.TaskFailedError):
         env.start(gives_up_on_rate).result()
     assert sent(env) == ["pay ann", "refund ann"]
+
+
+def test_limit_of_the_library_undoes_nothing(env: Env) -> None:
+    with pytest.raises(AssertionError, match="a duration is not a number"):
+        env.start(sleeps_for_nan).result()
+    assert sent(env) == ["pay ann"]
 
 
 @app.workflow

@@ -91,6 +91,7 @@ const Triggers = `
     ('lost_ticks','lost_ticks_untruncated'),
     ('reported_schemas','reported_schemas_untruncated'),
     ('process_reports','process_reports_untruncated'), ('rule_reports','rule_reports_untruncated'), ('tool_rules','tool_rules_untruncated'),
+    ('family_undos','family_undos_untruncated'),
     ('stopped_compensations','stopped_compensations_untruncated'), ('retry_choices','retry_choices_untruncated'),
     ('tenant_pauses','tenant_pauses_untruncated'), ('running_steps','running_steps_untruncated'),
     ('intent_changes','intent_changes_untruncated'), ('repeat_sweeps','repeat_sweeps_untruncated'),

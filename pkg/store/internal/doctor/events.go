@@ -7,7 +7,9 @@ const eventReceiptSQL = `
   FULL JOIN (SELECT x.run_id, (x.payload #>> '{received,event_id}')::bigint AS event_id, count(*) AS n
              FROM checked_run_journal x WHERE x.kind = 'event' AND x.payload ? 'received' AND NOT x.payload -> 'received' ? 'again' GROUP BY 1, 2) j
     ON j.run_id = e.run_id AND j.event_id = e.event_id
-  WHERE coalesce(j.n, 0) IS DISTINCT FROM e.received::integer`
+  WHERE coalesce(j.n, 0) IS DISTINCT FROM e.received::integer
+    -- A parent that tries a failed child again takes that end out of its mailbox, without a journal entry.
+    AND NOT (j.n IS NULL AND EXISTS (SELECT FROM leasehold.all_runs c WHERE c.run_id = e.child_run_id AND c.status = 'failed'))`
 
 const childUpdateLostSQL = `
   SELECT c.task_id, 'is ' || r.status || ', and its parent ' || p.run_id || ' is ' || p.status

@@ -14,9 +14,8 @@ Role = Literal["tools", "workflows"]
 
 
 class Workflow:
-    def __init__(self, name: str, function: Callable[..., Awaitable[object]], retry_instead_of_undo: bool) -> None:
+    def __init__(self, name: str, function: Callable[..., Awaitable[object]]) -> None:
         self.name = name
-        self.retry_instead_of_undo = retry_instead_of_undo
         self.function = function
         self.parameters = list(signature_of(function).parameters)
         if not inspect.iscoroutinefunction(function) or len(self.parameters) not in (1, 2):
@@ -80,18 +79,17 @@ class App:
         Args:
             function: An `async def` that takes the Run, and at most one input.
             name: The name under which tasks are submitted. It defaults to that of the function.
-            retry_instead_of_undo: The attempts do not run out while the run's failure could start an undo. The run
-                is shown as blocked, and is retried until the error ends. Its descendants behave in the same way.
+            retry_instead_of_undo: Deprecated. It has no effect, because only a decision starts an undo.
 
         Example:
-            @app.workflow(retry_instead_of_undo=True)
+            @app.workflow
             async def checkout(run: leasehold.Run, order: Order) -> str:
                 return await charge(order)
         """
         if function is None:
-            return functools.partial(self.workflow, name=name, retry_instead_of_undo=retry_instead_of_undo)
+            return functools.partial(self.workflow, name=name)
         name = _check_name("workflow", name, function, [*self._workflows, "plan", "agent", "compensation"])
-        self._workflows[name] = Workflow(name, function, retry_instead_of_undo)
+        self._workflows[name] = Workflow(name, function)
         declared.setdefault(function, self._workflows[name])
         return function
 

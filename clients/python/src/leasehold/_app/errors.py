@@ -14,7 +14,7 @@ _MAX_TRACEBACK = 16000
 
 
 class PermanentError(LeaseholdError):
-    """Raise it in a workflow or in a step's function, and the run fails without another attempt.
+    """Raise it in a workflow or in a step's function, and the run fails and is undone without another attempt.
 
     Example:
         if not order.items:
@@ -265,12 +265,14 @@ def describe(error: BaseException) -> wire.Raised:
     leaves = [part for part in parts if not _causes(part)]
     refs = [leaf._ref for leaf in leaves if isinstance(leaf, StepError) and leaf._ref is not None]
     message = "; ".join(map(text_of, leaves)) if isinstance(error, BaseExceptionGroup) else text_of(error)
+    permanent = [part._bug for part in parts if isinstance(part, PermanentError)]
     return {
         "type": type(error).__name__,
         "message": message[:_MAX_MESSAGE],
         "traceback": format_error(error)[-_MAX_TRACEBACK:],
-        "permanent": any(isinstance(part, PermanentError) for part in parts),
-        "bug": bug_in(error),
+        "permanent": bool(permanent),
+        # The library's own PermanentError is no decision, even if another exception wraps it.
+        "bug": bug_in(error) or min(permanent, default=""),
         "causes": refs,
         "unexplained": len(refs) < len(leaves),
     }

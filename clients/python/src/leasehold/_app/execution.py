@@ -400,7 +400,7 @@ class Execution:
 
     def _send_line(self, line: bytes, what: str) -> None:
         if len(line) > wire.MAX_MESSAGE:
-            raise errors.PermanentError(f"{what}: {len(line)} bytes exceed the limit of 64 MiB")
+            raise errors.permanent_bug("a value is too large", f"{what}: {len(line)} bytes exceed the limit of 64 MiB")
         self._write(line)
 
 

@@ -56,7 +56,8 @@ class Step[T](Coroutine[Any, Any, T]):
     ) -> Self:
         """Run the function of a `run.do` again if it raises anything but PermanentError, or times out.
 
-        The error of the last attempt fails the run, unless the workflow handles it.
+        The workflow gets the error of the last attempt. Unless it handles that, the run fails, or is blocked and
+        retried if failing could start an undo.
 
         Args:
             attempts: How often the function runs at most. A restart repeats only attempts that were not journaled.

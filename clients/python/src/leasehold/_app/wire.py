@@ -122,7 +122,6 @@ class Welcome(TypedDict):
     result: ValueType
     replay: bool
     room: int
-    retry_instead_of_undo: bool
 
 
 class Refuse(TypedDict):

@@ -180,7 +180,6 @@ class _Connection(SharedBufferProtocol):
             result=self._workflow.result.type,
             replay=server.replay,
             room=server.room.executions,
-            retry_instead_of_undo=self._workflow.retry_instead_of_undo,
         )
         self._write(wire.encode(welcome))
 

@@ -11,6 +11,6 @@ import (
 
 func main() {
 	p := runner.Builtins()
-	p.Workflows = append(p.Workflows, script.New(), script.NewTimed(), script.NewRetrying(), script.NewChain(os.Getenv(script.ReleaseVariable) == "new"))
+	p.Workflows = append(p.Workflows, script.New(), script.NewTimed(), script.NewChain(os.Getenv(script.ReleaseVariable) == "new"))
 	os.Exit(command.Main(p))
 }

@@ -7,9 +7,6 @@ import (
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
 
-// RetryingName is the name of the workflow with RetryInsteadOfUndo. Its children have [TimedName], so they only inherit the option.
-const RetryingName = "retrying"
-
 // ErrUnavailable is the error of a request that the test's service has not accepted.
 var ErrUnavailable = errors.New("the service is unavailable")
 
@@ -18,13 +15,13 @@ type Visit struct {
 	Step, Run string
 }
 
-// NewRetrying returns the workflow under [RetryingName].
-func NewRetrying() workflow.Workflow { return define(RetryingName, TimedName).RetryInsteadOfUndo() }
-
 func (e execution) read(ctx context.Context, s Step) error {
-	_, err := workflow.Do(ctx, e.run, workflow.StepID(s.ID), func(ctx context.Context) (bool, error) {
-		return true, e.visit(ctx, s)
-	})
+	visit := func(ctx context.Context) (bool, error) { return true, e.visit(ctx, s) }
+	if s.OneAttempt {
+		_, err := workflow.Step(ctx, e.run, workflow.StepID(s.ID), workflow.Policy{Attempts: 1}, visit)
+		return err
+	}
+	_, err := workflow.Do(ctx, e.run, workflow.StepID(s.ID), visit)
 	return err
 }
 

@@ -65,6 +65,8 @@ type Step struct {
 	// Talks makes a child and its parent exchange signals; see family.go.
 	Talks bool   `json:"talks,omitempty"`
 	Steps []Step `json:"steps,omitempty"`
+	// OneAttempt gives a Read a policy, which its first error uses up.
+	OneAttempt bool `json:"one_attempt,omitempty"`
 }
 
 // Calls returns the calls among steps and their descendants.
