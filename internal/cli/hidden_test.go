@@ -7,8 +7,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -196,4 +198,76 @@ func amendEncryptedCard(t *testing.T, s *served) {
 	if code, messages := amend(`{"$masked": "encrypt"}`); code != cli.ExitOK {
 		t.Errorf("the same card: exit code %d: %s", code, messages)
 	}
+}
+
+func TestDigestOfAHiddenValueIsNeverShown(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	ids := s.Plan("wire", approvalTool, `{"pin": "4711"}`, `{"pin": "4712"}`, `{"pin": "4713"}`, `{"memo": "visible"}`)
+	for _, step := range []string{"step-0", "step-1", "step-2"} {
+		s.hide(step, `{"request": ["/pin"]}`)
+	}
+	path := func(id protocol.OperationID) string { return "/operations/" + url.PathEscape(string(id)) }
+	decide := func(id protocol.OperationID, action, digest, more string, want int) {
+		t.Helper()
+		s.expect("api", fmt.Sprintf(`%s/%s {"reason":"test","request_digest":%q%s}`, path(id), action, digest, more), want)
+	}
+	shown := func(id protocol.OperationID) string {
+		var o store.OperationView
+		if err := json.Unmarshal([]byte(s.expect("api", path(id), 200)), &o); err != nil {
+			t.Fatal(err)
+		}
+		return o.Digest
+	}
+	id, digest, run := ids[0], s.Column(ids[0], "request_digest"), strings.Split(string(ids[0]), "/")[1]
+	s.expect("api", "/inbox/approvals", 200, shown(id), "!"+digest)
+
+	const valid = `,"valid_for":"1h"`
+	decide(id, "approve", digest, valid, 409) // otherwise a right guess would show
+	decide(id, "approve", shown(ids[1]), valid, 409)
+	decide(id, "approve", shown(id), valid, 200)
+	decide(ids[1], "deny", shown(ids[1]), "", 200)
+	decide(ids[2], "amend", shown(ids[2]), `,"request":{"pin":{"$masked":"omit-from-logs"},"n":1}`, 200)
+	decide(ids[3], "approve", s.Column(ids[3], "request_digest"), valid, 200) // it may have been shown before the task had hidden fields
+	for via, requests := range map[string][]string{
+		"api":     {path(id), "/operations", "/inbox", "/audit", "/runs/" + run + "/operations", "/runs/" + run + "/steps"},
+		"cli":     {"operation show " + string(id), "operation list -o json", "run show -o json " + run},
+		"console": {"/operations/" + string(id), "/audit", "/runs/" + run},
+	} {
+		for _, request := range requests {
+			s.expect(via, request, 200, "!"+digest[:19])
+		}
+	}
+}
+
+func TestMismatchOfATaskWithHiddenFieldsShowsNoDigest(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	var pin atomic.Int64
+	run := runtest.Start(t, s.Scene, workflow.Define("unlock", func(ctx context.Context, run *workflow.Run, _ json.RawMessage) (string, error) {
+		// A replay has another request than the first execution.
+		_, err := workflow.Tool[int64, json.RawMessage]{Name: "pay"}.Call(ctx, run, "use", 4711+pin.Swap(1))
+		if err != nil {
+			return "", err
+		}
+		return "", run.Sleep(ctx, "pause", 100*time.Millisecond)
+	}))
+	s.Until("the run is blocked", func() bool {
+		s.Succeed("pay")
+		return s.Text(`SELECT count(*)::text FROM leasehold.blocked_runs()`) == "1"
+	})
+	digest := protocol.Digest([]byte("4711"))[:19]
+	s.expect("cli", "run blocked", 200, digest)
+	s.hide("use", `{"request": [""]}`)
+	for via, requests := range map[string][]string{
+		"api":     {"/runs/" + run.String(), "/runs", "/inbox/runs", "/tasks/unlock/runs"},
+		"cli":     {"run blocked", "run show " + run.String(), "run list -o json", "run list --stuck -o json", "run continue --workflow unlock --dry-run"},
+		"console": {"/runs/" + run.String(), "/inbox"},
+	} {
+		for _, request := range requests {
+			s.expect(via, request, 200, "request ***", "!"+digest)
+		}
+	}
+	s.expect("remote-cli", "run continue --reason fits "+run.String(), 200)
+	runtest.Await(t, s.Scene, run, "succeeded")
 }

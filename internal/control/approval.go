@@ -96,6 +96,9 @@ func (s *Service) ignoreRepeat(ctx context.Context, a store.Approval, kind strin
 	if err != nil {
 		return err
 	}
+	if a.Digest, err = s.storedDigest(ctx, a.OperationID, a.Digest); err != nil {
+		return err
+	}
 	// An amendment writes the same kind of entry as a denial, but its replacement may still be sent.
 	if o.Digest != a.Digest || o.Amended != 0 {
 		return refusal

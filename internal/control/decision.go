@@ -57,6 +57,9 @@ func (s *Service) AmendOperation(ctx context.Context, a store.Amendment) (protoc
 	if err == nil {
 		a.Request, err = s.protectRequest(ctx, a.OperationID, a.Request)
 	}
+	if err == nil {
+		a.Digest, err = s.storedDigest(ctx, a.OperationID, a.Digest)
+	}
 	if err != nil {
 		return "", err
 	}
@@ -77,6 +80,9 @@ func (s *Service) ApproveOperation(ctx context.Context, a store.Approval) error 
 	if err := cmp.Or(checkApproval(a), checkDuration("valid_for", a.ValidFor, 30)); err != nil {
 		return err
 	}
+	if a.Digest, err = s.storedDigest(ctx, a.OperationID, a.Digest); err != nil {
+		return err
+	}
 	return s.logInput(ctx, s.store.ApproveOperation(ctx, a), "approval", a.Actor, operationAttr(a.OperationID))
 }
 
@@ -87,6 +93,9 @@ func (s *Service) DenyOperation(ctx context.Context, a store.Approval) error {
 		return err
 	}
 	if err := checkApproval(a); err != nil {
+		return err
+	}
+	if a.Digest, err = s.storedDigest(ctx, a.OperationID, a.Digest); err != nil {
 		return err
 	}
 	return s.logInput(ctx, s.store.DenyOperation(ctx, a), "denial", a.Actor, operationAttr(a.OperationID))

@@ -17,19 +17,14 @@ func (s *Service) BrowseInbox(ctx context.Context, snoozed bool) ([]store.InboxI
 	if err != nil {
 		return nil, err
 	}
-	targets := responseTargets{}
-	unread := unreadTargets{}
+	operations := make([]*store.OperationView, len(items))
 	for i := range items {
-		targets.addOperation(&items[i].OperationView)
-		unread.addOperation(&items[i].OperationView)
+		operations[i] = &items[i].OperationView
 	}
-	if err := s.setUnread(unlimited(ctx), unread); err != nil {
-		return nil, err
-	}
-	return items, s.describeResponses(unlimited(ctx), targets)
+	return items, s.explainEach(unlimited(ctx), operations)
 }
 
-// inboxItems is BrowseInbox without the responses and unread messages.
+// inboxItems is BrowseInbox without the responses and unread messages, and with unmasked digests.
 func (s *Service) inboxItems(ctx context.Context, snoozed bool) ([]store.InboxItem, error) {
 	ctx, tenants, err := admitFiltered(ctx)
 	if err != nil {
@@ -61,7 +56,24 @@ func (s *Service) ListBlockedRuns(ctx context.Context) ([]store.BlockedRun, erro
 	if err != nil {
 		return nil, err
 	}
-	return s.store.ListBlockedRuns(dbconn.WithTenants(ctx, tenants.List()))
+	runs, err := s.store.ListBlockedRuns(dbconn.WithTenants(ctx, tenants.List()))
+	if err != nil {
+		return nil, err
+	}
+	tasks := make([]protocol.TaskID, len(runs))
+	for i, r := range runs {
+		tasks[i] = r.TaskID
+	}
+	private, err := s.hiddenTasks(ctx, tasks)
+	if err != nil {
+		return nil, err
+	}
+	for i, r := range runs {
+		if slices.Contains(private, r.TaskID) {
+			maskMismatch(&runs[i].Blocked, r.BlockedDetail)
+		}
+	}
+	return runs, nil
 }
 
 // CountQuestions counts the open questions, up to about store.MaxCounted.

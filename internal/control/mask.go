@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/leasehold/leasehold/internal/control/causes"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -109,7 +110,7 @@ func maskText(text string, private bool) string {
 // publicDetails are the members of an audit entry's detail that cannot hold a hidden field.
 var publicDetails = []string{
 	"state", "status", "decision", "tool", "queue", "paused_until", "paused_at", "approved_until", "snoozed_until", "assigned_to", "before",
-	"external", "compensated_by", "accept_duplicate", "revision", "from_revision", "digest", "from_digest", "fresh",
+	"external", "compensated_by", "accept_duplicate", "revision", "from_revision", "fresh",
 	"repeat_effects", "keep_signals", "previous_run_id", "operations", "contradictions", "durability", "incarnation",
 	"schedule", "cron", "time_zone", "overlap", "catch_up", "changed", "step_id", "steps", "give_up", "keep_effects",
 	"count", "first", "last", "may_have_run",
@@ -145,6 +146,9 @@ func hiddenValues(o store.OperationView, h tools.Hidden) *datapolicy.Copies {
 	c := &datapolicy.Copies{}
 	c.Learn(o.Request, h.Request...)
 	c.Learn(o.Result, h.Result...)
+	if len(h.Request) > 0 { // a service may repeat the digest, from which a short value could be guessed
+		c.Learn(json.RawMessage(strconv.Quote(o.Digest)), "")
+	}
 	return c
 }
 

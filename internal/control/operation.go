@@ -34,13 +34,24 @@ func (s *Service) GetOperation(ctx context.Context, id protocol.OperationID) (st
 	return masked[0], err
 }
 
-// explainOperations sets the last responses and unread messages of operations.
+// explainOperations sets the last responses and unread messages of operations, and masks their digests.
 func (s *Service) explainOperations(ctx context.Context, operations []store.OperationView) error {
+	each := make([]*store.OperationView, len(operations))
+	for i := range operations {
+		each[i] = &operations[i]
+	}
+	return s.explainEach(ctx, each)
+}
+
+func (s *Service) explainEach(ctx context.Context, operations []*store.OperationView) error {
 	responses := responseTargets{}
 	unread := unreadTargets{}
-	for i := range operations {
-		responses.addOperation(&operations[i])
-		unread.addOperation(&operations[i])
+	for _, o := range operations {
+		responses.addOperation(o)
+		unread.addOperation(o)
+	}
+	if err := s.maskDigests(ctx, operations...); err != nil {
+		return err
 	}
 	if err := s.setUnread(ctx, unread); err != nil {
 		return err

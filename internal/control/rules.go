@@ -33,6 +33,9 @@ func (s *Service) DismissReports(ctx context.Context, q rules.Dismissal, by stor
 
 // hiddenTasks returns those of the tasks that every view masks whole.
 func (s *Service) hiddenTasks(ctx context.Context, tasks []protocol.TaskID) ([]protocol.TaskID, error) {
+	if len(tasks) == 0 {
+		return nil, nil
+	}
 	return s.rules.HiddenTasks(ctx, tasks, s.privateTools)
 }
 

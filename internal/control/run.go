@@ -189,6 +189,9 @@ func (s *Service) continueRun(ctx context.Context, id protocol.RunID, seen proto
 	if err := CheckReason(by); err != nil {
 		return err
 	}
+	if seen, err = s.storedMismatch(ctx, id, seen); err != nil {
+		return err
+	}
 	proceed := s.store.ContinueRun
 	if repeat {
 		proceed = s.store.ContinueRunWithRepeat

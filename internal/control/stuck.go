@@ -59,6 +59,9 @@ func (s *Service) StuckRuns(ctx context.Context, q store.StuckQuery) (store.Stuc
 		return out, nil
 	}
 	runs, err := s.store.GetRuns(ctx, shown)
+	if err == nil {
+		err = s.maskMismatches(ctx, runs)
+	}
 	if err != nil {
 		return out, err
 	}
@@ -103,8 +106,11 @@ func (s *Service) CountInbox(ctx context.Context) (int, error) {
 	return len(items) + len(blocked) + questions, err
 }
 
-// explainRuns sets the cause of each stuck run and the error of each failed run.
+// explainRuns sets the cause of each stuck run and the error of each failed run, and masks their mismatches.
 func (s *Service) explainRuns(ctx context.Context, runs []store.RunView) error {
+	if err := s.maskMismatches(ctx, runs); err != nil {
+		return err
+	}
 	var ids []protocol.RunID
 	byID := map[protocol.RunID]*store.RunView{}
 	for i, r := range runs {
@@ -161,7 +167,7 @@ func (s *Service) newDiagnosis(ctx context.Context, facts []dbquery.RunFacts) (d
 func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error {
 	var tasks []protocol.TaskID
 	for _, f := range facts {
-		if len(f.Failure)+len(f.AttemptError)+len(f.StepError)+len(f.ModelError)+len(f.Operations) > 0 || f.Question != nil || f.BlockedDetail != nil {
+		if len(f.Failure)+len(f.AttemptError)+len(f.StepError)+len(f.ModelError)+len(f.Operations) > 0 || f.Question != nil || f.Blocked != nil || f.BlockedDetail != nil {
 			tasks = append(tasks, f.TaskID)
 		}
 	}
@@ -179,6 +185,9 @@ func (s *Service) maskFacts(ctx context.Context, facts []dbquery.RunFacts) error
 		}
 		for _, doc := range []*json.RawMessage{&f.Failure, &f.AttemptError, &f.StepError, &f.ModelError} {
 			*doc = maskDocument(*doc, hides)
+		}
+		if hides {
+			maskMismatch(f.Blocked, f.BlockedDetail)
 		}
 		if d := f.BlockedDetail; d != nil {
 			d.Error = maskText(d.Error, hides)

@@ -71,8 +71,7 @@ func (s *served) exec(args ...string) string {
 func (s *served) approveAll() {
 	s.t.Helper()
 	for id := range strings.FieldsSeq(s.Text(`SELECT string_agg(operation_id, ' ') FROM leasehold.tool_operations WHERE hold = 'approval'`)) {
-		digest := s.Text(`SELECT request_digest FROM leasehold.tool_operations WHERE operation_id = $1`, id)
-		s.exec("operation", "approve", id, "--digest", digest, "--reason", "a test")
+		s.exec("operation", "approve", id, "--reason", "a test")
 	}
 }
 

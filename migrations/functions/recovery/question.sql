@@ -135,7 +135,7 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.question_version(p_finding text, p leasehold.tool_operations DEFAULT NULL) RETURNS text
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  RETURN left(encode(sha256(convert_to(concat_ws(' ', p_finding, p.status, p.attempts, p.request_digest,
+  RETURN left(encode(sha256(convert_to(concat_ws(' ', p_finding, p.status, p.attempts, p.operation_id,
     (SELECT extract(epoch FROM l.last_acknowledged_at) FROM lost_history l)), 'UTF8')), 'hex'), 16);
 END $$;
 
