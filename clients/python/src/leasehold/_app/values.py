@@ -158,7 +158,7 @@ class Codec:
         return self._adapter.validate_json(text, extra=extra)
 
     def find_misspelled(self, data: object, skip: str | None = None) -> MisfitError | None:
-        """Find a member that decoding ignores, although it is a field in another spelling. The field would get its default.
+        """Find a member that decoding ignores, although it is a field in another spelling.
 
         Other unknown members pass, because webhooks and newer releases add them. data must fit the type. `skip` names a
         member at the top that is not searched.
@@ -247,7 +247,7 @@ def _fields(root: Schema) -> Iterator[tuple[tuple[str, ...], Schema]]:
 
 
 def _fold(name: str) -> str:
-    """Drop a name's case and the separators between its words. A leading one stays: "_id" and "id" are often two members."""
+    """Drop a name's case and its separators. A leading one stays, because "_id" and "id" are often two members."""
     return (name[:1] + re.sub("[_ -]", "", name[1:])).lower()
 
 
@@ -335,7 +335,12 @@ def _correct(data: Any, value: Any, path: str) -> Any:
                 _correct(_STARS, key, path)
         members = _members(value, data)
         return {key: _correct(item, members.get(key), f"{path}.{key}") for key, item in data.items()}
-    if isinstance(data, list) and isinstance(value, Collection) and not isinstance(value, Mapping) and len(value) == len(data):
+    if (
+        isinstance(data, list)
+        and isinstance(value, Collection)
+        and not isinstance(value, Mapping)
+        and len(value) == len(data)
+    ):
         items = [_correct(item, part, f"{path}.{i}") for i, (item, part) in enumerate(zip(data, value, strict=True))]
         return sorted(items, key=exact.dumps) if isinstance(value, set | frozenset) else items
     if isinstance(value, Iterator) and _may_hide_loss(data):
