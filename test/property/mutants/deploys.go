@@ -36,7 +36,7 @@ func deploys() []mutant {
 		},
 		{
 			"deploy: new field", "an older worker drops a field of a continued input",
-			[]edit{{file: engine + "shape.go", old: "r.leaveToWriter(t, keepsAll)", new: "nil"}},
+			[]edit{{file: engine + "shape.go", old: "r.checkContinuedState(v, t, keepsAll)", new: "nil"}},
 			worker("TestContinuedInputIsLeftToTheWorkerThatWroteItsNewField"),
 		},
 		{

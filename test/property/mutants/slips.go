@@ -92,7 +92,7 @@ func slips() []mutant {
 		{"go tool: stuck close", "a leaked connection stops the exit", code(functool+"adapter.go", "time.After(closeTimeout)", "make(chan int)"), tool("TestStuckResourceDoesNotStopTheExit")},
 		{
 			"go tool: audit", "an audit prints a credential",
-			code("internal/failover/audit/lookup.go", "usercall.Redacted(ctx, l.request, querier.Query)", "usercall.Func(querier.Query)(ctx, l.request)"),
+			code("internal/failover/audit/lookup.go", "usercall.Redacted(ctx, l.request, recovering(querier))", "usercall.Func(querier.Query)(ctx, l.request)"),
 			test{"./internal/failover/audit", "TestFailedLookupShowsItsErrorWithoutSecrets"},
 		},
 		{

@@ -54,9 +54,12 @@ func (g *generator) withFamilySignals(list []statement) (result []statement) {
 	return result
 }
 
+// noReply is the reply's name in a signal of the family, to which no workflow replies.
+const noReply = "reply.family"
+
 // message returns data that is particular to the step that sends it.
 func message(step string) workflow.Request[int] {
-	return workflow.Request[int]{Data: int(crc32.ChecksumIEEE([]byte(step)))}
+	return workflow.Request[int]{Data: int(crc32.ChecksumIEEE([]byte(step))), ReplyTo: noReply}
 }
 
 func (e *execution) tellParent(ctx context.Context, path string) error {

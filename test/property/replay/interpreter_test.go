@@ -365,7 +365,7 @@ func (e *execution) signal(ctx context.Context, path string, s statement) (err e
 		got, _, err = signal.TryReceive(ctx, e.run, id)
 	}
 	e.trace(path, fmt.Sprint(got.Data))
-	if err != nil || got.ReplyTo == "" {
+	if err != nil || got.ReplyTo == "" || got.ReplyTo == noReply {
 		return err
 	}
 	if err := workflow.Publish(e.root, e.run, id+".reply", got.ReplyTo, path); err != nil {

@@ -31,7 +31,7 @@ func TestCancellationReachesGrandchildrenAndRetryResumesThem(t *testing.T) {
 	p.retry()
 	p.parked(3)
 	grandchild := protocol.TaskID(p.Text(`SELECT (SELECT task_id FROM leasehold.agent_tasks WHERE task_id LIKE '%/grandchild')`))
-	_, err = p.Operator.SendSignal(t.Context(), store.Signal{TaskID: grandchild, Name: "number"}, tester)
+	_, err = p.Operator.SendSignal(t.Context(), store.Signal{TaskID: grandchild, Name: "number", Data: []byte("1")}, tester)
 	p.must(err)
 	p.ends("signalled", "")
 }

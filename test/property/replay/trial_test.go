@@ -20,6 +20,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
+	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
 )
 

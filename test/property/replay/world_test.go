@@ -282,7 +282,7 @@ func (w *world) observe() {
 		}
 		t.heal([]string{q.Signal + byHand, asked})
 		t.deploy()
-		w.after(t.unit, func() { w.signal(store.Signal{TaskID: q.TaskID, Name: q.Signal, Key: asked}) })
+		w.after(t.unit, func() { w.signal(store.Signal{TaskID: q.TaskID, Name: q.Signal, Key: asked, Data: []byte("0")}) })
 	}
 }
 

@@ -11,7 +11,7 @@ import (
 
 type familyInput struct {
 	Steps    []json.RawMessage `json:"steps"`
-	Received []int             `json:"received"`
+	Received []int             `json:"received,omitempty"`
 }
 
 // family receives a signal, continues as new, runs each step in a child, and receives a second
