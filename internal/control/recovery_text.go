@@ -102,7 +102,7 @@ var findingAdvice = map[string]string{
 	"no lookup": "Leasehold cannot look these calls up. Look for each request at the service. " + lookForRefusals,
 	"not found": "The service does not have these calls, unless a retry of the task made them under another id. " + lookForRefusals,
 	"id not found": "The service has nothing under these ids. But older code, a model, a retry or another order of signals may have used another id, other arguments or another tool, " +
-		"so look for each request at the service. Only the ten versions below a call's own were looked up too. " +
+		"so look for each request at the service. Of a call's other versions, only the nearest were looked up. " +
 		"Ignore a request that another operation of the task already accounts for. " + lookForRefusals,
 	"has a key": "If the service had refused one of these calls, say so now, or it may take effect beside its fallback or after the task's undos. " +
 		"The others need no answer: they are sent with their idempotency keys once you confirm the inputs.",
@@ -119,7 +119,7 @@ var findingAdvice = map[string]string{
 	"may have succeeded": "These tasks have now failed after a timeout, race or failed step, but may have succeeded in the lost period. " +
 		"Look for their later steps at the services. If those have happened, do not retry the task. " +
 		"Answer refused for its undo, and then give that up in the inbox.",
-	"earlier version": "The service has a request under a lower version of each of these ids, which is their last part. If that request took effect, the call has happened. " +
+	"other version": "The service has a request under another version of each of these ids, which is their last part. If that request took effect, the call has happened. " +
 		"If it was rejected and the workflow handled that, the call was refused. Send the call only if the new version was meant to follow it.",
 	"rejected":        "The service has rejected a request under each of these ids.",
 	"key conflict":    "The service has another request under each of these ids. Look for each request under other ids.",

@@ -100,15 +100,15 @@ func (r *recovery) lookUp(ctx context.Context, l dbquery.Lookup, deadline sendin
 		return dbquery.LookupOutcome{Kind: string(tools.Unknown)}, err
 	}
 	reply := r.query(ctx, l, call, deadline)
-	for _, id := range call.EarlierIDs {
+	for _, id := range call.OtherIDs {
 		if reply.Kind != tools.Absent {
 			break
 		}
 		call.RemoteID = ""
 		reply = r.query(ctx, dbquery.Lookup{OperationID: id, Tool: l.Tool}, call, deadline)
 		if reply.Kind != tools.Absent && reply.Kind != tools.Unknown {
-			r.log.InfoContext(ctx, "lookup found an earlier version of a call", "operation_id", id, "tool", l.Tool)
-			return dbquery.LookupOutcome{Kind: dbquery.EarlierVersion}, nil
+			r.log.InfoContext(ctx, "lookup found another version of a call", "operation_id", id, "tool", l.Tool)
+			return dbquery.LookupOutcome{Kind: dbquery.OtherVersion}, nil
 		}
 	}
 	outcome := dbquery.LookupOutcome{Kind: string(reply.Kind), Conclusive: call.SettleLeft <= 0, RemoteID: reply.RemoteID}

@@ -9,10 +9,12 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
-func TestLookupCoversTheEarlierVersionsOfACall(t *testing.T) {
+func TestLookupCoversTheOtherVersionsOfACall(t *testing.T) {
 	t.Parallel()
 	b := setup(t)
 	by := store.Actor{Name: "ann", Reason: "a test"}
+	proof := queried()
+	proof.AbsenceIsProof = true
 	// raise returns the third version of a call, whose first two were not sent according to the ledger.
 	raise := func(id protocol.OperationID) protocol.OperationID {
 		for _, request := range []string{`{"amount":2}`, `{"amount":3}`} {
@@ -26,9 +28,12 @@ func TestLookupCoversTheEarlierVersionsOfACall(t *testing.T) {
 		}
 		return id
 	}
-	calls := b.Plan("pay", queried(), `{"amount":1}`)
+	calls := b.Plan("pay", proof, `{"amount":1}`)
 	b.remote.AddLostResponse(calls[0])
-	found, absent := raise(calls[0]), raise(b.Plan("pay", queried(), `{"amount":1}`)[0])
+	found, absent := raise(calls[0]), raise(b.Plan("pay", proof, `{"amount":1}`)[0])
+	// The lost history has proven this call absent, and made it again.
+	madeAgain := b.Plan("pay", proof, `{"amount":1}`)[0]
+	b.remote.AddLostResponse(madeAgain[:len(madeAgain)-1] + "2")
 
 	b.Exec(`UPDATE leasehold.database_gate SET state = 'closed'`)
 	if _, err := b.Operator.AcknowledgeFailover(t.Context(), store.Acknowledgement{Seen: 1, Next: 2, Lost: true, LookUp: true, By: by}); err != nil {
@@ -38,11 +43,11 @@ func TestLookupCoversTheEarlierVersionsOfACall(t *testing.T) {
 	if err := recovery.RecordAudit(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
-	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", queried(), 4, nil)))
-	b.Until("both calls are looked up", func() bool {
+	ledgertest.Run(t, b.reconciler(t, fast(), nil, b.tool(t, "pay", proof, 4, nil)))
+	b.Until("the calls are looked up", func() bool {
 		return b.Text(`SELECT count(*)::text FROM leasehold.operation_holds WHERE reason = 'lookup'`) == "0"
 	})
-	for id, want := range map[protocol.OperationID]string{found: "earlier version", absent: "not found"} {
+	for id, want := range map[protocol.OperationID]string{found: "other version", madeAgain: "other version", absent: "not found"} {
 		if got := b.Text(`SELECT finding FROM leasehold.recovery_questions(NULL) WHERE subject = $1`, string(id)); got != want {
 			t.Errorf("the finding of %s is %q, want %q", id, got, want)
 		}

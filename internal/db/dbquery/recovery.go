@@ -85,8 +85,8 @@ type HeldCall struct {
 	// OtherSender is set if the call may have been sent with other tool settings than the calling process has. LacksDataRule is
 	// set if that process lacks a data rule that is in force.
 	OtherSender, LacksDataRule bool
-	// EarlierIDs are those of the step's lower versions, which the lost history may have sent. Only [Lookups.Read] sets them.
-	EarlierIDs []protocol.OperationID
+	// OtherIDs are those of the step's other versions, which the lost history may have sent. Only [Lookups.Read] sets them.
+	OtherIDs []protocol.OperationID
 }
 
 const heldCallColumns = `task_id AS task, status, run_id, step_id, request_digest AS digest, request_body, capabilities AS raw_capabilities,

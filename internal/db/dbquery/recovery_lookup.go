@@ -60,7 +60,7 @@ func (d Lookups) Take(ctx context.Context, offer map[string]int, ttl time.Durati
 	return dbcall.Query(ctx, d.Pool, take, pgx.RowToStructByPos[Lookup])
 }
 
-const readLookupSQL = `SELECT ` + heldCallColumns + `, earlier_ids FROM leasehold.read_lookup($1, $2)`
+const readLookupSQL = `SELECT ` + heldCallColumns + `, other_ids FROM leasehold.read_lookup($1, $2)`
 
 // Read returns a zero value if the call needs no lookup any more.
 func (d Lookups) Read(ctx context.Context, l Lookup) (HeldCall, error) {
@@ -75,12 +75,12 @@ func (d Lookups) Readers(ctx context.Context, l Lookup) ([]ResultReader, error) 
 	return dbcall.Query(ctx, d.Pool, dbcall.Retried("find the readers of a result", lookupReadersSQL, string(l.OperationID)), scanResultReader)
 }
 
-// EarlierVersion is the kind of a lookup that has found something only under one of [HeldCall.EarlierIDs].
-const EarlierVersion = "earlier_version"
+// OtherVersion is the kind of a lookup that has found something only under one of [HeldCall.OtherIDs].
+const OtherVersion = "other_version"
 
 // LookupOutcome is what a service has said about a call.
 type LookupOutcome struct {
-	// Kind is a tools.Kind, or EarlierVersion.
+	// Kind is a tools.Kind, or OtherVersion.
 	Kind string
 	// Conclusive is set if the lookup began late enough to see any send of the lost history.
 	Conclusive bool

@@ -75,15 +75,16 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_lookups TO leasehold_reconciler;
 
--- earlier_version_ids returns the ids of the lower versions of p's step, unless the ledger has a send of them. The code's version may
--- have been raised in the lost history, which then made the call under such an id. It returns the ten nearest at most, because a
--- version can be any number.
-CREATE OR REPLACE FUNCTION leasehold.earlier_version_ids(p leasehold.tool_operations) RETURNS text[]
+-- other_version_ids returns the ids under which the lost history may have made p's call, unless the ledger has a send of them. The
+-- code's version may have been raised since, so these are the ten nearest lower versions. If absence is proof, the call may also
+-- have failed without a decision and been made again, so the next three count too. A version can be any number.
+CREATE OR REPLACE FUNCTION leasehold.other_version_ids(p leasehold.tool_operations) RETURNS text[]
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT ARRAY(
-    SELECT e.id FROM generate_series(p.effect_version - 1, greatest(p.effect_version - 10, 1), -1) AS v(version),
+    SELECT e.id FROM generate_series(greatest(p.effect_version - 10, 1),
+                                     p.effect_version + CASE WHEN p.capabilities @> '{"absence_is_proof":true}' THEN 3 ELSE 0 END) AS v(version),
                      operation_id_of(split_part(p.operation_id, '/', 1), p.run_id, p.step_id, v.version) AS e(id)
-    WHERE NOT EXISTS (SELECT FROM find_operation(e.id) o WHERE o.status <> 'cancelled') ORDER BY v.version DESC)
+    WHERE NOT EXISTS (SELECT FROM find_operation(e.id) o WHERE o.status <> 'cancelled') ORDER BY abs(v.version - p.effect_version))
 $$;
 
 -- read_lookup lets a reconciler use read_held_call, but only for a call with the hold 'lookup'. lookup_readers does the same
@@ -91,10 +92,10 @@ $$;
 CREATE OR REPLACE FUNCTION leasehold.read_lookup(p_id text, p_senders jsonb) RETURNS TABLE (
   task_id text, status text, run_id uuid, step_id text, request_digest text, request_body jsonb, capabilities jsonb, remote_id text,
   registered_incarnation bigint, registered_epoch bigint, earliest_send timestamptz, settle_left_ms bigint,
-  fixed boolean, settled boolean, other_sender boolean, lacks_data_rule boolean, earlier_ids text[]
+  fixed boolean, settled boolean, other_sender boolean, lacks_data_rule boolean, other_ids text[]
 )
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT c.*, earlier_version_ids(o) FROM tool_operations o, read_held_call(p_id, for_tool(p_senders, o.tool_name)) c
+  SELECT c.*, other_version_ids(o) FROM tool_operations o, read_held_call(p_id, for_tool(p_senders, o.tool_name)) c
   WHERE o.operation_id = p_id AND o.status IN ('prepared','unknown') AND has_hold(p_id, 'lookup')
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_lookup TO leasehold_reconciler;
@@ -106,8 +107,8 @@ $$ SELECT * FROM result_readers(p_id) WHERE has_hold(p_id, 'lookup') $$;
 GRANT EXECUTE ON FUNCTION leasehold.lookup_readers TO leasehold_reconciler;
 
 -- record_lookup stores the outcome of a lookup. p_until is the time that take_lookups returned. If the lookup's due
--- time has changed since, nothing is stored. p_kind is a tools.Kind, or 'earlier_version' if the service has something under
--- one of earlier_version_ids. p_conclusive says that the lookup began after lost_sends_end.
+-- time has changed since, nothing is stored. p_kind is a tools.Kind, or 'other_version' if the service has something under
+-- one of other_version_ids. p_conclusive says that the lookup began after lost_sends_end.
 -- p_result is the effect's result, or null if the workflow could not use that result.
 CREATE OR REPLACE FUNCTION leasehold.record_lookup(
   p_id text, p_until timestamptz, p_kind text, p_conclusive boolean, p_remote_id text, p_result jsonb, p_evidence jsonb, p_senders jsonb
@@ -135,7 +136,7 @@ BEGIN
                                   OR try_resource(v_op.tool_name, v_op.resource_key)) THEN
     PERFORM return_to_recovery(v_op);
     v_finding := record_find(v_op, p_remote_id, p_result, v_sender);
-  ELSIF p_kind IN ('rejected','key_conflict','earlier_version') THEN
+  ELSIF p_kind IN ('rejected','key_conflict','other_version') THEN
     PERFORM return_to_recovery(v_op);
     v_finding := replace(p_kind, '_', ' ');
   ELSIF p_kind <> 'absent' THEN
