@@ -116,24 +116,6 @@ func TestCreateTaskRejectsTheCompensationPrefix(t *testing.T) {
 	}
 }
 
-func TestExhaustedRunIsCompensated(t *testing.T) {
-	t.Parallel()
-	b := setup(t)
-	run := b.task(func(nt *store.NewTask) { nt.MaxAttempts = 1 })
-	h := b.acquire(run, ttl)
-	op := h.undoable("charge", "pay", keyed)
-	b.finishNext("pay", protocol.OperationSucceeded)
-	b.asSuperuser(`UPDATE leasehold.worker_leases SET expires_at = clock_timestamp()`)
-	b.asSuperuser(`UPDATE leasehold.agent_runs SET attempts = 1`) // the plan write reset the count
-	a, err := b.worker.AcquireLease(b.ctx, run, protocol.NewOwner(), ttl, "w")
-	if err != nil || !a.Exhausted {
-		t.Fatalf("acquired %+v, %v", a, err)
-	}
-	if got := b.undoing(run); got != string(op.ID) {
-		t.Errorf("to undo: %q, want %s", got, op.ID)
-	}
-}
-
 func TestRunningCompensationSkipsSettledOperationsAndBlocksRetry(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

@@ -90,8 +90,9 @@ const (
 	// EndedWithoutRoute means that a gateway or router may have refused the request, because it has no route for it. With
 	// [NotExecuted], the call backs off alone. With [Rejected], the workflow gets the error, but that starts no undo.
 	EndedWithoutRoute Ending = "no_route"
-	// EndedWithMisfit means that the request was not sent, because it does not fit the service's own schema. With
-	// [NotSent], the call backs off alone, and an operator can amend it.
+	// EndedWithMisfit means that the request was not sent, because it does not fit the service's own schema or the tool's
+	// configuration. With [NotSent], the call backs off alone, and an operator can amend it. With [Rejected], the
+	// workflow gets the error, but that starts no undo.
 	EndedWithMisfit Ending = "misfit"
 	// EndedWithUnmatchedRule, with [NotSent], means that a rule of the tool's entry names a tool that the service lacks,
 	// and may have been meant for this one. The call backs off alone.

@@ -148,7 +148,7 @@ func unsendable(err error, req tools.Request) tools.Outcome {
 	// Reject a request that can never be sent, because retrying would block its run for ever. Do so
 	// only if no earlier attempt can have been executed.
 	if errors.Is(err, errUnfit) && (req.Attempt <= 1 || req.NoneExecuted) {
-		o.Kind = tools.Rejected
+		o.Kind, o.Ended = tools.Rejected, tools.EndedWithMisfit
 		o.Result = quoteObject("error", o.Detail)
 	}
 	return o

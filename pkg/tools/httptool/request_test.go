@@ -183,6 +183,9 @@ func TestUnbuildableRequestIsRejectedWithoutSending(t *testing.T) {
 			req := request(tc.body)
 			first := call(t, made, req)
 			mustBe(t, first, tools.Rejected)
+			if first.Ended != tools.EndedWithMisfit {
+				t.Errorf("ended %q, so the rejection would count as the service's decision", first.Ended)
+			}
 			if !strings.Contains(first.Detail, tc.says) || !strings.Contains(string(first.Result), "error") {
 				t.Errorf("detail %q (result %s) does not say %q", first.Detail, first.Result, tc.says)
 			}

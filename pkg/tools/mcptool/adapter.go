@@ -66,7 +66,7 @@ func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 		if req.Attempt <= 1 || req.NoneExecuted {
 			// Reject a request that can never be sent, because retrying would block its run for
 			// ever.
-			o.Kind = tools.Rejected
+			o.Kind, o.Ended = tools.Rejected, tools.EndedWithMisfit
 			o.Result, _ = json.Marshal(map[string]string{"error": o.Detail})
 		}
 		return o

@@ -104,6 +104,7 @@ func judgeUnadmitted(x exchange) (o tools.Outcome, refused bool) {
 	switch {
 	case absent:
 		o = verdict.Plain(tools.Rejected, "not sent: "+x.err.Error())
+		o.Ended = tools.EndedWithoutRoute
 	case unmatched:
 		o = verdict.Plain(tools.NotSent, "not sent: "+x.err.Error())
 		o.Ended = tools.EndedWithUnmatchedRule

@@ -110,7 +110,7 @@ func TestWholeServerFollowsChangesOfItsList(t *testing.T) {
 	req.Tool = "fs.other"
 	expect(t, a.Call(within(t), req), tools.Rejected)
 	req.Tool = "fs.write"
-	if o := a.Call(within(t), req); o.Kind != tools.Rejected || o.Detail != `not sent: the server has no tool "write"` {
+	if o := a.Call(within(t), req); o.Kind != tools.Rejected || o.Ended != tools.EndedWithoutRoute || o.Detail != `not sent: the server has no tool "write"` {
 		t.Errorf("%s (%s)", o.Kind, o.Detail)
 	}
 }
