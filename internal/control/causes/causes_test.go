@@ -252,7 +252,7 @@ func TestAdviceForAFailedAttemptSaysWhenTheRunIsBlocked(t *testing.T) {
 	t.Parallel()
 	f := dbquery.RunFacts{Status: protocol.RunRunning, Attempts: 1, MaxAttempts: 3, AttemptError: []byte(`{"error":"no such node"}`)}
 	c := causes.NewDiagnosis([]dbquery.RunFacts{f}, store.LiveWorkers{}, false).CauseOf(f)
-	for _, want := range []string{"last attempt it is blocked", "framework.Run", "RetryInsteadOfUndo", "Otherwise it fails"} {
+	for _, want := range []string{"last attempt it fails", "blocked and still retried", "could start an undo"} {
 		if c == nil || !strings.Contains(c.Advice, want) {
 			t.Errorf("want %q in %+v", want, c)
 		}
