@@ -63,7 +63,7 @@ func TestBlockAfterANewSignalHasTheCauseOfItsReplay(t *testing.T) {
 	s := setup(t)
 	app := s.paidDeposit()
 	s.signal("go", `7`)
-	app.replay().play(request + validate + validate + reply).play(payBalance).play(`< closed`)
+	app.replay().play(request + validate + reply).play(payBalance).play(`< closed`)
 	s.execution().play(wait).play(payBalance).play(`< closed`)
 	app = s.continued("a recorded call was skipped").play(wait).play(payBalance)
 	s.succeed("pay", `"balance"`)

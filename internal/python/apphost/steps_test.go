@@ -67,13 +67,10 @@ func TestSignalIsValidatedByTheApp(t *testing.T) {
 	s := setup(t)
 	s.signal("go", `"soon"`)
 	s.signal("go", `7`)
-	// The engine checks a signal each time that it polls the wait, which is twice for the valid one.
 	s.execution().play(`
 		> {"op":"signal","ref":1,"id":"a","name":"go","result":{"name":"int"},"value":0}
 		< {"op":"validate","ref":1,"id":"a","value":"soon"}
 		> {"op":"result","ref":1,"misfit":{"field":"","problem":"not an integer"}}
-		< {"op":"validate","ref":1,"id":"a","value":7}
-		> {"op":"result","ref":1}
 		< {"op":"validate","ref":1,"id":"a","value":7}
 		> {"op":"result","ref":1}
 		< {"op":"reply","ref":1,"value":7}`)

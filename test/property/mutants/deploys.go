@@ -41,7 +41,7 @@ func deploys() []mutant {
 		},
 		{
 			"deploy: bug", "a bug in a child undoes its ancestors",
-			sql("has_undos_at_stake", "ARRAY(SELECT e.parent FROM parent_edges(run_task(p_run)) e)", "'{}'::text[]"),
+			sql("has_undos_at_stake", "u.root_task = v_root", "false"),
 			worker("TestBugInAChildBlocksIfAnAncestorWouldBeUndone"),
 		},
 	}
