@@ -75,7 +75,7 @@ func (m *meter) total() (c cost) {
 
 var (
 	nextLink  = regexp.MustCompile(`(?:or --cursor |"next":"|rel="next" href=")([^"\s]+)`)
-	scanEnded = regexp.MustCompile(`"partial":true|Scan limit reached|doctor --all`)
+	scanEnded = regexp.MustCompile(`"partial":true|Scan limit reached|older rows were not searched|doctor --all`)
 )
 
 // measure returns the cost of each case's first page, and of the page after a full one. The small

@@ -177,6 +177,9 @@ func TestStagingCopySendsNothingForInheritedTasks(t *testing.T) {
 		}
 	})
 	staging.start()
+	staging.Until("the route exists", func() bool { // it announces no failure from before its first poll
+		return staging.Number(`SELECT count(*) FROM leasehold.notification_routes WHERE tool_name = $1`, staging.route) == 1
+	})
 	staging.UntilRun(staging.Submit(store.NewTask{TaskID: "new", Input: lab.Chain("once", 1)}), protocol.RunSucceeded)
 	failed := staging.Submit(store.NewTask{TaskID: "failing", Input: lab.Plan(lab.Step{ID: "refused", Tool: "mail"})})
 	staging.UntilCount("the new failure is announced", 3, func() int { return len(staging.service.All()) })
