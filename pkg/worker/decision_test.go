@@ -171,6 +171,12 @@ func TestCallWithoutADecisionIsMadeAgain(t *testing.T) {
 		effects []string
 	}{
 		"alone": {callsEcho("flaky"), []string{"charge", "flaky", "last"}},
+		"whose error is not wrapped": {func(ctx context.Context, r *workflow.Run) error {
+			if err := callsEcho("flaky")(ctx, r); err != nil {
+				return errors.New("no price: " + err.Error())
+			}
+			return nil
+		}, []string{"charge", "flaky", "last"}},
 		"before other futures": {func(ctx context.Context, r *workflow.Run) error {
 			return second(workflow.All(ctx, r, echoTool.Start(ctx, r, "flaky", 1), echoTool.Start(ctx, r, "other", 1), echoTool.Start(ctx, r, "flaky-2", 1)))
 		}, []string{"charge", "flaky", "flaky-2", "last", "other"}},

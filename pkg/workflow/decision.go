@@ -91,6 +91,37 @@ func limitIn(err error, depth int) string {
 	return ""
 }
 
+// rewordedError is a returned error, with the errors of the steps that it is taken to stand for.
+type rewordedError struct {
+	error
+
+	steps []error
+}
+
+func (e rewordedError) Unwrap() []error { return append([]error{e.error}, e.steps...) }
+
+// withLastFailures handles code that returns a step's error without wrapping it, as with %v. Each attempt would replay that error,
+// so a run that must not fail would never go on. If the code's last steps have ended without a decision, the result wraps their
+// errors, which makes the run try them again. That is safe even if err has another cause, because no later step depends on them.
+func (r *Run) withLastFailures(err error) error {
+	if wrapped, _ := r.wrappedFailures(err); wrapped != nil || final(err) {
+		return err
+	}
+	staysFailed := func(err error) bool { return !final(err) || r.hasDecision(err, 0) }
+	hasSequel := func(id protocol.StepID) bool { return r.sequels.before[id] < r.sequels.count }
+	reworded := rewordedError{error: err}
+	for i, f := range slices.Backward(r.failures) {
+		if f.expiry != nil || f.actions < r.actions || i < r.compensatedAfter || slices.ContainsFunc(f.errs, staysFailed) || slices.ContainsFunc(f.steps, hasSequel) {
+			break
+		}
+		reworded.steps = append(reworded.steps, f.errs...)
+	}
+	if reworded.steps == nil || !r.backend.FailureMayUndo() {
+		return err
+	}
+	return reworded
+}
+
 // blockUndecided blocks a run whose code has returned a final error that is no decision. If a task retry would repeat the failed
 // steps without asking an operator, the run's next execution tries them again. Otherwise the run needs other code or settings.
 // retry and end come from judgeReturned.

@@ -101,6 +101,7 @@ func (r *Run) finish(ctx context.Context, workflow string, result json.RawMessag
 		if _, invalid := errors.AsType[*json.SyntaxError](err); invalid && r.oversized != nil {
 			err = stepctx.Limit("a response exceeds its tool's max_answer", fmt.Errorf("%w: %w", r.oversized, err))
 		}
+		err = r.withLastFailures(err)
 		retry, end := r.judgeReturned(err)
 		out = Outcome{Kind: Retry, Err: err}
 		if end.isFinal() || final(err) {

@@ -194,7 +194,7 @@ type carelessError struct{ code int }
 
 func (carelessError) Error() string { return "careless" }
 
-//nolint:errorlint,forcetypeassert // the mistake under test
+//nolint:forcetypeassert // the mistake under test
 func (e carelessError) Is(target error) bool { return target.(carelessError).code == e.code }
 
 func TestErrorWhoseMethodsFailIsABug(t *testing.T) {
