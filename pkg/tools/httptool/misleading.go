@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/json/jsontext"
 	"net/http"
+	"slices"
+	"strings"
 
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -38,7 +40,8 @@ func (s *spec) missingRoute(response) verdict.Rule {
 // errorInBody withholds a verdict on a success status whose body reports an error. That can mean a declined request, a
 // partial effect or only a warning.
 func errorInBody(x response) verdict.Rule {
-	suspect := showsEffect(x.Status) && (bytes.Contains(x.Body, []byte("false")) || bytes.Contains(x.Body, []byte(`"error`)))
+	has := func(text string) bool { return bytes.Contains(x.Body, []byte(text)) }
+	suspect := showsEffect(x.Status) && slices.ContainsFunc([]string{"false", `"error`, `"Error`, `"ERROR`}, has)
 	return verdict.Rule{Name: "the error in the response", Ended: tools.EndedAmbiguously, Eval: func(b verdict.Body) (tools.Kind, error) {
 		body, err := b.Bytes()
 		if err != nil {
@@ -51,8 +54,8 @@ func errorInBody(x response) verdict.Rule {
 	}}
 }
 
-// reportsError reports whether a JSON object has a false member "ok" or "success", or an "error" or "errors" that is not
-// empty. It reads as far as it can, so that a cut or malformed body is judged by what it shows.
+// reportsError reports whether a JSON object has a false member "ok" or "success", an "error" or "errors" that is not
+// empty, or the "status" "error". It reads as far as it can, so that a cut or malformed body is judged by what it shows.
 func reportsError(body []byte) bool {
 	d := jsontext.NewDecoder(bytes.NewBuffer(body), jsontext.AllowDuplicateNames(true), jsontext.AllowInvalidUTF8(true))
 	if start, err := d.ReadToken(); err != nil || start.Kind() != '{' {
@@ -63,11 +66,15 @@ func reportsError(body []byte) bool {
 		if err != nil || token.Kind() != '"' {
 			return false
 		}
-		name := token.String()
+		name := strings.ToLower(token.String())
 		value, err := d.ReadValue()
 		switch name {
 		case "ok", "success":
 			if string(value) == "false" || string(value) == `"false"` {
+				return true
+			}
+		case "status":
+			if strings.EqualFold(string(value), `"error"`) {
 				return true
 			}
 		case "error", "errors":

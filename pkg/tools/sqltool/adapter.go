@@ -20,6 +20,8 @@ type adapter struct {
 
 	pool  *pgxpool.Pool
 	known *secret.Redactor
+	// members are those of the request that the statement reads, or nil if they are not checked.
+	members []string
 	// inspected is set once the server has validated the statement.
 	inspected atomic.Bool
 }
@@ -41,6 +43,11 @@ func (a *adapter) Close() error {
 
 // Call implements tools.Adapter.
 func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
+	if err := missingMember(a.members, req.Body); err != nil {
+		o := verdict.Plain(tools.NotSent, "not sent: "+err.Error())
+		o.Ended = tools.EndedWithMisfit
+		return o
+	}
 	limited, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	tx, err := a.open(limited)

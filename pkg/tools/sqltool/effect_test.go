@@ -32,6 +32,26 @@ func TestResendReturnsStoredResultWithoutSecondEffect(t *testing.T) {
 	}
 }
 
+func TestMisspelledMemberIsNotReadAsNull(t *testing.T) {
+	t.Parallel()
+	const members = `SELECT jsonb_build_object('id', @request::jsonb->>'account', 'n', (@request::jsonb ->> 'amount')::int)`
+	for _, c := range []struct {
+		statement, body string
+		want            tools.Kind
+	}{
+		{members, `{"account":"a","amuont":1}`, tools.NotSent},
+		{members, `{"account":"a"}`, tools.Succeeded},
+		{members, `{"account":"a","amount":null,"note":1}`, tools.Succeeded},
+		{members + ` || @request::jsonb`, `{"account":"a","amuont":1}`, tools.Succeeded},
+	} {
+		o := newDatabase(t).tool(t, c.statement, nil).Call(t.Context(), request(c.body))
+		mustBe(t, o, c.want)
+		if c.want == tools.NotSent && (o.Ended != tools.EndedWithMisfit || !strings.Contains(o.Detail, `"amount"`)) {
+			t.Errorf("%s: %+v", c.body, o)
+		}
+	}
+}
+
 func TestConcurrentAttemptsHaveOneEffect(t *testing.T) {
 	t.Parallel()
 	db := newDatabase(t)

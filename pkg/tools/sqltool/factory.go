@@ -26,19 +26,22 @@ func Factory() tools.Factory {
 			caps, _, err := check(cfg.(*Config))
 			return caps, err
 		},
-		New: func(name string, cfg any, _ tools.Deps) (tools.Adapter, tools.Capabilities, error) {
-			return newAdapter(name, cfg.(*Config))
+		New: func(name string, cfg any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
+			return newAdapter(name, cfg.(*Config), deps)
 		},
 	}
 }
 
 // newAdapter returns the adapter. If the database is reachable, it also validates the statement.
-func newAdapter(name string, cfg *Config) (tools.Adapter, tools.Capabilities, error) {
+func newAdapter(name string, cfg *Config, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 	caps, dsn, err := check(cfg)
 	if err != nil {
 		return nil, tools.Capabilities{}, err
 	}
 	a := &adapter{Config: cfg, known: &secret.Redactor{}}
+	if !deps.HasInputSchema {
+		a.members = membersRead(cfg.Statement)
+	}
 	config, err := a.parse(dsn)
 	if err != nil {
 		return nil, tools.Capabilities{}, fmt.Errorf("dsn: %w", err)
