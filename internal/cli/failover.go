@@ -59,6 +59,11 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 	if s.Counts, err = st.FailoverView(ctx); err != nil {
 		return s, nil, err
 	}
+	if w == nil && s.isCopyOrRestart() {
+		if err := s.compareWithFile(ctx, st); err != nil {
+			return s, nil, err
+		}
+	}
 	c := s.Contract
 	switch {
 	case c.Standby:
@@ -89,6 +94,20 @@ func (e *env) failoverState(ctx context.Context, st *control.Service) (s failove
 		s.Loss = &loss
 	}
 	return s, w, nil
+}
+
+// compareWithFile finds a loss that this host's reconciler would report if it ran.
+func (s *failoverState) compareWithFile(ctx context.Context, st *control.Service) (err error) {
+	missing := contract.MissingFromFile(ctx, contract.StateFolder(), st.ServerAddress(), s.Contract)
+	if missing == 0 {
+		return nil
+	}
+	// A reconciler may have reopened the gate, and recorded that heartbeat, since the database was read.
+	if s.Contract, err = st.Contract(ctx); err == nil && s.isCopyOrRestart() {
+		s.Contract.MissingBeat = missing
+		s.Contract.Difference = fmt.Sprintf("this database was restored or copied: it lacks heartbeat %d, which a reconciler on this host has recorded", missing)
+	}
+	return err
 }
 
 // acknowledgeable reports whether the gate is closed on a primary, so that a new incarnation can

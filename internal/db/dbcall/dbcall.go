@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -67,7 +68,7 @@ func ProtocolError(err error) error {
 	}
 	switch pg.Code {
 	case "LH001", "25006":
-		return fmt.Errorf("%w: %s", protocol.ErrGateClosed, pg.Message)
+		return fmt.Errorf("%w: %s", protocol.ErrGateClosed, strings.TrimPrefix(pg.Message, "the database gate is closed: "))
 	case "LH002", "LH003", "22P02", "22P05", "23514":
 		return fmt.Errorf("%w: %s", protocol.ErrInvalid, pg.Message)
 	case "55P03":

@@ -2,6 +2,10 @@ package dbquery
 
 import (
 	"context"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/google/uuid"
@@ -34,6 +38,17 @@ func ReportMissingBeat(ctx context.Context, db Database, b RecordedBeat) (bool, 
 	call := dbcall.Retried("report a missing heartbeat", reportMissingBeatSQL, b.Incarnation, b.Number, b.Nonce, b.AcceptedAt)
 	closed, err := dbcall.Query(ctx, db.Pool(), call, pgx.RowTo[bool])
 	return err == nil && closed[0], err
+}
+
+// ServerAddress returns the hosts and ports of the DSN, whatever their order.
+func (d Recovery) ServerAddress() string {
+	config := d.pool.Config().ConnConfig
+	addresses := []string{net.JoinHostPort(config.Host, strconv.Itoa(int(config.Port)))}
+	for _, other := range config.Fallbacks {
+		addresses = append(addresses, net.JoinHostPort(other.Host, strconv.Itoa(int(other.Port))))
+	}
+	slices.Sort(addresses)
+	return strings.Join(slices.Compact(addresses), ",")
 }
 
 const acceptOriginalSQL = `SELECT leasehold.accept_original($1, $2, $3)`

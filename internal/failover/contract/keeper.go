@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -35,7 +36,7 @@ func NewKeeper(cfg Config, st Store, log *slog.Logger, hooks Hooks) *Keeper {
 	w.link = newLink(cfg.Witness, 2*cfg.Interval, log) // it also writes, so it polls more often
 	k := &Keeper{Watcher: w}
 	if cfg.Witness == nil {
-		k.own = &ownRecord{folder: cfg.StateFolder, address: serverAddress(st), log: log}
+		k.own = &ownRecord{folder: cfg.StateFolder, address: dbquery.RecoveryOn(st.Pool()).ServerAddress(), log: log}
 	}
 	return k
 }

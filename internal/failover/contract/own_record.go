@@ -7,12 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"path/filepath"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/store"
@@ -33,15 +29,14 @@ func StateFolder() string {
 	return ""
 }
 
-// serverAddress returns the hosts and ports of the store's DSN, whatever their order.
-func serverAddress(st Store) string {
-	config := st.Pool().Config().ConnConfig
-	addresses := []string{net.JoinHostPort(config.Host, strconv.Itoa(int(config.Port)))}
-	for _, other := range config.Fallbacks {
-		addresses = append(addresses, net.JoinHostPort(other.Host, strconv.Itoa(int(other.Port))))
+// MissingFromFile returns the number of a heartbeat that the database c lacks, and that a reconciler has recorded in folder. It
+// returns 0 if there is none. address is that of the reconciler's DSN.
+func MissingFromFile(ctx context.Context, folder, address string, c store.Contract) int64 {
+	own := ownRecord{folder: folder, address: address, log: slog.New(slog.DiscardHandler)}
+	if b := own.newest(ctx, c); lacks(c, b) || own.last.AcceptedAt.After(c.AcceptedAt) {
+		return b.Number
 	}
-	slices.Sort(addresses)
-	return strings.Join(slices.Compact(addresses), ",")
+	return 0
 }
 
 // record is a heartbeat, with the gate's time of acceptance when it was committed.

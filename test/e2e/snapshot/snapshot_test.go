@@ -6,6 +6,7 @@ import (
 	"context"
 	"net/url"
 	"os"
+	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
@@ -122,11 +123,16 @@ func TestRestoredSnapshotRepeatsNoEffect(t *testing.T) {
 			stop(processes...)
 
 			s.restore(snapshot)
+			isRefused := func(stateFolder string) {
+				t.Helper()
+				if a := s.Leasehold(append(s.AsOperator(), "STATE_DIRECTORY="+stateFolder), "failover", "open", "--original-server", "--reason", "a mistake"); a.Code != 4 {
+					t.Fatalf("the snapshot passes for the original: %+v", a)
+				}
+			}
+			isRefused(filepath.Dir(s.ConfigFile())) // on the reconciler's host, before it starts
 			start(s)
 			s.awaitObjection()
-			if a := s.operator("failover", "open", "--original-server", "--reason", "a mistake"); a.Code != 4 {
-				t.Fatalf("the snapshot passes for the original: %+v", a)
-			}
+			isRefused(t.TempDir())
 			recovered := s.Leasehold(append(s.AsOperator(), "LEASEHOLD_CONFIG="+s.ConfigFile(), "LAB_CLIENT=operator"),
 				"failover", "recover", "--fenced", "--stopped-for", "1h", "--reason", "restored a snapshot")
 			recovered.Must(t)
