@@ -18,7 +18,8 @@ func blockedCause(f dbquery.RunFacts) *store.Cause {
 	switch {
 	case d.Retrying:
 		return newCause(store.CauseBlocked, f.Since, strings.TrimSuffix(m.Reason+"; "+d.Error, "; "),
-			"It is still retried, and goes on by itself when the error ends. If the error will not end, deploy code that handles it or fails the run. "+cancelUndoes)
+			"It is still retried, and goes on by itself when the error ends. If the error will not end, deploy code that handles it, or that fails the run "+
+				"with workflow.Fail or PermanentError. A service's rejection fails it only if the code wraps that error, as with %w. "+cancelUndoes)
 	case d.Crashed:
 		return newCause(store.CauseBlocked, f.Since, m.Reason,
 			"Find the crash in the logs of its workers or their app, and deploy a fix. "+IfContinued(m, d)+" "+cancelUndoes)

@@ -129,12 +129,13 @@ func orCancel(f dbquery.RunFacts) string {
 }
 
 func reviewAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
-	const resolve = "Find out at the remote service whether the call took effect, and resolve the operation."
+	const resolve = "Find out at the remote service whether the call took effect. If it did, resolve the operation. If not, resend it, " +
+		"because resolving it as failed can fail the run and start its undos."
 	switch {
 	case ResumableAdvice(o.Resumable) != "" && (o.Resumable.Crashing || o.Ended != endedWithBadResult):
 		return ResumableAdvice(o.Resumable)
 	case o.MissesRule:
-		return "It is not resent until you decide. Run leasehold operation resend, or leasehold operation resolve --did-not-happen."
+		return "It is not resent until you decide. Run leasehold operation resend, or leasehold operation resolve --did-not-happen, which can fail the run and start its undos."
 	case o.Ended == endedWithBadResult:
 		return "The function has done its work. Mark the operation succeeded, and supply its result."
 	case o.Ended == endedWithBug && o.ReadOnly:
@@ -142,7 +143,7 @@ func reviewAdvice(f dbquery.RunFacts, o dbquery.OperationFacts) string {
 	case o.Ended == endedWithBug:
 		return "Find out at the remote service what the function did before its error. If the call took effect, resolve the operation. Otherwise resend it after the fix."
 	case isRefusedAlone(o) && !o.DueAt.IsZero():
-		return resolve + " It is still resent. " + resendAdvice(f, o)
+		return "It is still resent. " + resendAdvice(f, o) + " Resolving it as failed can fail the run and start its undos."
 	}
 	return resolve
 }
