@@ -6,15 +6,16 @@ import (
 	"os"
 	"strings"
 	"testing"
-
-	"github.com/leasehold/leasehold/internal/testutil/pgtest"
 )
 
 func TestMain(m *testing.M) {
 	if os.Getenv(childVariable) != "" {
 		main()
 	}
-	pgtest.KeepHeartbeatsInMemory()
+	// The reconciler then keeps its heartbeats in memory, and not in the user's state folder.
+	if err := os.Setenv("STATE_DIRECTORY", os.DevNull); err != nil {
+		panic(err)
+	}
 	os.Exit(m.Run())
 }
 

@@ -4,6 +4,7 @@ package operator_test
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/url"
 	"slices"
 	"strings"
@@ -124,7 +125,9 @@ func (t *trial) read() {
 	inbox := fromJSON[struct{ Items []inboxEntry }](t.get("/inbox")).Items
 	for _, o := range slices.Backward(list[operation](t.site, "/operations")) {
 		if t.requests[o.Digest].Step == "" {
-			t.requests[o.Digest] = fromJSON[operation](t.get("/operations/" + url.PathEscape(o.ID))).Request
+			// A repeat of a lost effect hides that effect's result, and so the copy of the amount in its own request.
+			shown := strings.ReplaceAll(t.get("/operations/"+url.PathEscape(o.ID)), `"amount":"***"`, fmt.Sprint(`"amount":`, script.Amount))
+			t.requests[o.Digest] = fromJSON[operation](shown).Request
 		}
 		o.Request = t.requests[o.Digest]
 		o.undoFailed = slices.Contains(inbox, inboxEntry{o.ID, "undo_failed"})

@@ -110,7 +110,7 @@ func (w *world) starts(t *trial) map[string]int {
 			UNION ALL SELECT split_part(task_id, '/', 3) FROM run WHERE resumed_from IS NOT NULL) x GROUP BY 1) y`, t.name)
 }
 
-// forkedSQL selects the one reason for which unchanged code may block a run b. In its own line, a call or child timed out before
+// forkedSQL selects a reason for which unchanged code may block a run b. In its own line, a call or child timed out before
 // its start in one release. After a retry, the other release has started it under its own name. Each has then taken its own path.
 const forkedSQL = `EXISTS (WITH entry AS (SELECT a.depth, j.* FROM leasehold.run_ancestry(b.run_id) a JOIN leasehold.run_journal j USING (run_id)),
 			start AS (SELECT * FROM entry WHERE kind = 'plan' OR payload ? 'child')

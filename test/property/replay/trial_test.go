@@ -10,6 +10,7 @@ import (
 	"hash/crc32"
 	"hash/maphash"
 	"maps"
+	"regexp"
 	"runtime"
 	"slices"
 	"strings"
@@ -75,7 +76,7 @@ type trial struct {
 	perturbation uint64
 	// onBegin, if not nil, is called at the start of each execution.
 	onBegin func(protocol.RunID)
-	// mayBlock reports that every blocked run has the reason of forkedSQL.
+	// mayBlock reports that every blocked run has the reason of forkedSQL, or one that matches noDecision.
 	mayBlock atomic.Bool
 	// mismatch says why workflowtest has stopped at a block.
 	mismatch string
@@ -232,6 +233,11 @@ func (r *recorder) Fatalf(format string, args ...any) {
 	runtime.Goexit()
 }
 
+// noDecision matches the reasons for which a run is blocked because its error may not start the program's undos.
+const noDecision = `went on after a step's error|is no decision|ended without a decision`
+
+func (p program) hasUndo() bool { return has(p.Body, func(s statement) bool { return s.Undo != "" }) }
+
 // runInMemory runs a program in workflowtest.
 func runInMemory(tb testing.TB, p program, perturbation uint64) (t *trial, endings []ending) {
 	t = newTrial(p, "memory", inMemory, time.Hour)
@@ -282,6 +288,9 @@ func runInMemory(tb testing.TB, p program, perturbation uint64) (t *trial, endin
 	switch {
 	case strings.Contains(rec.message, "code does not fit the journal"):
 		endings, t.mismatch = append(endings, ending{Status: "blocked"}), rec.message
+	case regexp.MustCompile(noDecision).MatchString(rec.message):
+		endings, t.mismatch = append(endings, ending{Status: "blocked"}), rec.message
+		t.mayBlock.Store(t.hasUndo())
 	case rec.message != "":
 		endings = append(endings, ending{Status: rec.message})
 	}

@@ -259,7 +259,7 @@ func (w *world) observe() {
 	now := query[fleet](w, `SELECT json_build_object('Live', json_object_agg(tenant_id, live), 'Blocked', json_object_agg(tenant_id, blocked),
 			'MayBlock', json_object_agg(tenant_id, may_block))
 		FROM (SELECT tenant_id, count(*) AS live, count(b.run_id) AS blocked,
-			count(*) FILTER (WHERE b.run_id IS NOT NULL AND `+forkedSQL+`) AS may_block
+			count(*) FILTER (WHERE b.run_id IS NOT NULL AND (b.mismatch ->> 'reason' ~ $$`+noDecision+`$$ OR `+forkedSQL+`)) AS may_block
 		FROM (
 			SELECT r.tenant_id, r.run_id FROM leasehold.worker_leases JOIN leasehold.agent_runs r USING (run_id)
 			UNION ALL SELECT split_part(operation_id, '/', 1), NULL FROM leasehold.tool_operations WHERE status IN ('dispatching', 'unknown')
