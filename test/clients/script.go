@@ -47,7 +47,8 @@ func (s Script) Wait() {
 }
 
 func shell(ctx context.Context, dir, script string, environ []string) error {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	// The limit ends a script that hangs. The longest is the Python package's test suite, with five minutes beside other tests.
+	ctx, cancel := context.WithTimeout(ctx, 15*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-euo", "pipefail", "-c", script)
 	cmd.Dir = dir

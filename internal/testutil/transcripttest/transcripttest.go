@@ -79,10 +79,12 @@ type step struct {
 	// slips counts the replies that have had the slip. first is the request of the first.
 	slips int
 	first []byte
+	// opaque is set if the arguments are in one string, so that the function finds a slip instead of the worker.
+	opaque bool
 }
 
 func (s *step) mayFail() bool {
-	return strings.HasPrefix(s.name, "bad") || strings.HasPrefix(s.name, "skip") || s.slips > 0 && !s.slip.addsMember()
+	return strings.HasPrefix(s.name, "bad") || strings.HasPrefix(s.name, "skip") || s.slips > 0 && (s.opaque || !s.slip.addsMember())
 }
 
 // Transcript serves one agent. Its methods may be called concurrently.
@@ -162,7 +164,7 @@ func (t *Transcript) Reply(r modeltest.Request) (reply modeltest.Reply) {
 		call := t.write(s, r)
 		call.ID = fmt.Sprint("call_", t.asked, "_", s.name)
 		if bytes.Contains(r.Body, []byte(`"required":["__arg1"]`)) { // each function of LangChainGo takes one string
-			call.Function.Arguments = fmt.Sprintf(`{"__arg1":%q}`, call.Function.Arguments)
+			call.Function.Arguments, s.opaque = fmt.Sprintf(`{"__arg1":%q}`, call.Function.Arguments), true
 		}
 		reply.Calls = append(reply.Calls, call)
 		t.latest = append(t.latest, s.name)

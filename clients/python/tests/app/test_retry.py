@@ -29,9 +29,14 @@ def flaky() -> Rate:
 
 
 @app.workflow
+async def only_reads_rate(run: Run) -> int:
+    return (await run.do("rate", flaky).retry(attempts=3, backoff=3600)).percent
+
+
+@app.workflow
 async def reads_rate(run: Run) -> int:
     await pay("ann")
-    return (await run.do("rate", flaky).retry(attempts=3, backoff=3600)).percent
+    return await only_reads_rate(run)
 
 
 @pytest.fixture(autouse=True)
@@ -46,15 +51,21 @@ def test_step_is_retried_without_an_attempt_of_the_run(env: Env) -> None:
     assert "rate/3" in str(run_of(task, "/journal"))
 
 
-@pytest.mark.parametrize(("error", "left"), [(OSError("down"), 2), (leasehold.PermanentError("down"), 4)])
-def test_last_or_permanent_error_fails_the_run(env: Env, error: Exception, left: int) -> None:
-    errors[:] = [error] * 5
-    task = env.start(reads_rate)
+def test_permanent_error_fails_the_run(env: Env) -> None:
+    errors[:] = [leasehold.PermanentError("down")] * 5
+    with pytest.raises(leasehold.TaskFailedError, match="down"):
+        env.start(reads_rate).result()
+    assert len(errors) == 4
+
+
+def test_last_error_fails_a_run_with_nothing_to_undo(env: Env) -> None:
+    errors[:] = [OSError("down")] * 5
+    task = env.start(only_reads_rate)
     with pytest.raises(leasehold.TaskFailedError, match="down"):
         task.result()
-    assert len(errors) == left
+    assert len(errors) == 2
     retried = [(s["status"], s["attempts"]) for s in run_of(task, "/steps")["items"] if s.get("attempts", 1) > 1]
-    assert retried == ([("failed", 3)] if left == 2 else [])
+    assert retried == [("failed", 3)]
 
 
 def test_bug_in_a_retried_step_undoes_nothing(env: Env) -> None:
