@@ -104,9 +104,19 @@ func (j *activeJob) decisionsBehind(undo event) []decision {
 // keepingCancelBefore returns the cancellation that keeps the effect of an undo, if there is one.
 func (j *activeJob) keepingCancelBefore(undo event) (event, bool) {
 	return find(j.events(), func(e event) bool {
-		retried := j.retryAfter(e)
-		return e.is(keepEffects) && e.index < undo.index && !e.lostBefore(undo) && (retried > undo.index || e.preview.lists(j.effectUndoneBy(undo), retried))
+		return e.is(keepEffects) && e.index < undo.index && !e.lostBefore(undo) &&
+			(j.retryAfter(e) > undo.index || e.preview.lists(j.effectUndoneBy(undo), j.retryAfter(j.originalOf(e))))
 	})
+}
+
+// originalOf returns the lost action that the runbook has repeated as e, or else e. What a retry has made between the two belongs to
+// that retry, which the runbook repeats too.
+func (j *activeJob) originalOf(e event) event {
+	lost := filter(j.events(), func(o event) bool { return e.recovery && o.is(e.verb) && o.task == e.task && o.lostBefore(e) })
+	if len(lost) == 0 {
+		return e
+	}
+	return lost[len(lost)-1]
 }
 
 // trace holds what has happened to a job until some time.
