@@ -176,7 +176,9 @@ func leases(l Load) (Settings, error) {
 	}
 	least := 2 * s.HeartbeatTimeout // a renewal must time out well before the next is due
 	s.LeaseTTL = down(l.Takeover - found)
-	s.HeartbeatInterval = down(min(room(s.LeaseTTL), s.LeaseTTL/3, 10*time.Second))
+	// Even without a pause or a missed renewal, a renewal must end strictly before the worker stops trusting its lease.
+	timely := s.LeaseTTL - s.HeartbeatTimeout - s.TrustMargin - time.Nanosecond
+	s.HeartbeatInterval = down(min(room(s.LeaseTTL), timely, s.LeaseTTL/3, 10*time.Second))
 	if s.HeartbeatInterval < least {
 		ttl := max(l.Pause+s.HeartbeatTimeout+s.TrustMargin+renewals*least, 3*least)
 		return s, fmt.Errorf(
