@@ -23,6 +23,8 @@ type requestLog struct {
 	closed []request
 	// unfinished counts the requests, less those whose HTTP/1 connection has become idle after a whole response.
 	unfinished int
+	// endsWithoutWrite is set if the newest request was sent, and has neither a body nor a key. So it repeats no write.
+	endsWithoutWrite bool
 }
 
 type request struct {
@@ -43,6 +45,7 @@ func (l *requestLog) trace() *httptrace.ClientTrace {
 func (l *requestLog) noteConnect(string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	l.endsWithoutWrite = false
 	for i := range l.open {
 		l.open[i].followed = true
 	}
@@ -69,6 +72,7 @@ func (l *requestLog) noteHeader(name string, values []string) {
 	case "idempotency-key", "x-idempotency-key":
 		r.hasKey = true
 	}
+	l.endsWithoutWrite = !l.open[len(l.open)-1].writes()
 }
 
 func (l *requestLog) noteResponse() {
@@ -107,4 +111,11 @@ func (l *requestLog) resentUnanswered() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.unfinished > 0 && slices.ContainsFunc(l.open, func(r request) bool { return r.followed && r.writes() })
+}
+
+// mayEndWithResend reports whether the newest request can be a write that the client has sent again.
+func (l *requestLog) mayEndWithResend() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return !l.endsWithoutWrite
 }

@@ -47,6 +47,10 @@ const resentDetail = "an HTTP request got no response, and may have taken effect
 // The tool sees only the last error. A 429 then looks like proof that nothing happened, although the first
 // request may have charged the card. Such an outcome becomes unknown.
 //
+// A resumable function abandons requests on purpose, as an errgroup does, and its rejection states that it has removed their
+// work. That counts, unless a first attempt ends with what may be the resend. A later attempt has to remove the work of
+// unanswered requests anyway, as after a crash, and doubting each attempt would never end.
+//
 // The guard does not detect a resend of a request that got a final response. Nor does it see a write that has neither a body
 // nor an idempotency key, or a request that is made without the call's context.
 func Traced(tool tools.Tool, log *slog.Logger) Func {
@@ -62,6 +66,7 @@ func Traced(tool tools.Tool, log *slog.Logger) Func {
 		}
 		class := tool.Capabilities.Class
 		switch {
+		case o.Kind == tools.Rejected && tool.Capabilities.HeartbeatMS > 0 && (req.Attempt > 1 || !requests.mayEndWithResend()):
 		case o.Kind == tools.NotSent, o.Kind == tools.NotExecuted, o.Kind == tools.Rejected:
 			return tools.Outcome{
 				Kind: tools.Unknown, Detail: resentDetail + ": " + o.Detail, OwnDetail: resentDetail,

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/leasehold/leasehold/internal/tool/usercall"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/sendonce"
@@ -107,12 +109,14 @@ func (s service) send(ctx context.Context, request string) {
 
 func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
 	t.Parallel()
-	const retried = "POST /lost body, POST /lost body"
+	const retried, cleanedUp = "POST /lost body, POST /lost body", "PUT /cancelled body, PUT / body, DELETE /"
+	resumable := tools.Capabilities{Class: tools.ClassDeterministicID, HeartbeatMS: 60_000}
 	for _, c := range []struct {
 		name, requests string
 		said, want     tools.Kind
 		capabilities   tools.Capabilities
 		warns          bool
+		attempt        int
 	}{
 		{name: "throttled retry", requests: retried, said: tools.NotExecuted, want: tools.Unknown},
 		{name: "rejected retry", requests: "POST /lost stream, POST / stream", said: tools.Rejected, want: tools.Unknown},
@@ -129,6 +133,12 @@ func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
 		{name: "lost read before one write", requests: "GET /cancelled, POST / body", said: tools.Rejected, want: tools.Rejected},
 		{name: "lost token request", requests: "POST /lost body", said: tools.NotSent, want: tools.NotSent},
 		{name: "read-only", requests: retried, said: tools.Rejected, want: tools.Rejected, capabilities: tools.Capabilities{ReadOnly: true}},
+		{name: "clean-up", requests: cleanedUp, said: tools.Rejected, want: tools.Unknown},
+		{name: "resumable clean-up", requests: cleanedUp, said: tools.Rejected, want: tools.Rejected, capabilities: resumable},
+		{name: "resumable throttled clean-up", requests: cleanedUp, said: tools.NotExecuted, want: tools.Unknown, capabilities: resumable},
+		{name: "resumable rejected retry", requests: retried, said: tools.Rejected, want: tools.Unknown, capabilities: resumable, attempt: 1},
+		{name: "the same in a later attempt", requests: retried, said: tools.Rejected, want: tools.Rejected, capabilities: resumable, attempt: 2},
+		{name: "resumable throttled retry", requests: retried, said: tools.NotExecuted, want: tools.Unknown, capabilities: resumable, attempt: 2},
 		{name: "success", requests: retried, said: tools.Succeeded, want: tools.Succeeded, warns: true},
 		{name: "keyed success", requests: retried, said: tools.Succeeded, want: tools.Succeeded, capabilities: tools.Capabilities{Class: tools.ClassIdempotencyKey}},
 	} {
@@ -142,7 +152,7 @@ func TestUnansweredWriteOutweighsNoEffect(t *testing.T) {
 					}
 				}}}
 				var log strings.Builder
-				o := usercall.Traced(tool, slog.New(slog.NewTextHandler(&log, nil)))(t.Context(), tools.Request{})
+				o := usercall.Traced(tool, slog.New(slog.NewTextHandler(&log, nil)))(t.Context(), tools.Request{Attempt: c.attempt})
 				if o.Kind != c.want || (log.Len() > 0) != c.warns || o.Kind == tools.Unknown && !strings.Contains(o.OwnDetail, "no response") {
 					t.Errorf("the outcome is %+v, want %s; the log is %q", o, c.want, &log)
 				}
@@ -174,6 +184,39 @@ func TestAnsweredParallelWritesKeepTheirRejection(t *testing.T) {
 		requests.Wait()
 	}}}
 	if o := usercall.Traced(tool, nil)(t.Context(), tools.Request{}); o.Kind != tools.Rejected {
+		t.Errorf("the outcome is %+v", o)
+	}
+}
+
+func TestResumableFunctionMayRejectAfterCancellingParallelWrites(t *testing.T) {
+	t.Parallel()
+	var arrived sync.WaitGroup
+	arrived.Add(3)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, _ = io.Copy(io.Discard, r.Body); r.Method != http.MethodPut {
+			return
+		}
+		arrived.Done()
+		arrived.Wait()
+		if r.URL.Path != "/bad" {
+			<-r.Context().Done()
+		}
+		w.WriteHeader(http.StatusBadRequest)
+	}))
+	t.Cleanup(server.Close)
+	s := service{t: t, url: server.URL, client: server.Client()}
+	tool := tools.Tool{Capabilities: tools.Capabilities{HeartbeatMS: 60_000}, Adapter: adapter{tools.Rejected, func(ctx context.Context) {
+		group, parts := errgroup.WithContext(ctx)
+		for _, path := range []string{"/1", "/bad", "/3"} {
+			group.Go(func() error {
+				s.send(parts, "PUT "+path+" body")
+				return io.ErrUnexpectedEOF
+			})
+		}
+		_ = group.Wait()
+		s.send(ctx, "DELETE /")
+	}}}
+	if o := usercall.Traced(tool, nil)(t.Context(), tools.Request{Attempt: 1}); o.Kind != tools.Rejected {
 		t.Errorf("the outcome is %+v", o)
 	}
 }
