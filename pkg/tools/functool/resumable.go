@@ -1,14 +1,17 @@
 package functool
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"reflect"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/secret"
+	"github.com/leasehold/leasehold/pkg/internal/lostfield"
 	"github.com/leasehold/leasehold/pkg/internal/resume"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/internal/verdict"
@@ -54,15 +57,16 @@ func WhileWanted(ctx context.Context) context.Context {
 // SaveProgress sets the progress of a resumable call. Call it after the work that it describes is durable, as often as you like.
 // It does not wait for the database, which gets the newest value about every ten seconds.
 //
-// Operators can read the value. It may have 1 KiB as JSON, and must be an integer if the tool has a data policy. Outside a
-// resumable call, it is only checked.
+// Operators can read the value, so it must not contain a [tools.Secret]. It may have 1 KiB as JSON, and must be an integer if the
+// tool has a data policy. A field that JSON cannot carry is an error. Outside a resumable call, the value is only checked.
 func SaveProgress[T any](ctx context.Context, progress T) error {
 	value, err := json.Marshal(progress)
-	if err != nil {
+	if err := cmp.Or(err, lostfield.CheckValue(reflect.ValueOf(progress))); err != nil {
 		return fmt.Errorf("encode progress: %w", err)
 	}
-	value = secret.Tracked(ctx).JSON(value)
 	switch a := resume.From(ctx); {
+	case !bytes.Equal(secret.Tracked(ctx).JSON(value), value):
+		return errors.New("the progress contains a secret, which operators could read. Save it without the secret, and add that again after Progress")
 	case len(value) > maxProgressBytes:
 		return fmt.Errorf("progress of %d bytes exceeds the limit of %d", len(value), maxProgressBytes)
 	case a == nil:
@@ -79,12 +83,15 @@ func SaveProgress[T any](ctx context.Context, progress T) error {
 // After a crash or a restore of the database, the work may have got further than that. It may also be gone, if an attempt had begun
 // to remove it. So check that the work is complete before you return a result.
 //
-// The error says that the saved progress is not a T, as after a deploy that changed the type. The function may then start over.
+// The error says that the saved progress is not a T, or has a field that T lacks, as after a deploy that changed the type. If the
+// function returns it, the call keeps its progress and waits for a release that can read it. The function may also start over.
 func Progress[T any](ctx context.Context) (T, error) {
 	var progress T
 	if a := resume.From(ctx); a != nil && a.Progress() != nil {
-		if err := json.Unmarshal(a.Progress(), &progress); err != nil {
-			return *new(T), fmt.Errorf("decode progress: %w", err)
+		d := json.NewDecoder(bytes.NewReader(a.Progress()))
+		d.DisallowUnknownFields()
+		if err := d.Decode(&progress); err != nil {
+			return *new(T), fmt.Errorf("the saved progress does not fit its type, which must keep its fields while calls are open: %w", err)
 		}
 	}
 	return progress, nil

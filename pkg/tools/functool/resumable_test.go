@@ -49,8 +49,11 @@ func TestSavedProgressIsSmallAndHasNoSecrets(t *testing.T) {
 	attempt := resume.New(func() {})
 	ctx, secrets := secret.Track(attempt.Context(t.Context()))
 	secrets.Learn("sk_live_0123456789")
-	if err := functool.SaveProgress(ctx, "next?key=sk_live_0123456789"); err != nil || !strings.HasPrefix(string(attempt.Progress()), `"next?key=`) ||
-		strings.Contains(string(attempt.Progress()), "0123456789") {
+	if err := functool.SaveProgress(ctx, "next?page=2"); err != nil {
+		t.Error(err)
+	}
+	err := functool.SaveProgress(ctx, "next?page=3&key=sk_live_0123456789")
+	if err == nil || strings.Contains(err.Error(), "0123456789") || string(attempt.Progress()) != `"next?page=2"` {
 		t.Errorf("saved %s: %v", attempt.Progress(), err)
 	}
 	if _, err := functool.Progress[int](ctx); err == nil {
@@ -62,5 +65,24 @@ func TestSavedProgressIsSmallAndHasNoSecrets(t *testing.T) {
 	attempt.Protected = true
 	if functool.SaveProgress(ctx, "ann@example.com") == nil || functool.SaveProgress(ctx, 7) != nil || string(attempt.Progress()) != "7" {
 		t.Errorf("under a data policy, the progress is %s", attempt.Progress())
+	}
+}
+
+func TestProgressIsNeverReadAsZero(t *testing.T) {
+	t.Parallel()
+	type position struct{ LastID int }
+	attempt := resume.New(func() {})
+	ctx := attempt.Context(t.Context())
+	if err := functool.SaveProgress(ctx, position{7}); err != nil {
+		t.Fatal(err)
+	}
+	if at, err := functool.Progress[struct{ After int }](ctx); err == nil || !strings.Contains(err.Error(), "LastID") {
+		t.Errorf("a renamed field reads as %+v: %v", at, err)
+	}
+	if at, err := functool.Progress[struct{ LastID, Pages int }](ctx); err != nil || at.LastID != 7 {
+		t.Errorf("with a new field, the progress is %+v: %v", at, err)
+	}
+	if err := functool.SaveProgress(ctx, struct{ lastID int }{8}); err == nil {
+		t.Errorf("an unexported field was saved as %s", attempt.Progress())
 	}
 }
