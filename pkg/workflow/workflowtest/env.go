@@ -61,6 +61,7 @@ type Env struct {
 	repeats []*operation
 	// resumptions has the state of each resumable call that has not ended.
 	resumptions map[protocol.OperationID]*resumption
+	lostCalls   map[protocol.OperationID]*lostCall
 	// inStub is set while a stub or a tool runs.
 	inStub bool
 }
@@ -89,6 +90,7 @@ func New(t testing.TB, children ...workflow.Workflow) *Env {
 		Context: t.Context(), t: t, start: time.Unix(0, 0), now: time.Unix(0, 0), workflows: map[string]workflow.Workflow{},
 		tools: map[string]*tool{}, approved: map[protocol.StepID]bool{}, holders: map[string][]*operation{},
 		requests: map[string]json.RawMessage{}, resumptions: map[protocol.OperationID]*resumption{}, denied: map[protocol.StepID]bool{},
+		lostCalls: map[protocol.OperationID]*lostCall{},
 	}
 	for _, wf := range children {
 		e.workflows[wf.Name()] = wf
@@ -104,7 +106,7 @@ func Stub[In, Out any](e *Env, tool string, fn func(In) (Out, error)) {
 
 // Reconcile makes fn resolve each unknown call to a tool after the given time, as a query or an operator does. If fn returns
 // functool.InProgress, it is called again later. Any other error means that the call had no effect.
-// Without Reconcile, unknown calls stay unknown.
+// Without Reconcile, an unknown call stays unknown, unless the options of a tool from [Env.UseTools] allow a resend.
 func Reconcile[In, Out any](e *Env, tool string, after time.Duration, fn func(In) (Out, error)) {
 	e.tool(tool).reconcile, e.tool(tool).reconcileAfter = untyped(e, tool, fn), after
 }

@@ -20,7 +20,8 @@ import (
 // runner.Program.Tools. The tools' approvals and once_within apply. Their resources are closed when the test ends.
 //
 // A call with an unknown outcome is queried or resent as the tool's options allow, without advancing the virtual clock. A [Stub]
-// replaces only the tool's function and its query: a request that does not fit the tool's input type is still rejected.
+// replaces only the tool's function and its query: a request that does not fit the tool's input type is still rejected, and the stub
+// gets the resends that the options allow, in virtual time.
 //
 // A call that is in progress is polled in virtual time. A stub that returns functool.InProgress is called again for each poll.
 //

@@ -229,8 +229,16 @@ func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 	e.compensate()
 }
 
-// call invokes a tool's stub, or else its real function.
-func (e *Env) call(req tools.Request, op *operation) (_ json.RawMessage, err error) {
+// call makes an attempt of op, or of its undo. [Reconcile] takes the place of the resends of a stubbed call.
+func (e *Env) call(req tools.Request, op *operation) (json.RawMessage, error) {
+	if t := e.tool(req.Tool); t.input != nil && t.stub != nil && op.job == nil && (t.reconcile == nil || req.OperationID != op.ID) {
+		return e.callStub(t, req, op)
+	}
+	return e.callOnce(req, op)
+}
+
+// callOnce invokes a tool's stub, or else its real function.
+func (e *Env) callOnce(req tools.Request, op *operation) (_ json.RawMessage, err error) {
 	t := e.tool(req.Tool)
 	stub := t.stub
 	if t.input != nil {

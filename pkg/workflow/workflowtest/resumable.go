@@ -83,7 +83,7 @@ type resumption struct {
 // keepsCrashing mirrors the SQL function keeps_crashing.
 func (r *resumption) keepsCrashing() bool { return r.recentCrashes >= 5 || r.crashes >= 20 }
 
-// unfinishedError says that a resumable call gets another attempt after a delay.
+// unfinishedError says that a call gets another attempt after a delay.
 type unfinishedError struct{ delay time.Duration }
 
 func (unfinishedError) Error() string { return "the attempt has not finished the call" }

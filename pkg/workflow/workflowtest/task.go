@@ -65,6 +65,7 @@ type line struct {
 	task *task
 	// state lacks the operations.
 	state        workflow.State
+	createdAt    time.Time
 	operations   []*operation
 	children     []*task
 	discharged   []protocol.StepID
@@ -81,7 +82,7 @@ func (e *Env) addTask(id protocol.TaskID, name string, input json.RawMessage, pa
 }
 
 func (t *task) addLine(input json.RawMessage) {
-	t.lines = append(t.lines, &line{task: t, state: workflow.State{
+	t.lines = append(t.lines, &line{task: t, createdAt: t.env.now, state: workflow.State{
 		RunID: protocol.RunID(uuid.New()), TaskID: t.id, Tenant: cmp.Or(t.env.Tenant, "default"), Input: input, Attempt: 1,
 		Logger: t.env.logger(),
 	}})
@@ -98,7 +99,7 @@ func (t *task) line() *line { return t.lines[len(t.lines)-1] }
 // state returns what a worker would read now.
 func (t *task) state() workflow.State {
 	state := t.line().state
-	state.Now = t.env.now
+	state.Now, state.Age = t.env.now, t.env.now.Sub(t.line().createdAt)
 	for _, op := range t.line().operations {
 		state.Operations = append(state.Operations, op.Operation)
 	}
