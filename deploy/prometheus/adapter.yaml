@@ -16,7 +16,6 @@ externalRules:
       (sum(max by (workflow, queue) (leasehold_runs_ready{<<.LabelMatchers>>})
       and on (workflow, queue) leasehold_worker_serves{<<.LabelMatchers>>,job="leasehold-worker"}) or vector(0))
       + (sum(leasehold_worker_slots_in_use{<<.LabelMatchers>>,job="leasehold-worker"}) or vector(0))
-  # The number of calls in flight is their rate multiplied by their duration.
   - seriesQuery: 'leasehold_operations_prepared{namespace!=""}'
     resources:
       overrides:
@@ -25,4 +24,4 @@ externalRules:
       as: leasehold_dispatcher_demand
     metricsQuery: >-
       sum(max by (tool) (leasehold_operations_prepared{<<.LabelMatchers>>,tool!="other"}))
-      + (sum(rate(leasehold_dispatch_duration_seconds_sum{<<.LabelMatchers>>}[2m])) or vector(0))
+      + (sum(leasehold_dispatch_calls_in_flight{<<.LabelMatchers>>}) or vector(0))

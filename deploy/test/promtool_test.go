@@ -24,7 +24,7 @@ func TestScalingQueriesCountQueuedAndActiveWork(t *testing.T) {
 		}
 	}
 	// Two reconcilers each report 30 queued runs, and two workers execute 10 and 20. Seven operations
-	// are queued, apart from those of the tool "other". Calls in flight add 3 seconds per second.
+	// are queued, apart from those of the tool "other". Three calls are in flight, and none has ended.
 	test := `
 rule_files: [rules.yaml]
 evaluation_interval: 30s
@@ -46,7 +46,7 @@ tests:
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="charge"}', values: '7x20'}
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="b",tool="charge"}', values: '7x20'}
       - {series: 'leasehold_operations_prepared{namespace="leasehold",pod="a",tool="other"}', values: '500x20'}
-      - {series: 'leasehold_dispatch_duration_seconds_sum{namespace="leasehold",pod="e"}', values: '0+90x20'}
+      - {series: 'leasehold_dispatch_calls_in_flight{namespace="leasehold",pod="e",tool="export"}', values: '3x20'}
     promql_expr_test:
       - {expr: 'workers', eval_time: 8m, exp_samples: [{labels: 'workers', value: 60}]}
       - {expr: 'dispatchers', eval_time: 8m, exp_samples: [{labels: 'dispatchers', value: 10}]}

@@ -67,7 +67,7 @@ func TestAutoscalersFitTheirDeployments(t *testing.T) {
 	t.Parallel()
 	// A test in test/e2e/observability generates this page from the registered metrics.
 	exported := read(t, rootDir+"/docs/reference/metrics.md")
-	metric := regexp.MustCompile(`(\w+?)(?:_sum)?\{`)
+	metric := regexp.MustCompile(`(\w+)\{`)
 	eachDeployment(t, func(t *testing.T, m *manifest, w workload, cfg *config.Config) {
 		for _, s := range m.allScalers(t) {
 			if s.target != w.name {

@@ -62,17 +62,18 @@ func startDispatcher(env Env, dc dispatcher.Config, reg *tools.Registry) (func(c
 	}
 	dc.Tracer = env.Tracer
 	d, err := dispatcher.New(dc, env.Store, reg, env.Log, dispatcher.Hooks{
-		Beat:    env.Health.Beat,
-		Claimed: m.Claimed,
-		Waited:  m.Waited,
-		Outcome: m.Called,
-		Unknown: env.Metrics.BecameUnknown,
-		Late:    m.Late,
-		Paused:  m.Paused,
-		Held:    m.Held,
-		Limited: m.Limited,
-		Flushed: m.Flushed,
-		Backlog: m.Backlog,
+		Beat:     env.Health.Beat,
+		Claimed:  m.Claimed,
+		Waited:   m.Waited,
+		InFlight: m.InFlight,
+		Outcome:  m.Called,
+		Unknown:  env.Metrics.BecameUnknown,
+		Late:     m.Late,
+		Paused:   m.Paused,
+		Held:     m.Held,
+		Limited:  m.Limited,
+		Flushed:  m.Flushed,
+		Backlog:  m.Backlog,
 	})
 	if err != nil {
 		return nil, err

@@ -12,6 +12,8 @@ type Hooks struct {
 	Claimed func(n int, took time.Duration, err error)
 	// Waited reports how long an operation was prepared before it was claimed.
 	Waited func(tool string, waited time.Duration)
+	// InFlight is called with 1 before each tool call, and with -1 after it.
+	InFlight func(tool string, change int)
 	// Outcome is called after each tool call. kind is a tools.Kind. trace is the id of the call's
 	// trace, if it is sampled.
 	Outcome func(tool, kind string, took time.Duration, trace string)
@@ -41,6 +43,9 @@ func (h Hooks) withDefaults() Hooks {
 	}
 	if h.Waited == nil {
 		h.Waited = func(string, time.Duration) {}
+	}
+	if h.InFlight == nil {
+		h.InFlight = func(string, int) {}
 	}
 	if h.Outcome == nil {
 		h.Outcome = func(string, string, time.Duration, string) {}

@@ -24,7 +24,9 @@ func (d *Dispatcher) send(ctx context.Context, tool tools.Tool, op store.Claimed
 		Tool: op.Tool, Attempt: op.Attempt, Waited: op.Waited,
 	})
 	defer span.End()
+	d.hooks.InFlight(group, 1)
 	verdict := d.call(ctx, tool, op, deadline)
+	d.hooks.InFlight(group, -1)
 	span.Answered(string(verdict.Kind), verdict.Status == protocol.OperationUnknown)
 	d.hooks.Outcome(group, string(verdict.Kind), verdict.Took, tracing.Kept(ctx))
 	left := d.pauser.Observe(ctx, group, verdict, began)

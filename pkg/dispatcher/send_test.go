@@ -163,3 +163,18 @@ func canonicalForm(t *testing.T, raw string) string {
 	}
 	return string(canonical)
 }
+
+func TestCallIsInFlightUntilItEnds(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	during := make(chan int64, 1)
+	b.remote.Change(func(f *lab.Tool) {
+		f.Arrived = func(*lab.Arrival) { during <- b.events.inFlight.Load() }
+	})
+	id := b.Plan("pay", keyed(), `{"amount":1}`)[0]
+	ledgertest.Run(t, b.dispatcher(t, fast(), nil, b.tool(t, "pay", keyed(), 4, nil)))
+	b.Until("the result", func() bool { return b.Status(id) == protocol.OperationSucceeded })
+	if before, after := <-during, b.events.inFlight.Load(); before != 1 || after != 0 {
+		t.Errorf("%d calls were in flight during the call, and %d after it", before, after)
+	}
+}

@@ -47,7 +47,7 @@ type bundle struct {
 }
 
 type events struct {
-	emptyClaims atomic.Int64
+	emptyClaims, inFlight atomic.Int64
 
 	mu       sync.Mutex // guards the fields below
 	outcomes map[string]int
@@ -86,6 +86,7 @@ func (b bundle) dispatcher(t *testing.T, cfg dispatcher.Config, st dispatcher.St
 		st = b.Dispatcher
 	}
 	d, err := dispatcher.New(cfg, st, ledgertest.Registry(t, list...), slog.New(slog.DiscardHandler), dispatcher.Hooks{
+		InFlight: func(_ string, change int) { b.events.inFlight.Add(int64(change)) },
 		Outcome: func(tool, kind string, _ time.Duration, _ string) {
 			b.events.mu.Lock()
 			defer b.events.mu.Unlock()

@@ -18,7 +18,7 @@ and on (workflow, queue) leasehold_worker_serves{ {{- $own -}} }) or vector(0))
     {{- end }}
   {{- end -}}
 sum(max by (tool) (leasehold_operations_prepared{ {{- $own -}} ,tool!="other"}))
-+ (sum(rate(leasehold_dispatch_duration_seconds_sum{ {{- $own -}} }[2m])) or vector(0))
++ (sum(leasehold_dispatch_calls_in_flight{ {{- $own -}} }) or vector(0))
 {{- end }}
 {{- end }}
 

@@ -11,15 +11,16 @@ type Dispatcher struct {
 	Intake
 	Writer
 
-	calls   *prometheus.HistogramVec
-	waited  *prometheus.HistogramVec
-	late    *prometheus.CounterVec
-	paused  *prometheus.CounterVec
-	pause   *prometheus.CounterVec
-	held    *prometheus.CounterVec
-	limited *prometheus.CounterVec
-	results prometheus.Gauge
-	bytes   prometheus.Gauge
+	calls    *prometheus.HistogramVec
+	inFlight *prometheus.GaugeVec
+	waited   *prometheus.HistogramVec
+	late     *prometheus.CounterVec
+	paused   *prometheus.CounterVec
+	pause    *prometheus.CounterVec
+	held     *prometheus.CounterVec
+	limited  *prometheus.CounterVec
+	results  prometheus.Gauge
+	bytes    prometheus.Gauge
 }
 
 // NewDispatcher registers the metrics of a dispatcher with these tools.
@@ -29,6 +30,8 @@ func NewDispatcher(r prometheus.Registerer, toolNames ...string) *Dispatcher {
 		Writer: newWriter(r),
 		calls: histograms(r, prefix+"dispatch_duration_seconds",
 			"Duration of tool calls, by outcome. A rising share of unknown outcomes indicates a failing remote service or network.", callBuckets(), "tool", "outcome"),
+		inFlight: gauges(r, prefix+"dispatch_calls_in_flight",
+			"Tool calls that this dispatcher is making, including long ones that have not ended. The autoscalers count them.", "tool"),
 		waited: histograms(r, prefix+"dispatch_wait_seconds",
 			"Time from preparing an operation to claiming it. It rises when a tool is paused or has too few slots or dispatchers.", spanBuckets(), "tool"),
 		late: counters(r, prefix+"dispatch_late_results_total",
@@ -52,7 +55,15 @@ func NewDispatcher(r prometheus.Registerer, toolNames ...string) *Dispatcher {
 	start(d.paused, toolNames...)
 	start(d.pause, toolNames...)
 	start(d.held, toolNames...)
+	for _, name := range toolNames {
+		d.InFlight(name, 0)
+	}
 	return d
+}
+
+// InFlight changes the number of a tool's calls in flight.
+func (d *Dispatcher) InFlight(tool string, change int) {
+	d.inFlight.WithLabelValues(tool).Add(float64(change))
 }
 
 // Called observes one call of a tool.

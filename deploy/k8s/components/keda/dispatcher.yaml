@@ -38,4 +38,4 @@ spec:
         # As in deploy/prometheus/adapter.yaml.
         query: >-
           sum(max by (tool) (leasehold_operations_prepared{namespace="leasehold",tool!="other"}))
-          + (sum(rate(leasehold_dispatch_duration_seconds_sum{namespace="leasehold"}[2m])) or vector(0))
+          + (sum(leasehold_dispatch_calls_in_flight{namespace="leasehold"}) or vector(0))
