@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
@@ -98,5 +99,17 @@ func TestMiddlewarePassesTheTenant(t *testing.T) {
 	env.UseTools(tool.Factory())
 	if got, err := env.RunJSON(workflow.Wrap(both, observe(slog.Default())), []byte("0")); string(got) != `"acme acme"` {
 		t.Errorf("got %s, %v", got, err)
+	}
+}
+
+func TestReindexCannotBeResumedAfterItsUndo(t *testing.T) {
+	t.Parallel()
+	env := setup(t)
+	workflowtest.Stub(env, "index_page", func(string) (string, error) { return "", functool.Reject("gone") })
+	if _, err := workflowtest.Run(env, reindex, "a.example"); err == nil {
+		t.Fatal("the run has succeeded")
+	}
+	if _, err := workflowtest.Retry[string](env); !errors.Is(err, protocol.ErrNotAllowed) {
+		t.Errorf("the retry has ended with %v", err)
 	}
 }
