@@ -64,15 +64,15 @@ tools:
 func TestAuthTLSAndProxyErrorsNameTheKey(t *testing.T) {
 	t.Parallel()
 	for config, want := range map[string]string{
-		`proxy: env`:                              `must be none, environment or a section with url, not "env"`,
-		`proxy: {url: "http://p:1", pass: x}`:     "config.proxy.pass (",
-		`tls: {insecure_skip_verify: true}`:       "config.tls.insecure_skip_verify (",
-		`tls: {min_version: 1.3}`:                 "must be text; put it in quotes",
-		`auth: {bearer: {token: x}}`:              "config.auth.bearer.token (",
-		`auth: {digest: {}}`:                      "config.auth.digest (",
-		`auth: {bearer: {token_file: /nowhere}}`:  "auth.bearer.token_file: read secret: open /nowhere",
-		`auth: {basic: {username: u}}`:            "auth.basic: needs exactly one of password_env and password_file",
-		`auth: {bearer: {token_env: NOT_SET_AT}}`: "auth.bearer.token_env: environment variable NOT_SET_AT is empty",
+		`proxy: env`:                                `must be none, environment or a section with url, not "env"`,
+		`proxy: {url: "http://p:1", pass: x}`:       "config.proxy.pass (",
+		`tls: {insecure_skip_verify: true}`:         "config.tls.insecure_skip_verify (",
+		`tls: {min_version: 1.3}`:                   "must be text; put it in quotes",
+		`auth: {bearer: {token: x}}`:                "config.auth.bearer.token (",
+		`auth: {digest: {}}`:                        "config.auth.digest (",
+		`auth: {bearer: {token_file: /nowhere}}`:    "auth.bearer.token_file: read secret: open /nowhere",
+		`auth: {basic: {username_env: NOT_SET_AT}}`: "auth.basic.username_env: environment variable NOT_SET_AT is empty",
+		`auth: {bearer: {token_env: NOT_SET_AT}}`:   "auth.bearer.token_env: environment variable NOT_SET_AT is empty",
 	} {
 		c, err := Load(Options{File: write(t, "tools: [{name: a, kind: http, config: {url: 'https://host/', "+config+"}}]")})
 		if err != nil {

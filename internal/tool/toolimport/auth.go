@@ -39,8 +39,8 @@ func (e *entry) authenticate(base *url.URL) error {
 	return nil
 }
 
-// requirements returns the operation's alternative ways to authenticate, with bearer before basic. With basic authentication, a
-// service often takes its API key as the user name, which would put the secret into the configuration.
+// requirements returns the operation's alternative ways to authenticate, with bearer before basic. A document does not say
+// whether its basic authentication has a password.
 func (e *entry) requirements() openapi3.SecurityRequirements {
 	list := slices.Clone(*cmp.Or(e.op.Security, &e.spec.Security))
 	first := func(scheme string) int {
@@ -89,8 +89,9 @@ func (e *entry) scheme(s *openapi3.SecurityScheme, scopes []string, variable str
 	case kind == "apiKey":
 		return e.apiKey(s, variable+"_KEY")
 	case kind == "http basic":
-		set(auth, "basic", mapping("username", Placeholder, "password_env", variable+"_PASSWORD"))
-		e.note("The document asks for basic authentication: fill in username, and set %s_PASSWORD.", variable)
+		set(auth, "basic", mapping("username_env", variable+"_USERNAME", "password_env", variable+"_PASSWORD"))
+		e.note("The document asks for basic authentication: set %[1]s_USERNAME and %[1]s_PASSWORD.", variable)
+		e.note("If the name is an API key without a password, remove password_env. If it is no secret, use username instead.")
 	case kind == "oauth2" && s.Flows != nil && s.Flows.ClientCredentials != nil:
 		raw := s.Flows.ClientCredentials.TokenURL
 		token, err := base.Parse(raw)

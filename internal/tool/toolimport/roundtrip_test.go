@@ -34,7 +34,7 @@ import (
 const secret = "s3cret-value"
 
 func TestMain(m *testing.M) {
-	for _, name := range []string{"KEY", "2_KEY", "TOKEN", "2_TOKEN", "PASSWORD", "SECRET"} {
+	for _, name := range []string{"KEY", "2_KEY", "TOKEN", "2_TOKEN", "USERNAME", "PASSWORD", "SECRET"} {
 		os.Setenv("TOOL_API_"+name, secret)
 	}
 	openapi3filter.RegisterBodyDecoder("application/scim+json", openapi3filter.JSONBodyDecoder)

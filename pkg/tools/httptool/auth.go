@@ -13,9 +13,12 @@ type Auth struct {
 	OAuth2 *OAuth2 `yaml:"oauth2"`
 }
 
-// Basic is a name and a password (RFC 7617).
+// Basic is a name and an optional password (RFC 7617). Some services take their API key as the name. It then comes from
+// UsernameEnv or UsernameFile, and is redacted like any secret.
 type Basic struct {
 	Username     string `yaml:"username"`
+	UsernameEnv  string `json:",omitempty" yaml:"username_env"`
+	UsernameFile string `json:",omitempty" yaml:"username_file"`
 	PasswordEnv  string `yaml:"password_env"`
 	PasswordFile string `yaml:"password_file"`
 }

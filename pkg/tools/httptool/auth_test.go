@@ -22,7 +22,8 @@ func TestAuthConfigErrorsNameTheKey(t *testing.T) {
 		{"a cancellation's header of the same name", "auth: {bearer: {token_env: T}}\ncancel: {url: 'https://host/', answers: [{status: [200], means: rejected}], headers: [{name: Authorization, value: x}]}\ncapabilities: {class: none, on_cancel: cancel}", "auth: conflicts with cancel.headers[0]"},
 		{"the key as that header", "auth: {bearer: {token_env: T}}\nkey: {header: Authorization}", "auth: conflicts with key.header"},
 		{"a header for the proxy", "headers: [{name: Proxy-Authorization, value: x}]", "headers[0]: would send proxy credentials to the remote service"},
-		{"no password", "auth: {basic: {username: u}}", "auth.basic: needs exactly one of password_env and password_file"},
+		{"a plain and a secret user", "auth: {basic: {username: u, username_env: U}}", "auth.basic: needs exactly one of username, username_env and username_file"},
+		{"two secret users", "auth: {basic: {username_env: U, username_file: /u}}", "auth.basic: needs exactly one of username_env and username_file"},
 		{"two passwords", "auth: {basic: {username: u, password_env: P, password_file: /p}}", "auth.basic: needs exactly one of password_env and password_file"},
 		{"no user", "auth: {basic: {password_env: P}}", "auth.basic.username: is missing"},
 		{"a user with a colon", "auth: {basic: {username: 'a:b', password_env: P}}", "auth.basic.username:"},
@@ -63,6 +64,9 @@ func TestMissingSecretFailsAtStartup(t *testing.T) {
 	broken := wiretest.File(t, "broken", []byte("two\nlines"))
 	for _, tt := range []struct{ section, want string }{
 		{"auth: {basic: {username: u, password_file: /nowhere}}", "auth.basic.password_file: read secret: open /nowhere"},
+		{"auth: {basic: {username_file: /nowhere}}", "auth.basic.username_file: read secret: open /nowhere"},
+		{"auth: {basic: {username_file: " + wiretest.File(t, "pair", []byte("key:\n")) + "}}", "auth.basic: the user name is blank or contains a colon"},
+		{"auth: {basic: {username_file: " + wiretest.File(t, "blank", []byte(" \n")) + "}}", "auth.basic: the user name is blank or contains a colon"},
 		{"secret_path_file: /nowhere", "secret_path: read secret: open /nowhere"},
 		{"auth: {bearer: {token_env: LEASEHOLD_TEST_NOT_SET}}", "auth.bearer.token_env: environment variable LEASEHOLD_TEST_NOT_SET is empty"},
 		{"auth: {bearer: {token_file: " + broken + "}}", "auth.bearer.token_file: cannot be sent in a header"},
@@ -96,7 +100,8 @@ func echo(status int) http.HandlerFunc {
 		w.Header().Set("Content-Type", "application/json")
 		w.Header().Set("X-Request-Id", r.Header.Get("Authorization"))
 		w.WriteHeader(status)
-		_, _ = fmt.Fprintf(w, `{"you sent": %q}`, r.Header.Get("Authorization"))
+		user, _, _ := r.BasicAuth()
+		_, _ = fmt.Fprintf(w, `{"you sent": %q}`, r.Header.Get("Authorization")+" "+user)
 	}
 }
 
@@ -107,6 +112,7 @@ func TestCredentialsAreRereadPerRequestAndRedacted(t *testing.T) {
 		first, second string // headers, before and after the file has changed
 	}{
 		{"basic", "auth: {basic: {username: us, password_file: %s}}", "Basic dXM6Zmlyc3QtcGFzc3dvcmQ=", "Basic dXM6c2Vjb25kLXBhc3N3b3Jk"},
+		{"key as the user name", "auth: {basic: {username_file: %s}}", "Basic Zmlyc3QtcGFzc3dvcmQ6", "Basic c2Vjb25kLXBhc3N3b3JkOg=="},
 		{"bearer", "auth: {bearer: {token_file: %s}}", "Bearer first-password", "Bearer second-password"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

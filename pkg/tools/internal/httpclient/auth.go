@@ -1,6 +1,7 @@
 package httpclient
 
 import (
+	"errors"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -92,12 +93,37 @@ func (c *checker) username(key, name string) {
 }
 
 func (c *checker) basic(b Basic) func(*secret.Redactor, http.RoundTripper) identity {
-	c.username("auth.basic.username", b.Username)
-	password := c.secretOf("auth.basic", "password", b.PasswordEnv, b.PasswordFile)
+	name, password := constant(b.Username), constant("")
+	switch {
+	case b.UsernameEnv == "" && b.UsernameFile == "":
+		c.username("auth.basic.username", b.Username)
+	case b.Username != "":
+		c.refuse("auth.basic", "needs exactly one of username, username_env and username_file")
+	default:
+		name = c.secretOf("auth.basic", "username", b.UsernameEnv, b.UsernameFile)
+	}
+	if b.PasswordEnv != "" || b.PasswordFile != "" {
+		password = c.secretOf("auth.basic", "password", b.PasswordEnv, b.PasswordFile)
+	}
 	return func(known *secret.Redactor, _ http.RoundTripper) identity {
-		return fixed(func() (string, error) { return basicValue(b.Username, password, known) })
+		return fixed(func() (string, error) {
+			user, err := name()
+			if err != nil {
+				return "", err
+			}
+			if b.Username == "" {
+				user = strings.TrimSpace(user) // unlike a password, a key has no spaces around it
+				if user == "" || strings.Contains(user, ":") {
+					return "", errors.New("auth.basic: the user name is blank or contains a colon; give only the name or key, without a password")
+				}
+				known.Learn(user)
+			}
+			return basicValue(user, password, known)
+		})
 	}
 }
+
+func constant(value string) secret.Source { return func() (string, error) { return value, nil } }
 
 func (c *checker) bearer(b Bearer) func(*secret.Redactor, http.RoundTripper) identity {
 	token := c.secretOf("auth.bearer", "token", b.TokenEnv, b.TokenFile)

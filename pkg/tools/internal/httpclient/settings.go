@@ -21,7 +21,7 @@ type Settings struct {
 }
 
 // Basic is auth.basic.
-type Basic struct{ Username, PasswordEnv, PasswordFile string }
+type Basic struct{ Username, UsernameEnv, UsernameFile, PasswordEnv, PasswordFile string }
 
 // Bearer is auth.bearer.
 type Bearer struct{ TokenEnv, TokenFile string }
