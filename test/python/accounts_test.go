@@ -19,7 +19,7 @@ import (
 func startAccounts(t *testing.T) *site {
 	t.Helper()
 	s := newSite(t, "accounts:app", "[billing, paying, quoting]", `[{name: pay, data: {request: {/card: omit-from-logs}}},
-	  {name: bill, config: {capabilities: {class: operation_query}}},
+	  {name: bill, pause_by_tenant: true, config: {capabilities: {class: operation_query}}},
 	  {name: quote, config: {capabilities: {read_only: true, attempts: 1}}}]`)
 	s.startAll()
 	return s

@@ -232,8 +232,11 @@ func (p *Pauser) recordFailure(s scope, v Verdict, began, now time.Time) (pause,
 func (p *Pauser) share(ctx context.Context, s scope, d time.Duration, v Verdict) (stored bool) {
 	reason := v.PauseReason
 	p.cfg.Paused(s.tool, d)
-	p.cfg.Logger.WarnContext(ctx, "claiming of a tool is paused",
-		"tool", s.tool, "tenant", s.tenant, "pause", d.String(), "reason", reason)
+	attrs := []any{"tool", s.tool, "tenant", s.tenant, "pause", d.String(), "reason", reason}
+	if v.Kind == tools.NotExecuted && !v.PauseByTenant && v.Tenant != "default" {
+		attrs = append(attrs, "advice", "if each tenant has its own account or limit at the service, set pause_by_tenant")
+	}
+	p.cfg.Logger.WarnContext(ctx, "claiming of a tool is paused", attrs...)
 	ctx, stop := context.WithTimeout(context.WithoutCancel(ctx), p.cfg.Timeout)
 	defer stop()
 	var err error

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"reflect"
-	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/lostfield"
@@ -31,6 +30,8 @@ type caller[In, Out any] struct {
 	hasQuery  bool
 	timeout   time.Duration
 	resources *resourceUser
+
+	pauseByTenant bool
 }
 
 func (c caller[In, Out]) RequestTimeout() time.Duration { return c.timeout }
@@ -67,9 +68,8 @@ func (c caller[In, Out]) Call(ctx context.Context, req tools.Request) tools.Outc
 	case ctx.Err() != nil:
 		return failure(tools.NotSent, ctx.Err())
 	}
-	var tenantRead atomic.Bool
-	out := c.invoke(context.WithValue(ctx, tenantReadKey{}, &tenantRead), c.call, req, in)
-	out.PauseByTenant = tenantRead.Load()
+	out := c.invoke(ctx, c.call, req, in)
+	out.PauseByTenant = c.pauseByTenant
 	if out.Kind == tools.Absent {
 		out.Kind = tools.Unknown
 	}

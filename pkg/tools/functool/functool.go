@@ -18,7 +18,6 @@ import (
 	"fmt"
 	"log/slog"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
@@ -66,6 +65,9 @@ type Options struct {
 	SetsState bool
 	// Attempts is [tools.Capabilities.Attempts].
 	Attempts int
+	// PauseByTenant declares that each tenant has its own account or limits at the service. [NotExecuted] then pauses the tool
+	// only for the call's tenant. The setting pause_by_tenant does the same.
+	PauseByTenant bool
 
 	// Resumable declares that the function is safe to run again, from the start or from any progress that it has saved. Such a
 	// function may work for days. A crash, a deploy, a database outage or an error ends only an attempt, and a reconciler starts the
@@ -109,7 +111,7 @@ func NewWithQuery[In, Out any](name string, options Options, call, query Func[In
 		Describe: func(any) (tools.Capabilities, error) { return capabilities, err },
 		New: func(_ string, _ any, deps tools.Deps) (tools.Adapter, tools.Capabilities, error) {
 			log := cmp.Or(deps.Logger, slog.Default())
-			base := caller[In, Out]{in, call, query != nil, options.Timeout, &resourceUser{log: log}}
+			base := caller[In, Out]{in, call, query != nil, options.Timeout, &resourceUser{log: log}, options.PauseByTenant}
 			if query != nil {
 				return querier[In, Out]{base, query}, capabilities, err
 			}
@@ -187,18 +189,11 @@ func Request(ctx context.Context) tools.Request {
 // IdempotencyKey returns the operation ID of [Request], which is the same in every attempt and query.
 func IdempotencyKey(ctx context.Context) string { return string(Request(ctx).OperationID) }
 
-// tenantReadKey holds an *atomic.Bool, which [Tenant] sets.
-type tenantReadKey struct{}
-
-// Tenant returns the tenant of [Request]. If a call has used Tenant and then returns [NotExecuted], the tool is paused
-// only for this tenant.
+// Tenant returns the tenant of [Request]. A tool that uses a credential for each tenant should set Options.PauseByTenant.
 //
 // A task's submitter chooses the tenant's name, and even ".." is valid. So look the name up in a table, and do not build a
 // path or a host name from it.
 func Tenant(ctx context.Context) string {
-	if read, ok := ctx.Value(tenantReadKey{}).(*atomic.Bool); ok {
-		read.Store(true)
-	}
 	tenant, _, _ := strings.Cut(IdempotencyKey(ctx), "/")
 	return tenant
 }

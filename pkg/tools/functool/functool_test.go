@@ -86,24 +86,21 @@ func TestFunctionGetsExactInputKeyAndDeadline(t *testing.T) {
 	}
 }
 
-func TestFunctionThatReadsItsTenantPausesOnlyThatTenant(t *testing.T) {
+func TestOnlyTheOptionLimitsAPauseToTheTenant(t *testing.T) {
 	t.Parallel()
-	a := adapter(t, func(ctx context.Context, read bool) (string, error) {
-		if read {
-			return functool.Tenant(ctx), nil
+	tenant := func(ctx context.Context, _ int) (string, error) { return functool.Tenant(ctx), nil }
+	req := tools.Request{OperationID: "acme/run/step/1", Body: []byte("1")}
+	for _, declared := range []bool{false, true} {
+		a, _, err := functool.NewWithQuery("t", functool.Options{PauseByTenant: declared}, tenant, tenant).New("t", nil, tools.Deps{})
+		if err != nil {
+			t.Fatal(err)
 		}
-		return "", nil
-	})
-	req := tools.Request{OperationID: "acme/run/step/1", Body: []byte("true")}
-	if got := a.Call(t.Context(), req); string(got.Result) != `"acme"` || !got.PauseByTenant {
-		t.Errorf("call: %+v", got)
-	}
-	if got := a.(tools.Querier).Query(t.Context(), req); string(got.Result) != `"acme"` {
-		t.Errorf("query: %+v", got)
-	}
-	req.Body = []byte("false")
-	if a.Call(t.Context(), req).PauseByTenant {
-		t.Error("a call that did not read its tenant would pause only that tenant")
+		if got := a.Call(t.Context(), req); string(got.Result) != `"acme"` || got.PauseByTenant != declared {
+			t.Errorf("with PauseByTenant %t: %+v", declared, got)
+		}
+		if got := a.(tools.Querier).Query(t.Context(), req); string(got.Result) != `"acme"` {
+			t.Errorf("query: %+v", got)
+		}
 	}
 }
 

@@ -61,7 +61,7 @@ func (a *adapter) Close() error {
 // Call implements tools.Adapter.
 func (a *adapter) Call(ctx context.Context, req tools.Request) tools.Outcome {
 	o := a.forRequest().send(ctx, req)
-	o.PauseByTenant = o.PauseByTenant || a.perTenant
+	o.PauseByTenant = a.perTenant
 	return o
 }
 
@@ -81,7 +81,6 @@ func (a *adapter) send(ctx context.Context, req tools.Request) tools.Outcome {
 		return a.redact(unsendable(err, req))
 	}
 	o := a.withPythonWait(a.judgeCall(x, v, req), x.Header)
-	o.PauseByTenant = a.python && x.Header.Get(perTenantHeader) != ""
 	if o.Kind == tools.Unknown && o.Ended == "" {
 		a.addEnding(&o, x)
 	}

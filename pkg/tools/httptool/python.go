@@ -23,8 +23,6 @@ const (
 	presetPython    = "python"
 	outcomeHeader   = "Leasehold-Outcome"
 	signatureHeader = "Leasehold-Signature"
-	// perTenantHeader says that the function has read its tenant.
-	perTenantHeader = "Leasehold-Per-Tenant"
 	// remoteIDHeader has the service's id for a job, percent-encoded. The app sends this header, possibly empty, when the
 	// function reports that the job is in progress. Later requests for the operation send the id back in the same header.
 	remoteIDHeader = "Leasehold-Remote-Id"

@@ -46,7 +46,7 @@ func tenants() []mutant {
 		},
 		{
 			"tenant: pause", "a tenant without a credential pauses the tool for all",
-			[]edit{{file: "pkg/internal/sending/call.go", old: " || outcome.PauseByTenant"}},
+			[]edit{{file: "pkg/internal/sending/call.go", old: "tool.PauseByTenant || "}},
 			test{"./test/python", "TestToolAndLookupUseTheAccountOfTheirTenant"},
 		},
 	}

@@ -16,7 +16,6 @@ class Call:
     """The operation's id, which is tenant/run/step/version."""
     traceparent: str | None = None
     remote_id: str = ""
-    tenant_was_read: bool = False
 
     @property
     def tenant(self) -> str:
@@ -83,7 +82,7 @@ def remote_id() -> str:
 def tenant() -> str:
     """Return the tenant of the call that a tool or its lookup is serving.
 
-    After this, a NotExecutedError pauses the tool only for that tenant.
+    Give a tool with an account for each tenant `pause_by_tenant: true`, or one refusal pauses it for all.
 
     Returns:
         The `tenant_id` of the task. Its submitter chooses it, and ".." is a valid name. So look it up in a
@@ -100,9 +99,7 @@ def tenant() -> str:
                 raise leasehold.NotExecutedError("the tenant has no account")
             return await account.charge(cents, key=leasehold.idempotency_key())
     """
-    call = _require("a tenant")
-    call.tenant_was_read = True
-    return call.tenant
+    return _require("a tenant").tenant
 
 
 @contextlib.contextmanager

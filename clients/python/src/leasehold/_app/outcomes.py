@@ -3,7 +3,6 @@
 Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
 `returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
 Leasehold-Bug marks what it raised as a programming error.
-Leasehold-Per-Tenant says that the function has read its tenant, so a refusal may concern only that tenant.
 Leasehold-Remote-Id has the id of a job that is in progress, and Leasehold-Busy-For the delay for a busy resource.
 """
 

@@ -107,8 +107,6 @@ class ToolServer:
         prepare = functools.partial(self._prepare, name, lookup, headers, body)
         self._loops.code.put_after_iteration(functools.partial(self._start, call, attempt, prepare))
         response = await attempt.response(self._loops.network)
-        if call.tenant_was_read:
-            response.headers["Leasehold-Per-Tenant"] = "1"
         if self._loops.stopping.is_set():  # or the caller's next request would meet the close of this connection
             response.headers["Connection"] = "close"
         return response
