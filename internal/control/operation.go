@@ -166,7 +166,7 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 	}
 	// An authorized resend counts as pending only if the database will allow it. One that was safe when it was authorized
 	// may no longer be, as when its key has expired. The operator can then authorize it again, and accept a duplicate.
-	pending := d.Authorized && (limits.AcceptedDuplicate || !limits.SkipsOnceWithin && (d.NoneExecuted || d.RetentionLeft > 0))
+	pending := d.Authorized && (limits.AcceptedDuplicate || !limits.SkipsOnceWithin && (d.NoneExecuted || d.RetentionLeft > 0 || caps.Repeatable && caps.RetentionMS == 0))
 	choices := tools.Choices(caps, tools.Desk{
 		Status: string(d.Status),
 		Facts: tools.Facts{

@@ -39,6 +39,17 @@ CREATE TABLE leasehold.tenant_pauses (
   PRIMARY KEY (tenant_id, tool_name)
 ) WITH (fillfactor = 50);
 
+-- The last resend of a repeatable call that was granted since a pause (order/resend_probe.sql). The key is that of the pause.
+-- Writers: reconcilers.
+CREATE TABLE leasehold.resend_probes (
+  tool_name    text COLLATE "C" NOT NULL,
+  -- '' stands for the whole tool.
+  tenant_id    text COLLATE "C" NOT NULL,
+  operation_id text COLLATE "C" NOT NULL,
+  granted_at   timestamptz NOT NULL,
+  PRIMARY KEY (tool_name, tenant_id)
+);
+
 -- The use of a tool's fleet-wide limits (order/tool_limit.sql). The limits themselves are configuration.
 -- Writers: dispatchers, reconcilers.
 CREATE TABLE leasehold.tool_usage (
@@ -100,6 +111,14 @@ CREATE TABLE leasehold.freed_resources (
   oldest    timestamptz NOT NULL,
   change_id uuid NOT NULL DEFAULT gen_random_uuid(),
   PRIMARY KEY (tool_name, change_id)
+);
+
+-- Resources on which an earlier attempt of a repeatable call can still act, even if that call has succeeded (order/resource.sql).
+-- Writers: reconcilers.
+CREATE TABLE leasehold.busy_resources (
+  -- resource_hash of the tool and the resource. A collision only delays a call.
+  resource_hash bigint PRIMARY KEY,
+  busy_until    timestamptz NOT NULL
 );
 
 -- Runs ---------------------------------------------------------------------

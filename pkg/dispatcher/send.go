@@ -8,12 +8,16 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/toolcall"
+	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tracing"
 )
+
+// firstResend bounds the delay before a repeatable call's first resend. Reconcilers double it for each further one.
+const firstResend = 250 * time.Millisecond
 
 // send makes the single attempt for a claim, and queues the result for storage.
 func (d *Dispatcher) send(ctx context.Context, tool tools.Tool, op store.ClaimedOperation, deadline sending.Deadline) {
@@ -31,8 +35,11 @@ func (d *Dispatcher) send(ctx context.Context, tool tools.Tool, op store.Claimed
 	d.hooks.Outcome(group, string(verdict.Kind), verdict.Took, tracing.Kept(ctx))
 	left := d.pauser.Observe(ctx, group, verdict, began)
 	verdict = sending.RejectExhaustedRead(ctx, d.store, d.cfg.StoreTimeout, tool, op.Claim.OperationID, verdict)
-	if verdict.Attention != "" {
+	switch {
+	case verdict.Attention != "":
 		left = 0 // a delay would schedule a round
+	case tool.Capabilities.Repeatable && !verdict.Status.Final():
+		left = max(left, backoff.Delay(firstResend, firstResend, 1))
 	}
 
 	level := slog.LevelDebug

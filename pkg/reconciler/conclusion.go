@@ -59,8 +59,11 @@ func (rd round) decided(d resolution.Decision) conclusion {
 func (rd round) fromLateResponse(d resolution.Decision, late store.LateAnswer) conclusion {
 	c := rd.decided(d)
 	reason := "a response arrived after its claim was lost"
-	if late.CalledBack {
+	switch {
+	case late.CalledBack:
 		reason, c.ResolvedBy = "the tool called back", resolution.ByCallback
+	case rd.op.Overlapped:
+		reason = "a stored response decides it, now that no earlier attempt can interfere"
 	}
 	c.RemoteID, c.Result, c.Evidence = late.RemoteID, late.Result, roundEvidence(reason, sending.Verdict{})
 	return c

@@ -130,7 +130,7 @@ func TestSettleWindowRequiresSteadyClock(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rd := round{before: protocol.Now(), after: protocol.Now(), steady: tc.steady}
 				rd.op.SinceSend, rd.op.SettleLeft = tc.sinceSend, tc.settleLeft
-				if got := rd.facts().SettleLeft; (got - tc.waits).Abs() > rd.before.Elapsed() {
+				if got := max(rd.facts().SettleLeft, rd.facts().ClockLeft); (got - tc.waits).Abs() > rd.before.Elapsed() {
 					t.Errorf("waits %s, want %s", got, tc.waits)
 				}
 			})

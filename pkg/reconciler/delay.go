@@ -19,6 +19,8 @@ func (r *Reconciler) delay(rd round, f tools.Facts, s tools.Step, took time.Dura
 	switch {
 	case isAnsweredPoll(f):
 		return max(r.pollGap(rd.op.SinceSend), s.Wait) // s.Wait has the service's own delay
+	case f.Asked == tools.Succeeded && s.Wait > 0:
+		return s.Wait
 	case isEarlyQuery(f):
 		// The effect may appear at any moment, and a query that finds it resolves the operation at once, so keep querying.
 		// These rounds are not counted, so the gap grows with the attempt's age instead. windowLeft caps the gap, so that the
@@ -56,7 +58,7 @@ func (r *Reconciler) pollGap(age time.Duration) time.Duration {
 func isAnsweredPoll(f tools.Facts) bool { return f.Asked == tools.InProgress && f.Cancelled == "" }
 
 // windowLeft returns how long after the start of the round a query can still miss the effect.
-func windowLeft(f tools.Facts) time.Duration { return max(f.SettleLeft, f.ResendAfter) }
+func windowLeft(f tools.Facts) time.Duration { return max(f.SettleLeft, f.ResendAfter, f.ClockLeft) }
 
 // isEarlyQuery reports whether the round's query found nothing or failed, at a time when the effect could still appear.
 // A failed poll of a job that the service has accepted is not early: the service should know that job already.
@@ -70,6 +72,10 @@ func (r *Reconciler) firstBackoff() time.Duration {
 	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, 1)
 }
 
+// backoff starts one doubling lower for a repeatable call, which continues the dispatcher's first delay.
 func (r *Reconciler) backoff(rd round) time.Duration {
+	if rd.capabilities.Repeatable {
+		return backoff.Delay(r.cfg.RetryBase/2, r.cfg.RetryCap, rd.op.Rounds)
+	}
 	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, rd.op.Rounds)
 }

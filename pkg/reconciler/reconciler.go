@@ -91,6 +91,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 	}
 	helpers.Go(func() { r.run(background, sweep{"measure ledger", r.cfg.StatsEvery, nil, r.inTime(r.reportStats)}) })
 	helpers.Go(func() { r.watch(ctx) })
+	helpers.Go(func() { r.listen(ctx) })
 	helpers.Go(func() {
 		if err := r.writer.Run(background); err != nil {
 			r.log.DebugContext(background, "result writer ended early", "error", err)

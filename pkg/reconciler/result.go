@@ -59,6 +59,9 @@ func (r *Reconciler) settled(ctx context.Context, c conclusion, err error) {
 	if err == nil {
 		c.span.Settled(c.Status, c.ResolvedBy)
 	}
+	if r.isRepeatable(c.tool) {
+		r.pollDue.set() // to learn when the next quick resend is due
+	}
 	switch {
 	case err == nil && final:
 		r.hooks.Resolved(r.tools.Group(c.tool), string(c.Status), c.ResolvedBy, c.age)
@@ -87,6 +90,12 @@ func (r *Reconciler) afterRefusal(ctx context.Context, log *slog.Logger, c concl
 	d := resolution.AfterRefusal(tools.Kind(c.Basis), c.rounds)
 	open := c.asUnknown(resolution.Refused, err, d.Attention, backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, c.rounds))
 	open.Basis = string(d.Basis)
+	if c.Status == protocol.OperationSucceeded && r.isRepeatable(c.tool) {
+		// The database has kept a resend's response as evidence, so the next round follows at once.
+		log.InfoContext(ctx, "success waits for an unanswered attempt")
+		open.Evidence, open.NextAttempt = jsonObject("reason", "an unanswered attempt may still take effect"), r.firstBackoff()
+		return open
+	}
 	if c.Basis != string(tools.Rejected) {
 		log.ErrorContext(ctx, "reconciliation result was refused", "error", err)
 		return open

@@ -27,10 +27,11 @@ func (r *Reconciler) caller(ctx context.Context, rd round) callFunc {
 	}.Call
 }
 
-// stagger delays the resend of a resumable call by a random time, so that calls which were interrupted together start again one
-// after another. If one of them has ended their process, the others can then show progress before it does so again.
+// stagger delays the resend of a resumable call by a random time after a crash, so that its process's calls start again one after
+// another. If one of them has ended that process, the others can then show progress before it does so again. A repeatable call
+// waits only if it has crashed again without progress.
 func (r *Reconciler) stagger(ctx context.Context, rd round) {
-	if toolcall.IsResumable(rd.tool) {
+	if toolcall.IsResumable(rd.tool) && !rd.op.Ended && (!rd.capabilities.Repeatable || rd.op.Rounds > 1) {
 		loops.Sleep(ctx, rand.N(1+min(sending.RenewalGap(rd.tool.Capabilities), r.cfg.ClaimTTL/3)))
 	}
 }

@@ -33,6 +33,8 @@ type Store interface {
 	TerminateStuck(ctx context.Context, after time.Duration) (int, error)
 	// LookForWork reports which sweeps may have work. The result is advisory.
 	LookForWork(ctx context.Context, tools []string) (store.WorkDue, error)
+	// Listen calls f for each notification on channel, until ctx ends or the connection is lost.
+	Listen(ctx context.Context, channel string, f func(store.Hint)) error
 	// ClampLeases shortens leases that are too long because the clock was set back.
 	ClampLeases(ctx context.Context, limit int) ([]store.ClampedLease, error)
 	// ArchiveTasks scans the runs that follow after, and archives up to limit tasks whose retention

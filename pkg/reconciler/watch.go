@@ -3,16 +3,36 @@ package reconciler
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/loops"
 	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/protocol"
+	"github.com/leasehold/leasehold/pkg/store"
 )
 
 // silentSlack makes terminateStuck schedule the next poll slightly after an unresponsive client's transaction reaches
 // the age StuckAfter. A poll that came just before that moment would have to be repeated.
 const silentSlack = 20 * time.Millisecond
+
+// shortestPoll limits how often the watch polls while many unknown operations become due one after another.
+const shortestPoll = 25 * time.Millisecond
+
+// listen makes the watch poll when a dispatcher has scheduled a quick resend. A reconciler without a repeatable tool saves the
+// connection, because its polls are soon enough.
+func (r *Reconciler) listen(ctx context.Context) {
+	if slices.ContainsFunc(r.tools.Names(), r.isRepeatable) {
+		loops.Listen(ctx, r.log.With("channel", store.ChannelRounds), store.ErrNoHints, func() error {
+			return r.store.Listen(ctx, store.ChannelRounds, func(store.Hint) { r.pollDue.set() })
+		})
+	}
+}
+
+func (r *Reconciler) isRepeatable(name string) bool {
+	tool, _ := r.tools.Get(name)
+	return tool.Capabilities.Repeatable
+}
 
 // watch polls for all kinds of work with one query, and sets the triggers of the loops that have
 // some. An idle reconciler makes few other queries.
@@ -24,7 +44,8 @@ func (r *Reconciler) watch(ctx context.Context) {
 		stop()
 		if err == nil {
 			failures = 0
-			r.pollDue.wait(ctx, next)
+			loops.Sleep(ctx, min(next, shortestPoll))
+			r.pollDue.wait(ctx, next-shortestPoll)
 			continue
 		}
 		if ctx.Err() != nil {
@@ -70,6 +91,9 @@ func (r *Reconciler) poll(ctx context.Context) (next time.Duration, err error) {
 	}
 	r.recovery.setDue(found.Recovery)
 	next = backoff.Spread(min(r.cfg.WatchEvery, r.cfg.SweepEvery, r.cfg.Poll))
+	if found.Round.After(found.At) {
+		next = min(next, max(found.Round.Sub(found.At), shortestPoll))
+	}
 	if found.Schedule.After(found.At) {
 		next = min(next, found.Schedule.Sub(found.At))
 	} else if !found.Schedule.IsZero() {

@@ -37,6 +37,7 @@ var unpinned = map[string]string{
 	"lacks_intent":         "inlined; reads no table",
 	"is_progress":          "inlined; reads no table",
 	"is_resumable":         "inlined; reads no table",
+	"may_overlap":          "inlined; reads no table",
 	"run_matches":          "inlined; reads no table",
 	"tenant_of_lane":       "inlined; reads no table",
 	"recent_errors":        "inlined; qualifies its tables",

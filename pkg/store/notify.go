@@ -20,6 +20,8 @@ const (
 	ChannelRuns       = "leasehold_runs"
 	ChannelOperations = "leasehold_operations"
 	ChannelResults    = "leasehold_results"
+	// ChannelRounds tells reconcilers that an unknown operation may be due before their next poll.
+	ChannelRounds = "leasehold_rounds"
 )
 
 // Hint is a notification that work may be available. It only reduces latency: polling finds the

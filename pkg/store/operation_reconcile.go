@@ -38,7 +38,7 @@ func (s *Store) DueTools(ctx context.Context) ([]string, error) {
 const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_version, tool_name AS tool, request_digest AS digest,
     attempts AS attempt, first_send_at, coalesce(remote_id, '') AS remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,
     run_live, coalesce(last_basis, '') AS last_basis, none_executed, taken_at, since_send_ms, cancelling, authorized,
-    registered_incarnation, registered_epoch
+    registered_incarnation, registered_epoch, ended, overlapped, succeed_after_ms
   FROM leasehold.take_doubts($1, $2, $3, $4, $5::text::jsonb)`
 
 const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_status, late_remote_id, late_result,
@@ -81,13 +81,14 @@ func scanUnknown(row pgx.CollectableRow, owner protocol.Owner) (Doubt, error) {
 		RegisteredEpoch       protocol.Epoch
 		FirstSendAt           zeronull.Timestamptz
 
-		UnknownMS, SinceSendMS, ResendAfterMS, RetentionLeftMS, SettleLeftMS pgtype.Int8
+		UnknownMS, SinceSendMS, ResendAfterMS, RetentionLeftMS, SettleLeftMS, SucceedAfterMS pgtype.Int8
 	}](row)
 	d := v.Doubt
 	d.Claim = protocol.Claim{OperationID: v.OperationID, Owner: owner, Revision: v.Revision}
 	d.Fence = protocol.Fence{Incarnation: v.RegisteredIncarnation, Epoch: v.RegisteredEpoch}
 	d.FirstSentAt, d.UnknownSince, d.SinceSend = time.Time(v.FirstSendAt), millis(v.UnknownMS.Int64), millis(v.SinceSendMS.Int64)
 	d.ResendAfter, d.RetentionLeft, d.SettleLeft = millis(v.ResendAfterMS.Int64), millis(v.RetentionLeftMS.Int64), millis(v.SettleLeftMS.Int64)
+	d.SucceedAfter = millis(v.SucceedAfterMS.Int64)
 	return d, err
 }
 

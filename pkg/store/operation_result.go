@@ -3,6 +3,8 @@ package store
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgtype"
@@ -62,6 +64,9 @@ func (s *Store) completed(results []OperationResult, rows []completedRow) []Oper
 	s.notifyFinished(out, func(i int) bool { return results[i].Status.Final() })
 	if woke {
 		s.notifier.send(ChannelRuns)
+	}
+	if slices.ContainsFunc(results, func(r OperationResult) bool { return r.NextAttempt > 0 && r.NextAttempt < time.Second }) {
+		s.notifier.send(ChannelRounds)
 	}
 	return out
 }

@@ -132,6 +132,9 @@ type Doubt struct {
 	SinceSend time.Duration
 	// ResendAfter is the time until no earlier sender can be alive. If it is <= 0, none can be.
 	ResendAfter time.Duration
+	// Ended, Overlapped and SucceedAfter are described in tools.Facts.
+	Ended, Overlapped bool
+	SucceedAfter      time.Duration
 	// RetentionLeft is how long a resend with the same key remains allowed. If it is <= 0, none is
 	// allowed.
 	RetentionLeft time.Duration

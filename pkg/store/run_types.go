@@ -273,6 +273,8 @@ type WorkDue struct {
 	Silent time.Duration
 	// At is the database's time during the call.
 	At time.Time
+	// Round is when the first unknown operation is due. It is zero if none is scheduled.
+	Round time.Time
 	// Schedule is when the first schedule is due. It is zero if none is active.
 	Schedule time.Time
 	// Recovery reports that a reconciler has work after a failover or restore that lost commits. Either a lookup is due, or it

@@ -66,6 +66,8 @@ var mutableColumns = map[string]map[string]string{
 	"repeat_sweeps":         {"*": "no history: the position of a sweep"},
 	"blocked_ranges":        {"*": "no history: what a claim can skip"},
 	"freed_resources":       {"*": "no history: an outbox"},
+	"busy_resources":        {"*": "no history: the operation's journal has it"},
+	"resend_probes":         {"*": "no history: part of a pause"},
 	"kept_ranges":           {"*": "no history: what a pass can skip"},
 	"running_steps":         {"*": "no history: a report"},
 	"notification_subjects": {"*": "no history: an index of notifications"},

@@ -138,7 +138,7 @@ const (
 	// ClassOperationQuery means that effects can be looked up by operation ID.
 	ClassOperationQuery Class = "operation_query"
 	// ClassNone offers no protection. A request that may have had an effect is never
-	// resent automatically.
+	// resent automatically, unless the tool is repeatable.
 	ClassNone Class = "none"
 )
 
@@ -212,6 +212,10 @@ type Capabilities struct {
 	// until this many attempts have reached the tool. With ReadOnly, the call is rejected once the tool has returned this
 	// many errors.
 	Attempts int `json:"attempts,omitempty"`
+	// Repeatable declares that two attempts have the effect of one, even if they overlap. That is true of an upsert, and of a
+	// request with an idempotency key if the service refuses a concurrent duplicate. After an unknown outcome, the call is
+	// then resent within a fraction of a second.
+	Repeatable bool `json:"repeatable,omitempty"`
 	// HeartbeatMS, if positive, makes the tool resumable: its claims last this many milliseconds, and are renewed while a call
 	// works. Only function tools can use that; see functool.Options.Resumable.
 	HeartbeatMS int64 `json:"heartbeat_ms,omitempty"`

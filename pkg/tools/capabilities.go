@@ -131,6 +131,12 @@ func (c Capabilities) Validate() error {
 	if c.Attempts > 0 && !c.allowsAttempts() {
 		refuse("attempts: needs absence_is_proof or read_only, because otherwise another attempt could repeat the effect")
 	}
+	if c.Repeatable && c.Attempts > 0 && !c.ReadOnly {
+		refuse("repeatable: allows no attempts, because the call is resent without a proof of absence")
+	}
+	if c.Repeatable && c.Class == ClassIdempotencyKey && c.RetentionMS == 0 && !c.ReadOnly {
+		refuse("repeatable: with class %q it needs retention, because a resend is safe only while the service knows the key", c.Class)
+	}
 	if c.HeartbeatMS != 0 {
 		errs = append(errs, c.validateResumable())
 	}
@@ -139,13 +145,13 @@ func (c Capabilities) Validate() error {
 
 // validateResumable allows ClassNone for a read, and because the database reduces a call to that class if its senders' settings differ.
 func (c Capabilities) validateResumable() error {
-	repeatable := c.Class == ClassDeterministicID && c.KeyCheckedFirst && c.OnCancel == OnCancelComplete
+	resumes := c.Class == ClassDeterministicID && c.KeyCheckedFirst && c.OnCancel == OnCancelComplete
 	switch {
 	case c.HeartbeatMS < (5*time.Second).Milliseconds() || c.HeartbeatMS > (10*time.Minute).Milliseconds():
 		return errors.New("heartbeat: must be from 5s to 10m")
 	case c.Query || c.CallsBack || c.Polls:
 		return errors.New("heartbeat: a resumable tool has no query, poll or callback")
-	case !repeatable && c.Class != ClassNone:
+	case !resumes && c.Class != ClassNone:
 		return errors.New("heartbeat: needs a resumable function tool")
 	}
 	return nil
@@ -204,6 +210,8 @@ type CapabilityConfig struct {
 	SetsState bool `yaml:"sets_state"`
 	// Attempts is how often a read, or a call that is proven absent, is tried.
 	Attempts int `yaml:"attempts"`
+	// Repeatable declares that two attempts have the effect of one, even if they overlap.
+	Repeatable bool `yaml:"repeatable"`
 }
 
 // Capabilities converts c. query reports whether the tool supports queries.
@@ -230,5 +238,6 @@ func (c CapabilityConfig) Capabilities(query bool) Capabilities {
 		SeparateApprover: c.SeparateApprover,
 		SetsState:        c.SetsState,
 		Attempts:         c.Attempts,
+		Repeatable:       c.Repeatable,
 	}
 }

@@ -122,7 +122,10 @@ func resendChoice(c Capabilities, d Desk) Choice {
 	case d.InHand > 0:
 		return Choice{Decision: DecideResend, Why: "a reconciler is processing the operation", NotBefore: d.InHand}
 	}
-	yes := Choice{Decision: DecideResend, Allowed: true, NotBefore: max(d.ResendAfter, d.Paused, 0)}
+	yes := Choice{Decision: DecideResend, Allowed: true, NotBefore: max(d.Paused, 0)}
+	if !overlaps(c, d.Facts) {
+		yes.NotBefore = max(yes.NotBefore, d.ResendAfter)
+	}
 	if yes.NotBefore > 0 {
 		yes.Why = "the resend waits until no attempt is in flight and the tool is not paused"
 	}
@@ -143,7 +146,7 @@ func (c Capabilities) deduplicates(f Facts) bool {
 		return c.ReadOnly || !f.MayForgetID
 	case ClassOperationQuery, ClassNone:
 	}
-	return c.ReadOnly
+	return c.ReadOnly || c.Repeatable
 }
 
 func settle(d Desk) Choice {

@@ -54,8 +54,14 @@ type Facts struct {
 	RunLive bool
 	// ResendAfter is the time until no attempt or cancellation can be in flight: the
 	// end of the last claim or grant plus the maximum request time. Zero or less means
-	// now. A read-only tool's resend does not wait for it.
+	// now. The resend of a read-only or repeatable tool does not wait for it.
 	ResendAfter time.Duration
+	// Ended reports whether the sender of the last attempt has recorded its outcome.
+	Ended bool
+	// Overlapped reports whether the last attempt began while an earlier one could still take effect.
+	Overlapped bool
+	// SucceedAfter is the time until no unanswered attempt of a repeatable call can overwrite what its run does next.
+	SucceedAfter time.Duration
 	// RetentionLeft is the time until the key expires. Zero or less means expired or
 	// unknown.
 	RetentionLeft time.Duration
@@ -66,6 +72,8 @@ type Facts struct {
 	// SettleLeft is the time until queries must show the effect. Zero or less means
 	// now.
 	SettleLeft time.Duration
+	// ClockLeft is how long the database's clock must still run without a jump before the other times can be relied on.
+	ClockLeft time.Duration
 	// RetryAfter is the delay that the remote service requested.
 	RetryAfter time.Duration
 	// Rounds is the number of earlier reconciliation rounds.
@@ -75,7 +83,11 @@ type Facts struct {
 }
 
 // windowLeft returns the time until no request can be in flight, and a query sees what the last one did.
-func (f Facts) windowLeft() time.Duration { return max(f.ResendAfter, f.SettleLeft) }
+func (f Facts) windowLeft() time.Duration { return max(f.ResendAfter, f.SettleLeft, f.ClockLeft) }
+
+// overlaps reports whether a resend may begin while an earlier attempt can still take effect. That helps only a run that waits
+// for the call. For any other, a resumable call is resent to remove its work, which must follow all writes.
+func overlaps(c Capabilities, f Facts) bool { return c.Repeatable && f.RunLive }
 
 // Step is the result of [Converge].
 type Step struct {
@@ -113,7 +125,13 @@ func Converge(c Capabilities, f Facts) Step {
 		// after many rounds suggests that the database keeps refusing the resend, so an operator must look at the
 		// operation.
 		refused := f.Authorized && s.Do == ActionResend
-		if f.Rounds >= RoundsBeforePerson && (refused || !working && !retrying) {
+		// A success that only waits for a late attempt needs no operator either.
+		succeeding := c.Repeatable && (f.Basis == Succeeded || f.Asked == Succeeded) && s.Do == ActionWait
+		limit := RoundsBeforePerson
+		if c.Repeatable {
+			limit++ // its backoff starts one doubling lower
+		}
+		if f.Rounds >= limit && (refused || !working && !retrying && !succeeding) {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
 		}
 	}
@@ -135,6 +153,9 @@ func decide(c Capabilities, f Facts) Step {
 		// The effect may be an earlier attempt's. If the run went on and deleted it, the resend would create it again.
 		return wait(f.ResendAfter, "the effect exists, but a resend may still be in flight")
 	}
+	if f.SucceedAfter > 0 && !f.Cancelling && (f.Basis == Succeeded || f.Asked == Succeeded) {
+		return wait(f.SucceedAfter, "the effect exists, but an unanswered attempt could still overwrite the run's next step")
+	}
 	if f.Asked != "" {
 		return afterQuery(c, f)
 	}
@@ -151,6 +172,11 @@ func decide(c Capabilities, f Facts) Step {
 	case Rejected:
 		if f.CoversAll || c.ReadOnly {
 			return failed("the remote service rejected the request")
+		}
+		if f.Overlapped && (c.KeyCheckedFirst || c.Class == ClassIdempotencyKey) && mayResend(c, f) && c.deduplicates(f) {
+			// The rejection of a resend that follows all other attempts can account for them.
+			c.Repeatable = false
+			return resend(c, f, "the rejected attempt overlapped an earlier one, which may have arrived later")
 		}
 	case NotSent, NotExecuted:
 		if f.CoversAll {
@@ -172,13 +198,13 @@ func decide(c Capabilities, f Facts) Step {
 		return readOnlyStep(c, f)
 	}
 	if c.HeartbeatMS > 0 && c.Class == ClassDeterministicID {
-		return resumeStep(f)
+		return resumeStep(c, f)
 	}
 	if c.Query {
 		return Step{Do: ActionQuery, Reason: "the tool supports queries"}
 	}
 	if f.Authorized {
-		return resend(f, "an operator authorized a resend")
+		return resend(c, f, "an operator authorized a resend")
 	}
 	return withoutQuery(c, f, "the idempotency key makes a resend safe")
 }
@@ -213,7 +239,10 @@ func afterQuery(c Capabilities, f Facts) Step {
 		return readOnlyStep(c, f)
 	}
 	if f.Authorized {
-		return resend(f, "the query was inconclusive and an operator authorized a resend")
+		return resend(c, f, "the query was inconclusive and an operator authorized a resend")
+	}
+	if repeats(c, f) {
+		return resend(c, f, "the query was inconclusive, and the tool is repeatable")
 	}
 	if c.Class == ClassIdempotencyKey {
 		if s := withoutQuery(c, f, "the query was inconclusive; the idempotency key makes a resend safe"); s.Do == ActionResend {
@@ -247,32 +276,35 @@ func afterCancel(f Facts) Step {
 // absent returns the next step after a query found nothing. That alone is no proof: the effect may
 // not be visible yet, or an attempt may still be in flight.
 func absent(c Capabilities, f Facts) Step {
+	if repeats(c, f) && overlaps(c, f) {
+		return resend(c, f, "the query found nothing, and the tool is repeatable")
+	}
+	// After a rejected resend, another one would only be rejected again.
+	mayRepeat := mayResend(c, f) && f.Basis != Rejected && !f.MayForgetID
+	deduplicated := mayRepeat && c.Attempts == 0 && !c.ReadOnly && c.deduplicates(f)
+	if deduplicated && f.Ended {
+		f.ClockLeft = 0 // the resend does not rely on a proof of absence
+	}
 	if early := max(f.windowLeft(), f.RetryAfter); early > 0 {
 		return wait(early, "the query found nothing, but the effect may not be visible yet or an attempt may be in flight")
 	}
 	if f.Authorized {
-		return resend(f, "the query found nothing and an operator authorized a resend")
+		return resend(c, f, "the query found nothing and an operator authorized a resend")
 	}
 	if c.ReadOnly {
 		return readOnlyStep(c, f)
 	}
-	// After a rejected resend, another one would only be rejected again.
-	if mayResend(c, f) && f.Basis != Rejected && !f.MayForgetID {
-		if f.Delivered < c.Attempts {
-			return Step{Do: ActionResend, Reason: "the query proved absence, and the call has attempts left"}
-		}
-		if c.Attempts > 0 {
-			return failed("the query proved absence, and the call has used all its attempts")
-		}
-		switch c.Class {
-		case ClassIdempotencyKey:
-			if f.RetentionLeft > 0 {
-				return Step{Do: ActionResend, Reason: "the query found nothing; the idempotency key makes a resend safe"}
-			}
-		case ClassDeterministicID:
-			return Step{Do: ActionResend, Reason: "the query found nothing; the deterministic ID makes a resend safe"}
-		case ClassOperationQuery, ClassNone:
-		}
+	switch {
+	case mayRepeat && f.Delivered < c.Attempts:
+		return Step{Do: ActionResend, Reason: "the query proved absence, and the call has attempts left"}
+	case mayRepeat && c.Attempts > 0:
+		return failed("the query proved absence, and the call has used all its attempts")
+	case deduplicated && c.Class == ClassIdempotencyKey:
+		return Step{Do: ActionResend, Reason: "the query found nothing; the idempotency key makes a resend safe"}
+	case deduplicated && c.Class == ClassDeterministicID:
+		return Step{Do: ActionResend, Reason: "the query found nothing; the deterministic ID makes a resend safe"}
+	case deduplicated:
+		return Step{Do: ActionResend, Reason: "the query found nothing, and the tool is repeatable"}
 	}
 	if c.AbsenceIsProof {
 		return failed("the query found nothing, which proves absence for this tool")
@@ -297,7 +329,7 @@ func notExecuted(c Capabilities, f Facts) Step {
 	if !mayResend(c, f) {
 		return failed("the request was not executed and its run no longer wants it")
 	}
-	return resend(f, "the request has not been executed")
+	return resend(c, f, "the request has not been executed")
 }
 
 // readOnlyStep returns the next step for a read-only tool.
@@ -306,14 +338,22 @@ func readOnlyStep(c Capabilities, f Facts) Step {
 		return failed("the tool is read-only and its run no longer wants the result")
 	}
 	f.ResendAfter = 0 // overlapping reads are safe
-	return resend(f, "the tool is read-only")
+	return resend(c, f, "the tool is read-only")
 }
 
-// resumeStep returns the next step for a resumable tool. Its attempts must not overlap, and no query can tell whether one still
-// works. So it waits as long as a proof of absence would, which also allows for a jump of the database's clock.
-func resumeStep(f Facts) Step {
-	f.ResendAfter = f.windowLeft()
-	return resend(f, "the tool is resumable")
+// resumeStep returns the next step for a resumable tool. Unless it is repeatable, its attempts must not overlap, and no query can
+// tell whether one still works.
+func resumeStep(c Capabilities, f Facts) Step {
+	f.ResendAfter = max(f.ResendAfter, f.SettleLeft)
+	if !f.Ended {
+		f.ResendAfter = f.windowLeft() // a jump of the database's clock may have ended the claim of a sender that is still alive
+	}
+	return resend(c, f, "the tool is resumable")
+}
+
+// repeats reports whether a call that may have been executed is resent because its tool is repeatable.
+func repeats(c Capabilities, f Facts) bool {
+	return c.Repeatable && mayResend(c, f) && f.Basis != Rejected && c.deduplicates(f)
 }
 
 // withoutQuery returns the next step when the request may have been executed and no query can tell.
@@ -323,7 +363,9 @@ func withoutQuery(c Capabilities, f Facts, reason string) Step {
 		return cancel(f, "the outcome is unknown and the run has ended")
 	case f.Basis == Rejected:
 		return manualReview("the remote service rejected one attempt, but another attempt may have taken effect")
-	case c.Class != ClassIdempotencyKey:
+	case repeats(c, f):
+		return resend(c, f, "the tool is repeatable")
+	case c.Class != ClassIdempotencyKey && !c.Repeatable:
 		return manualReview("the outcome is unknown and a resend could duplicate the effect")
 	case !mayResend(c, f):
 		return manualReview("the outcome is unknown and the run has ended")
@@ -333,7 +375,7 @@ func withoutQuery(c Capabilities, f Facts, reason string) Step {
 		}
 		return manualReview("the outcome is unknown and the idempotency key may have expired")
 	}
-	return resend(f, reason)
+	return resend(c, f, reason)
 }
 
 // mayResend reports whether the run's state allows a resend. After the run has ended, that needs an
@@ -357,7 +399,10 @@ func cancel(f Facts, reason string) Step {
 	return Step{Do: ActionCancel, Reason: reason}
 }
 
-func resend(f Facts, reason string) Step {
+func resend(c Capabilities, f Facts, reason string) Step {
+	if overlaps(c, f) {
+		f.ResendAfter = 0
+	}
 	if early := max(f.ResendAfter, f.RetryAfter); early > 0 {
 		return wait(early, "the resend waits until no attempt is in flight and any retry delay has passed")
 	}

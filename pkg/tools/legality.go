@@ -27,6 +27,8 @@ func Legal(c Capabilities) Legality {
 		l.Resend = Always
 	case c.Class == ClassIdempotencyKey:
 		l.Resend = max(0, c.Retention()-max(c.Retention()/10, c.MaxRequest()))
+	case c.Repeatable:
+		l.Resend = Always
 	}
 	l.Deadline = l.Resend
 	if c.Query {

@@ -44,6 +44,7 @@ func promises() []struct {
 		{"operation query", column(byQuery), tools.Legality{Deadline: tools.Always}},
 		{"operation query, absence is proof", with(byQuery, proof), tools.Legality{AutoFail: true, Deadline: tools.Always}},
 		{"none", column(nothing), tools.Legality{}},
+		{"none, repeatable", with(nothing, func(c *tools.Capabilities) { c.Repeatable = true }), tools.Legality{Resend: tools.Always, Deadline: tools.Always}},
 		{"none, read-only", with(nothing, readOnly), tools.Legality{Resend: tools.Always, Deadline: tools.Always}},
 	}
 }

@@ -64,6 +64,9 @@ type Outcome struct {
 	OwnDetail string
 	// Ended says how a call ended without a verdict of the service, if the adapter knows.
 	Ended Ending
+	// Unanswered reports that the tool ended with an error of its own, but has a request that the service has not answered, as after
+	// a timeout. The success of a repeatable call's next attempt then waits until that request can no longer take effect.
+	Unanswered bool
 	// PauseByTenant reports that the call depended on its tenant, for example by using that tenant's own credential. It has
 	// the effect of [Tool.PauseByTenant] for this call.
 	PauseByTenant bool
@@ -97,6 +100,9 @@ const (
 	// EndedWithUnmatchedRule, with [NotSent], means that a rule of the tool's entry names a tool that the service lacks,
 	// and may have been meant for this one. The call backs off alone.
 	EndedWithUnmatchedRule Ending = "unmatched_rule"
+	// EndedWithoutStop, with [Unknown], means that the attempt is still running after its limit, and may act at any time. The
+	// call waits for an operator, without a resend or query.
+	EndedWithoutStop Ending = "running"
 	// EndedAmbiguously, with [Unknown], means that the response reports both a success and an error. The call
 	// waits for an operator, without a resend or query.
 	EndedAmbiguously Ending = "ambiguous"

@@ -55,6 +55,11 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 	if op.Status != protocol.OperationSucceeded {
 		return nil
 	}
+	if _, registered := r.journal.latest(id + ".undo"); !registered {
+		if err := r.awaitLateAttempts(ctx, op.ID); err != nil {
+			return err
+		}
+	}
 	undo := r.journal.undoOf(op)
 	ctx, request, err := stepctx.Fill(ctx, id+".undo", undo.Request, func(template json.RawMessage) (json.RawMessage, error) {
 		result, err := fromStorable(op.Result)
@@ -72,6 +77,24 @@ func (r *Run) Compensate(ctx context.Context, id StepID) error {
 		return err
 	}
 	return results[0].Err
+}
+
+// awaitLateAttempts waits until no earlier attempt of a repeatable call can restore the effect after its undo. The wait is not
+// journaled, so it ignores the deadline of ctx, which the undo's call then observes.
+func (r *Run) awaitLateAttempts(ctx context.Context, id protocol.OperationID) error {
+	if r.worker == nil {
+		return nil
+	}
+	ctx = context.WithoutCancel(ctx)
+	if err := r.enter(ctx); err != nil {
+		return err
+	}
+	defer r.leave()
+	left, err := r.worker.InFlight(ctx, id)
+	if err == nil && left > 0 {
+		err = r.backend.Pause(ctx, left)
+	}
+	return r.recordStop(err)
 }
 
 // Discharge drops the [Compensation] of an earlier call, whose effect then stays if the run fails.

@@ -105,3 +105,10 @@ func ReadDecisionLimits(ctx context.Context, db Database, id protocol.OperationI
 	}
 	return rows[0], err
 }
+
+const inFlightSQL = `SELECT leasehold.in_flight_ms($1) * interval '1 millisecond'`
+
+// InFlight returns for how long a request of an operation can still act. Zero or less means that none can.
+func InFlight(ctx context.Context, db Database, id protocol.OperationID) (time.Duration, error) {
+	return first(dbcall.Query(ctx, db.Pool(), dbcall.Retried("read the window of a call", inFlightSQL, string(id)), pgx.RowTo[time.Duration]))
+}

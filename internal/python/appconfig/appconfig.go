@@ -216,7 +216,7 @@ func keepLoopbackModels(list *yaml.Node) {
 // keepLedgerRules removes the capabilities that need support from the real service, such as a lookup. The stub that
 // replaces a tool in a test has class none, so it can keep only the rules that Leasehold enforces itself.
 func keepLedgerRules(capabilities *yaml.Node) {
-	keys := []string{"approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request"}
+	keys := []string{"approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request", "repeatable"}
 	var readOnly bool
 	if get(capabilities, "read_only").Decode(&readOnly) == nil && readOnly {
 		keys = append(keys, "attempts") // a write may have attempts only with a lookup, which a stub lacks

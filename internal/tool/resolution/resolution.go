@@ -128,7 +128,7 @@ func AfterAmbiguousResponse() Decision {
 // also enters the inbox.
 func AfterRefusal(basis tools.Kind, rounds int) Decision {
 	open := Decision{Status: protocol.OperationUnknown, Basis: basis}
-	if rounds >= tools.RoundsBeforePerson {
+	if rounds >= tools.RoundsBeforePerson && basis != tools.Succeeded { // the next round weighs a success
 		open.Attention = Refused
 		if basis == tools.Rejected {
 			open.Attention = attentionUncovered
@@ -142,23 +142,36 @@ func RecordsAbsence(c tools.Capabilities, asked tools.Kind) bool {
 	return asked == tools.Absent && c.Attempts > 0 && !c.ReadOnly
 }
 
-// LongCall is an attempt under a claim that was lengthened for its tool's timeout.
-type LongCall struct {
+// Attempt is a call that has ended.
+type Attempt struct {
+	tools.Capabilities
+
 	Response tools.Kind
-	// Timeout and MaxRequest are the tool's, and UsualTTL is the length of other tools' claims.
-	Timeout, MaxRequest, UsualTTL time.Duration
-	Took                          time.Duration
+	// Timeout is the tool's. UsualTTL is the length of other tools' claims if this one was lengthened for that, and otherwise 0.
+	Timeout, UsualTTL time.Duration
+	Took              time.Duration
 }
 
-// Window returns how long after its end the attempt can still take effect.
-func (c LongCall) Window() time.Duration {
+// Window returns how long after its end the attempt can still take effect. It returns 0 if that should count from the end of the claim.
+func (a Attempt) Window() time.Duration {
 	// An error response does not shorten the window. After a gateway's 504 or a broken connection, the service may keep
 	// working for the whole timeout.
-	acts := max(c.MaxRequest, c.Timeout)
-	if c.Response == tools.NotSent || c.Response == tools.NotExecuted {
-		acts = min(c.MaxRequest, c.UsualTTL)
+	acts := max(a.MaxRequest(), a.Timeout)
+	unexecuted := a.Response == tools.NotSent || a.Response == tools.NotExecuted
+	isResent := a.Class == tools.ClassIdempotencyKey || a.Class == tools.ClassDeterministicID || a.Repeatable
+	switch {
+	case a.Response == tools.Succeeded:
+		return 0
+	case a.HeartbeatMS > 0: // the function has returned, so only its last request can still act
+		return a.MaxRequest()
+	case isResent && !unexecuted:
+		return acts
+	case a.UsualTTL == 0:
+		return 0
+	case unexecuted:
+		acts = min(a.MaxRequest(), a.UsualTTL)
 	}
-	// Add the time that would remain of a claim of the usual length. Under a usual claim, the wait before a resend
-	// starts only when the claim expires. A lengthened claim must not allow an earlier resend than a usual one would.
-	return max(0, c.UsualTTL-c.Took) + acts
+	// For other tools, only an operator or a proof of absence follows, and both wait until a claim of the usual length would have
+	// ended. A lengthened claim must not allow them sooner.
+	return max(0, a.UsualTTL-a.Took) + acts
 }

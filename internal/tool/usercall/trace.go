@@ -106,6 +106,13 @@ func (l *requestLog) noteIdle(error) {
 	l.unfinished--
 }
 
+// hasUnanswered reports whether a request was never answered. That includes one without a body, which may be a DELETE.
+func (l *requestLog) hasUnanswered() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.unfinished > 0 && len(l.open) > 0
+}
+
 // resentUnanswered reports whether a write was never answered, and another request followed it.
 func (l *requestLog) resentUnanswered() bool {
 	l.mu.Lock()

@@ -61,6 +61,7 @@ func Traced(tool tools.Tool, log *slog.Logger) Func {
 	return func(ctx context.Context, req tools.Request) tools.Outcome {
 		var requests requestLog
 		o := tool.Adapter.Call(httptrace.WithClientTrace(ctx, requests.trace()), req)
+		o.Unanswered = o.Unanswered || requests.hasUnanswered()
 		if !requests.resentUnanswered() {
 			return o
 		}
@@ -70,9 +71,9 @@ func Traced(tool tools.Tool, log *slog.Logger) Func {
 		case o.Kind == tools.NotSent, o.Kind == tools.NotExecuted, o.Kind == tools.Rejected:
 			return tools.Outcome{
 				Kind: tools.Unknown, Detail: resentDetail + ": " + o.Detail, OwnDetail: resentDetail,
-				Answer: o.Answer, RetryAfter: o.RetryAfter, PauseByTenant: o.PauseByTenant,
+				Answer: o.Answer, RetryAfter: o.RetryAfter, PauseByTenant: o.PauseByTenant, Unanswered: true,
 			}
-		case o.Kind == tools.Succeeded && class != tools.ClassIdempotencyKey && class != tools.ClassDeterministicID:
+		case o.Kind == tools.Succeeded && class != tools.ClassIdempotencyKey && class != tools.ClassDeterministicID && !tool.Capabilities.Repeatable:
 			log.WarnContext(ctx, "a tool without a key went on after an unanswered HTTP request, so its effect may exist twice",
 				"tool", tool.Name, "operation_id", req.OperationID, "advice", "turn off the client's retries, and use sendonce.Client.HTTPClient")
 		}

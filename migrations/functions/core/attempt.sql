@@ -22,6 +22,11 @@ BEGIN
   WHERE a.kind <> 'ask_cancel' AND e.kind IN ('result','query') AND e.trusted;
 END $$;
 
+-- attempt_ended_at returns the time at which the sender of the latest attempt recorded its outcome, or null.
+CREATE OR REPLACE FUNCTION leasehold.attempt_ended_at(p_operation text) RETURNS timestamptz
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT min(e.created_at) FROM last_attempt_results(p_operation) e $$;
+
 -- unexecuted_at returns the time at which the sender of the latest attempt recorded that its request was not sent or
 -- not executed. It is null if the sender has recorded neither.
 CREATE OR REPLACE FUNCTION leasehold.unexecuted_at(p_operation text) RETURNS timestamptz
@@ -45,7 +50,7 @@ END $$;
 -- send_window_end returns when the last claim or grant has ended and the remote can no longer be
 -- executing a request made under it.
 --
--- A claim for a long call may last an hour, although the call fails in its first second. To shorten the wait, the sender records
+-- A claim lasts a minute or even an hour, although the call may fail in its first second. To shorten the wait, the sender records
 -- with its result how long the attempt can still act (evidence.window.left_ms). That time cannot be computed here: the
 -- operation's max_request comes from the worker's configuration, which may not have the sender's long timeout yet.
 --
@@ -68,19 +73,27 @@ BEGIN
     WHERE e.evidence ? 'window' AND capability_ms(e.evidence -> 'window', 'max_request_ms') >= v_max_request));
 END $$;
 
--- in_flight_until returns when no request of the operation can be in flight any more. Only the
--- newest attempt matters, because its grant waited for all earlier ones. Attempts of a read-only
--- tool may overlap, but have no effect. A resumable call may also have an attempt whose record was lost.
+-- in_flight_until returns when no request of the operation can be in flight any more. For a final operation, that is null or
+-- has passed, unless its attempts have overlapped (overlap.sql). Otherwise only the newest attempt matters, because its grant waited
+-- for all earlier ones. Attempts of a read-only tool have no effect. A resumable call may also have an attempt whose record was lost.
 CREATE OR REPLACE FUNCTION leasehold.in_flight_until(p leasehold.tool_operations) RETURNS timestamptz
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
-$$ SELECT greatest(least(send_window_end(p), unexecuted_at(p.operation_id)), CASE WHEN is_resumable(p.capabilities) THEN lost_sends_end(p, NULL) END) $$;
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+BEGIN
+  IF p.status IN ('succeeded','failed_final','cancelled') THEN
+    RETURN CASE WHEN may_overlap(p.capabilities) AND p.attempts > 1 THEN (attempt_windows(p)).all_until END;
+  END IF;
+  RETURN greatest(
+    CASE WHEN may_overlap(p.capabilities) THEN (attempt_windows(p)).all_until ELSE least(send_window_end(p), unexecuted_at(p.operation_id)) END,
+    CASE WHEN is_resumable(p.capabilities) THEN lost_sends_end(p, NULL) END);
+END $$;
 
 -- effect_may_change reports whether a request that is still in flight can change what an operator now sees at the service. A
--- request to cancel can remove the effect. A resend with a deterministic id can create it again after it has been undone.
+-- request to cancel can remove the effect. Another attempt of a repeatable call, or one with a deterministic id, can create it
+-- again after it has been undone.
 CREATE OR REPLACE FUNCTION leasehold.effect_may_change(p leasehold.tool_operations, p_at timestamptz) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT in_flight_until(p) > p_at
-     AND (cancel_requested(p.operation_id) OR (p.capabilities @> '{"class":"deterministic_id"}' AND delivered_attempts(p.operation_id) > 1))
+  SELECT (in_flight_until(p) > p_at) IS TRUE AND (cancel_requested(p.operation_id)
+    OR ((p.capabilities @> '{"class":"deterministic_id"}' OR may_overlap(p.capabilities)) AND delivered_attempts(p.operation_id) > 1))
 $$;
 
 -- resend_until returns the latest time at which a resend can start and still be deduplicated. For a deterministic id or

@@ -43,13 +43,17 @@ BEGIN
 END $$;
 
 -- keep_late_results stores as evidence those of p_results that were refused because their claim has ended or their operation is
--- missing.
+-- missing. It also keeps a resend's success that must wait for an earlier attempt (success_from). A later round concludes from it.
 CREATE OR REPLACE FUNCTION leasehold.keep_late_results(p_results leasehold.operation_result[], p_outcomes text[], p_locked text[], p_at timestamptz)
 RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
-  IF p_outcomes && '{claim_lost,missing}' THEN
-    PERFORM store_evidence(ARRAY(SELECT r FROM unnest(p_results) r WHERE p_outcomes[r.item] IN ('claim_lost','missing')), p_locked, p_at);
+  IF p_outcomes && '{claim_lost,missing,not_allowed}' THEN
+    PERFORM store_evidence(ARRAY(
+      SELECT r FROM unnest(p_results) r
+      WHERE p_outcomes[r.item] IN ('claim_lost','missing')
+         OR (p_outcomes[r.item] = 'not_allowed' AND r.status = 'succeeded' AND r.resolved_by = 'retry' AND NOT cancel_requested(r.operation_id))
+    ), p_locked, p_at);
   END IF;
 END $$;
 

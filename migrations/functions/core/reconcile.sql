@@ -11,7 +11,7 @@ CREATE OR REPLACE FUNCTION leasehold.take_doubts(
   unknown_ms bigint, resend_after_ms bigint, retention_left_ms bigint, settle_left_ms bigint,
   run_live boolean, last_basis text, none_executed boolean, late_status text,
   taken_at timestamptz, since_send_ms bigint, cancelling boolean, authorized boolean,
-  registered_incarnation bigint, registered_epoch bigint
+  registered_incarnation bigint, registered_epoch bigint, ended boolean, overlapped boolean, succeed_after_ms bigint
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off
@@ -61,30 +61,30 @@ BEGIN
             WHERE j.operation_id = o.operation_id AND j.entry = 0 AND j.kind IN ('claim','resend','ask_cancel')
             ORDER BY j.revision DESC LIMIT 1)),
            cancel_requested(o.operation_id), resend_authorized(o.operation_id, o.revision) IS NOT NULL,
-           o.registered_incarnation, o.registered_epoch
+           o.registered_incarnation, o.registered_epoch,
+           attempt_ended_at(o.operation_id) IS NOT NULL, earlier_until(o) IS NOT NULL, milliseconds(success_from(o, false) - v_at)
     FROM taken o JOIN agent_runs r ON r.run_id = o.run_id;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.take_doubts TO leasehold_reconciler;
 
--- due_tools returns the tools that have an unknown operation due, with one index probe for each
--- tool that has any scheduled.
-CREATE OR REPLACE FUNCTION leasehold.due_tools() RETURNS SETOF text
-LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
+-- next_rounds returns when each tool's first unknown operation is due, with one index probe for each tool that has any scheduled.
+CREATE OR REPLACE FUNCTION leasehold.next_rounds() RETURNS TABLE (tool text, due_at timestamptz)
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off AS $$
-DECLARE
-  v_tool text := '';
-  v_due  timestamptz;
 BEGIN
+  tool := '';
   LOOP
-    SELECT o.tool_name, o.next_attempt_at INTO v_tool, v_due FROM tool_operations o
-    WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL AND o.tool_name > v_tool
+    SELECT o.tool_name, o.next_attempt_at INTO tool, due_at FROM tool_operations o
+    WHERE o.status = 'unknown' AND o.next_attempt_at IS NOT NULL AND o.tool_name > tool
     ORDER BY o.tool_name, o.next_attempt_at LIMIT 1;
     EXIT WHEN NOT FOUND;
-    IF v_due <= now() THEN
-      RETURN NEXT v_tool;
-    END IF;
+    RETURN NEXT;
   END LOOP;
 END $$;
+
+CREATE OR REPLACE FUNCTION leasehold.due_tools() RETURNS SETOF text
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
+$$ SELECT r.tool FROM next_rounds() r WHERE r.due_at <= now() $$;
 GRANT EXECUTE ON FUNCTION leasehold.due_tools TO leasehold_reconciler;
 
 -- clamp_polls reschedules the unknown operations whose next round was scheduled before the database clock was set back. Each

@@ -27,6 +27,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
   v_op tool_operations := lock_operation(p_id, true);
   v_at timestamptz := clock_timestamp();
+  v_evidence jsonb;
 BEGIN
   IF v_op.operation_id IS NULL THEN
     outcome := 'missing';
@@ -45,8 +46,12 @@ BEGIN
       v_op, (SELECT run_may_send(r, v_at) AND run_wants(r, v_op) FROM agent_runs r WHERE r.run_id = v_op.run_id),
       (SELECT min(h.starts_at) FROM operation_holds h WHERE h.operation_id = p_id),
       (SELECT r.required FROM rules_of(v_op.tool_name) r), v_at, v_at + p_ttl) END;
+    IF why IS NULL AND p_kind = 'resend' AND v_op.capabilities ? 'repeatable' AND NOT take_resend_turn(v_op, v_at) THEN
+      why := 'the tool was paused, so its resends go one at a time';
+    END IF;
     outcome := CASE WHEN why IS NULL THEN 'ok' ELSE 'not_allowed' END;
     IF why IS NULL THEN
+      v_evidence := note_overlap(v_op, v_at);
       -- An operator has allowed a resend with different settings, so no single sender's contract covers all attempts.
       UPDATE operation_senders s SET contract = 'several', paths = NULL WHERE s.operation_id = p_id AND s.differs AND p_kind = 'resend';
       UPDATE tool_operations o
@@ -54,8 +59,8 @@ BEGIN
           last_send_until = extend_send_window(o, v_at + p_ttl), reconcile_until = v_at + p_ttl, next_attempt_at = v_at + p_ttl
       WHERE o.operation_id = p_id RETURNING o.revision, o.attempts INTO v_op.revision, v_op.attempts;
       INSERT INTO operation_journal (operation_id, revision, kind, from_status, to_status, owner, claim_revision,
-                                     basis, trusted, call_id, created_at)
-      VALUES (p_id, v_op.revision, p_kind, 'unknown', 'unknown', p_owner, v_op.revision, 'unknown', true, p_call, v_at);
+                                     basis, trusted, evidence, call_id, created_at)
+      VALUES (p_id, v_op.revision, p_kind, 'unknown', 'unknown', p_owner, v_op.revision, 'unknown', true, v_evidence, p_call, v_at);
     END IF;
   END IF;
   RETURN QUERY SELECT outcome, coalesce(v_op.revision, 0), coalesce(v_op.attempts, 0), why;

@@ -22,7 +22,7 @@ LANGUAGE sql STABLE AS $$
     -- A first send. Pauses need no check here, because lock_next_calls picks no call of a paused tool.
     WHEN p.status = 'prepared' THEN NULL
 
-    WHEN leasehold.in_flight_until(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
+    WHEN leasehold.resend_from(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
     WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'a callback has reported its success'
     WHEN leasehold.is_resumable(p.capabilities) AND leasehold.seen_succeeded(p.operation_id) THEN 'another attempt could spoil its finished work'
     WHEN leasehold.is_paused(p, p_at) THEN 'the tool is paused'
@@ -34,7 +34,7 @@ LANGUAGE sql STABLE AS $$
     -- An operator has authorized this resend, and accepted that it may duplicate the effect.
     WHEN leasehold.resend_authorized(p.operation_id, p.revision) THEN NULL
     WHEN leasehold.sender_differs(p.operation_id) THEN 'it was sent with other settings'
-    WHEN leasehold.may_resend_absent(p, p_at) THEN NULL
+    WHEN leasehold.may_resend_absent(p, p_at) OR leasehold.repeats_without_key(p) THEN NULL
     WHEN leasehold.may_duplicate(p.capabilities) THEN 'the tool cannot recognise a repeated request'
     WHEN NOT leasehold.deduplicates_at(p, p_until) THEN 'the tool may have forgotten the key'
   END

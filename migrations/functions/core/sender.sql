@@ -20,13 +20,21 @@ $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p
 -- differ from those that p was sent with, it may still query for the effect. But it may not rely on deduplication,
 -- read_only or absence_is_proof. absence_is_proof is also dropped once the service has accepted the request as a
 -- background job, whose effect can appear at any later time.
+--
+-- repeatable is dropped once a cancellation was requested, which a resend must not overtake. If the service cannot recognise a
+-- resend, it is also dropped after a loss of commits, and once the service has begun a job that no window bounds.
 CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE WHEN sender_differs(p.operation_id)
-    THEN p.capabilities - '{read_only,retention_ms,absence_is_proof,rejects_mismatch,key_checked_first}'::text[]
+    THEN p.capabilities - '{read_only,retention_ms,absence_is_proof,rejects_mismatch,key_checked_first,repeatable}'::text[]
          || jsonb_build_object('class', CASE WHEN p.capabilities @> '{"query":true}' THEN 'operation_query' ELSE 'none' END)
     ELSE p.capabilities - CASE WHEN query_differs(p.operation_id) OR NOT last_promises(p) ? 'absence_is_proof' THEN 'absence_is_proof' ELSE '' END
                         - CASE WHEN seen_accepted(p.operation_id) THEN 'absence_is_proof' ELSE '' END
                         - CASE WHEN NOT last_promises(p) ? 'attempts' THEN 'attempts' ELSE '' END
-                        - CASE WHEN NOT last_promises(p) ? 'key_checked_first' THEN 'key_checked_first' ELSE '' END END
+                        - CASE WHEN NOT last_promises(p) ? 'key_checked_first' THEN 'key_checked_first' ELSE '' END
+                        - CASE WHEN p.capabilities ? 'repeatable' AND (
+                            NOT last_promises(p) ? 'repeatable' OR cancel_requested(p.operation_id)
+                            OR (may_duplicate(p.capabilities) AND (has_hold(p.operation_id, 'failover') OR EXISTS (
+                              SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.trusted AND j.basis = 'in_progress'))))
+                          THEN 'repeatable' ELSE '' END END
 $$;

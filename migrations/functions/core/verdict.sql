@@ -27,7 +27,7 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN CASE
     WHEN q.basis <> 'succeeded' THEN false
-    WHEN NOT cancel_requested(o.operation_id) THEN true
+    WHEN NOT cancel_requested(o.operation_id) THEN (success_from(o, q.resolved_by = 'retry') > p_at) IS NOT TRUE
     -- The service was asked to cancel the request, so an effect that was seen earlier or meanwhile may disappear.
     WHEN q.resolved_by = 'cancel' THEN true  -- the service said that it was too late to cancel
     ELSE q.resolved_by = 'query' AND in_flight_until(o) <= p_at END;
@@ -43,6 +43,7 @@ BEGIN
   RETURN CASE
     WHEN seen_succeeded(o.operation_id) THEN false
     WHEN o.capabilities @> '{"read_only":true}' AND v_unwanted THEN true
+    WHEN earlier_until(o) > p_at THEN false
     WHEN q.basis = 'rejected' THEN rejection_covers_all(o, q.resolved_by, q.evidence, p_at)
     -- The reconciler has checked that its query began after the effect would have become visible (absent in
     -- pkg/tools/converge.go). This is the database's second check. It tests the time of this write, not that of the query.
@@ -74,14 +75,14 @@ BEGIN
     WITH journal AS MATERIALIZED (
       -- The trusted evidence, and the response that is about to be recorded.
       SELECT j.revision, j.kind, j.owner, j.claim_revision, j.basis, j.message, j.created_at,
-             j.evidence @> '{"replayed":true}' AS replayed
+             j.evidence @> '{"replayed":true}' AS replayed, j.evidence ? 'earlier_until' AS overlapped
       FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.trusted
       UNION ALL
-      SELECT p.revision, 'resolve', p.reconcile_owner, p.revision, 'rejected', NULL, p_at, p_evidence @> '{"replayed":true}'
+      SELECT p.revision, 'resolve', p.reconcile_owner, p.revision, 'rejected', NULL, p_at, p_evidence @> '{"replayed":true}', NULL
       WHERE p_by IN ('response','retry','cancel')
     ), responses AS (
       -- What the holder of each claim or grant has recorded, under the revision of that claim or grant.
-      SELECT a.revision, a.kind, e.basis, e.replayed, deduplicates_at(p, e.created_at) AS key_retained,
+      SELECT a.revision, a.kind, a.overlapped, e.basis, e.replayed, deduplicates_at(p, e.created_at) AS key_retained,
              a.created_at AS granted_at, e.created_at AS recorded_at
       FROM journal a JOIN journal e ON e.claim_revision = a.revision AND e.owner = a.owner
       WHERE a.kind IN ('claim','resend','ask_cancel')
@@ -109,7 +110,9 @@ BEGIN
         THEN 'the attempt itself was rejected'
       WHEN EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.kind = 'ask_cancel')
         THEN 'the service has cancelled the request'
-      WHEN EXISTS (SELECT FROM rejections r WHERE r.revision > d.revision AND r.key_retained AND (r.replayed OR v_key_first))
+      -- If the attempts have overlapped, the earlier one may have arrived after that lookup.
+      WHEN EXISTS (SELECT FROM rejections r
+                   WHERE r.revision > d.revision AND r.key_retained AND (r.replayed OR (v_key_first AND r.overlapped IS NOT TRUE)))
         THEN 'a later attempt was rejected after the service had looked up the key'
       -- A later attempt got a stored ("replayed") rejection. With two attempts, the service must have stored it for the
       -- first. With three, the idempotency key may have expired after the first. The stored rejection could then be the
@@ -153,9 +156,13 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = o
      AND NOT seen_succeeded(p.operation_id)
 $$;
 
--- absence_proven_at returns the time from which a query that finds nothing proves that p has no effect: send_window_end plus the
--- tool's settle time. The reconciler checks this whole period for jumps of the database's clock. So the period must not be
--- shortened by using in_flight_until, which can be earlier than send_window_end.
+-- absence_proven_at returns the time from which a query that finds nothing proves that p has no effect: the end of every
+-- attempt's window, plus the tool's settle time.
+--
+-- The reconciler checks this whole period for jumps of the database's clock. So the period must not be shortened by using
+-- in_flight_until, which can be earlier than send_window_end.
 CREATE OR REPLACE FUNCTION leasehold.absence_proven_at(p leasehold.tool_operations) RETURNS timestamptz
-LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS
-$$ SELECT send_window_end(p) + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(last_promises(p), 'settle_ms')) $$;
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT greatest(send_window_end(p), earlier_until(p))
+    + greatest(capability_ms(p.capabilities, 'settle_ms'), capability_ms(last_promises(p), 'settle_ms'))
+$$;

@@ -52,7 +52,7 @@ BEGIN
     'since', CASE WHEN v_in_progress AND v_running THEN greatest(v_started, p.progress_at)
                   ELSE greatest(p.unknown_since, coalesce(v_unsound[1], v_stopped)) END,
     'resumes_at', CASE WHEN NOT v_running AND v_due IS NOT NULL AND p.settled_at IS NULL AND awaited_decision(p) IS NULL
-                       THEN greatest(v_due, in_flight_until(p)) END,
+                       THEN greatest(v_due, resend_from(p)) END,
     'crashing', p.attention IS NOT NULL AND keeps_crashing(p),
     -- A withdrawn call gets no further attempt, so nothing will clean up.
     'stopping', NOT (SELECT run_wants(r, p) OR keeps_effect(p.operation_id) OR has_hold(p.operation_id, 'withdrawn')

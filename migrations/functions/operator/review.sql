@@ -38,7 +38,7 @@ BEGIN
     WHEN v_op.approved_until IS NULL AND has_flag(v_op, 'approval') AND approver_outcome(v_op, p_actor) <> 'ok'
       THEN 'it has no approval, and separate_approver requires an operator who neither created nor amended it'
     WHEN last_basis(p_id) = 'key_conflict' THEN 'its idempotency key was used for another request'
-    WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at)
+    WHEN NOT p_accept_duplicate AND NOT none_executed(p_id) AND NOT deduplicates_at(v_op, v_at) AND NOT repeats_without_key(v_op)
       THEN 'the tool cannot deduplicate the request: the risk of a duplicate must be accepted'
     WHEN NOT p_accept_duplicate AND skips_once_within(v_op, required_of(v_op.tool_name))
       THEN 'it is older than its tool''s once_within, and another task may make the same call: the risk of a duplicate must be accepted'
@@ -62,7 +62,7 @@ BEGIN
   -- instead of deleting it, because its row shows that the journal may lack an attempt. The row keeps the call from
   -- being marked failed when a lookup finds nothing.
   UPDATE operation_holds h SET starts_at = 'infinity' WHERE p_accept_duplicate AND h.operation_id = p_id AND h.reason = 'failover';
-  UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, in_flight_until(o))
+  UPDATE tool_operations o SET attention = NULL, next_attempt_at = greatest(v_at, resend_from(o))
   WHERE o.operation_id = p_id;
   PERFORM write_audit(p_actor, 'authorize', NULL, v_op.run_id, p_id, p_reason,
                       jsonb_build_object('revision', v_op.revision, 'accept_duplicate', p_accept_duplicate));

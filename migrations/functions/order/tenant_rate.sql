@@ -118,8 +118,7 @@ DECLARE
     SELECT o.operation_id FROM throttled_calls(p_tool, p_tenant) o
     -- A call that waits for its resource could not use the token, and would hold up the calls behind it.
     WHERE o.resource_key IS NULL OR (
-      NOT EXISTS (SELECT FROM tool_operations b
-                  WHERE b.tool_name = p_tool AND b.resource_key = o.resource_key AND b.status IN ('dispatching','unknown') OFFSET 0)
+      NOT resource_is_busy(p_tool, o.resource_key)
       AND (next_on_resource(p_tool, o.resource_key)).id = o.operation_id) OR o.approved_until <= now()
     ORDER BY o.lane, o.updated_at LIMIT p_limit);
 BEGIN

@@ -138,6 +138,7 @@ BEGIN
   DELETE FROM tenant_pauses s
   WHERE s.tenant_id = v_tenant AND s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted AND s.newest_turns IS NULL;
   DELETE FROM tool_state s WHERE s.tool_name IN (v_tool, tool_pattern(v_tool)) AND s.paused_until <= v_granted;
+  PERFORM end_resend_probes(v_tool, v_tenant);
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.end_probing TO leasehold_reconciler;
 

@@ -254,8 +254,10 @@ BEGIN
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            -- The worker undoes only a succeeded operation. Report 'cancelled' if the effect is already undone or given
            -- up, so that the worker skips it. Report 'unknown' to make the worker wait while the workflow's own undo is
-           -- open, or while children must be undone first.
-           CASE WHEN u.state IN ('undone','given_up') THEN 'cancelled' WHEN u.state = 'being_undone' OR v_waits THEN 'unknown' ELSE o.status END,
+           -- open, while children must be undone first, or while a late attempt could restore the effect.
+           CASE WHEN u.state IN ('undone','given_up') THEN 'cancelled'
+                WHEN u.state = 'being_undone' OR v_waits THEN 'unknown'
+                WHEN o.status = 'succeeded' AND o.attempts > 1 AND in_flight_until(o) > now() THEN 'unknown' ELSE o.status END,
            o.remote_id, o.result, o.revision, o.resolved_by, o.amended_version
     FROM agent_runs r
     JOIN agent_tasks t ON t.task_id = r.task_id AND t.compensates IS NOT NULL

@@ -164,8 +164,7 @@ BEGIN
       'attempts', o.attempts, 'response_hidden', o.omits_status OR r.answer ?| '{$sealed,$masked}' OR r.answer -> 'status' ?| '{$sealed,$masked}',
       'response_status', CASE WHEN o.omits_status IS NOT TRUE AND (r.answer -> 'status')::text ~ '^[0-9]{3}$' THEN r.answer -> 'status' END,
       'response_denied', r.answer @> '{"denied":true}',
-      'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND EXISTS (
-        SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key AND x.status IN ('dispatching','unknown')),
+      'resource_busy', o.status = 'prepared' AND o.resource_key IS NOT NULL AND resource_is_busy(o.tool_name, o.resource_key),
       'limited_by', CASE WHEN o.status = 'prepared' AND (is_throttled(o.lane) OR (next_on_resource(o.tool_name, o.resource_key)).throttled)
                          THEN 'fleet.tenant_rate' ELSE (
         SELECT b.limited_by FROM tool_bottlenecks b

@@ -62,8 +62,7 @@ BEGIN
   RETURN QUERY SELECT unnest(v_held), true, '', interval '0', false;
   RETURN QUERY
     SELECT i.id, false,
-           CASE WHEN ahead.found OR EXISTS (SELECT FROM tool_operations x WHERE x.tool_name = o.tool_name AND x.resource_key = o.resource_key
-                                              AND x.status IN ('dispatching','unknown') OFFSET 0)
+           CASE WHEN ahead.found OR (o.resource_key IS NOT NULL AND resource_is_busy(o.tool_name, o.resource_key))
                 THEN '' ELSE left(o.lane, 8) || o.tool_name COLLATE "C" END,
            now() - o.updated_at, ARRAY[o.tool_name, tool_pattern(o.tool_name)] && v_limited
     FROM (SELECT unnest(p_ids) EXCEPT SELECT unnest(v_held)) AS i(id)

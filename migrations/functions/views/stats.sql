@@ -4,7 +4,7 @@
 -- of the oldest transaction that is waiting for its client (silent_sessions). This function takes no lock, so each job
 -- checks again under its own locks.
 CREATE OR REPLACE FUNCTION leasehold.look_for_work(p_tools text[]) RETURNS TABLE (
-  claims boolean, leases boolean, doubts boolean, silent_ms bigint, at timestamptz
+  claims boolean, leases boolean, next_round timestamptz, silent_ms bigint, at timestamptz
 )
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off
@@ -21,7 +21,7 @@ BEGIN
       OR ((SELECT min(r.deadline) FROM agent_runs r WHERE r.finished_at IS NULL) <= now()) IS TRUE
       OR cardinality(runs_with_outdated_chunks()) > 0
       OR (SELECT min(p.signal_id) FROM pending_signals p) IS NOT NULL,
-    ARRAY(SELECT due_tools()) && p_tools,
+    (SELECT min(r.due_at) FROM next_rounds() r WHERE r.tool = ANY (p_tools)),
     (SELECT milliseconds(clock_timestamp() - min(s.since)) FROM silent_sessions() s),
     clock_timestamp();
 END $$;

@@ -91,6 +91,7 @@ func invoke(
 	if kind == forCall {
 		checkEnding(ctx, &outcome, tool, took)
 		facts.Ended, facts.Window = outcome.Ended, windowOf(outcome, tool, d, took)
+		facts.Answered = tool.Capabilities.Repeatable && isAnswered(outcome)
 	}
 	if tool.Guard != nil {
 		outcome.ErrorText = "" // a policy cannot find its fields in free text

@@ -2,6 +2,7 @@ package sending
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/resolution"
@@ -13,15 +14,15 @@ import (
 type attemptFacts struct {
 	Ended  tools.Ending `json:"ended,omitempty"`
 	Window *window      `json:"window,omitempty"`
+	// Answered is set if an attempt of a repeatable call has an unknown outcome, but ended with the service's own response.
+	Answered bool `json:"answered,omitempty"`
 	// Accepted can come from a query too.
 	Accepted bool `json:"accepted,omitempty"`
 	Busy     bool `json:"busy,omitempty"`
 }
 
-// window says how long an attempt that has ended can still take effect. It is recorded only if the claim was renewed, or
-// lengthened for the tool's long timeout. Without a window, a resend would wait for the claim to expire, and then for the tool's
-// max_request (how long an abandoned request can still execute). With a ten-minute timeout that is twenty minutes, even
-// if the call failed at once. The SQL function send_window_end reads the window.
+// window says how long an attempt that has ended can still take effect. Without one, a resend would wait for the claim to expire,
+// and then for the tool's max_request, even if the call failed at once. The SQL function send_window_end reads it.
 type window struct {
 	// LeftMS counts from when the result is stored.
 	LeftMS int64 `json:"left_ms"`
@@ -36,7 +37,8 @@ type window struct {
 func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took time.Duration) {
 	timeout := toolcall.Timeout(tool)
 	switch {
-	case o.Ended == tools.EndedAmbiguously && o.Kind == tools.Unknown, isWithheld(*o), o.Ended == tools.EndedWithMisfit && o.Kind == tools.Rejected,
+	case (o.Ended == tools.EndedAmbiguously || o.Ended == tools.EndedWithoutStop) && o.Kind == tools.Unknown,
+		isWithheld(*o), o.Ended == tools.EndedWithMisfit && o.Kind == tools.Rejected,
 		o.Ended == tools.EndedWithoutRoute && (o.Kind == tools.Rejected || o.Kind == tools.NotExecuted):
 	case ctx.Err() != nil, o.Kind != tools.Unknown && o.Kind != tools.NotExecuted:
 		o.Ended = ""
@@ -50,16 +52,18 @@ func checkEnding(ctx context.Context, o *tools.Outcome, tool tools.Tool, took ti
 	}
 }
 
+// isAnswered reports whether a call with an unknown outcome ended with the service's own response. A 503 says that the service
+// is unavailable. Any other status from 502 upwards may come from a gateway that has stopped waiting for it.
+func isAnswered(o tools.Outcome) bool {
+	responded := o.Ended == tools.EndedWithError || isBug(o.Ended) || o.Ended == "" && statusOf(o) == http.StatusServiceUnavailable
+	return o.Kind == tools.Unknown && responded && !o.Unanswered
+}
+
 // windowOf returns the window of an attempt that has ended after took, or nil if the claim alone decides it.
 func windowOf(o tools.Outcome, tool tools.Tool, d Deadline, took time.Duration) *window {
-	if d.renewed && o.Kind != tools.Succeeded { // the function has returned, so only its last request can still act
-		return &window{LeftMS: tool.Capabilities.MaxRequestMS, MaxRequestMS: tool.Capabilities.MaxRequestMS}
-	}
-	if !d.isLong() || o.Kind == tools.Succeeded {
+	left := resolution.Attempt{Capabilities: tool.Capabilities, Response: o.Kind, Timeout: toolcall.Timeout(tool), UsualTTL: d.usualTTL, Took: took}.Window()
+	if left == 0 {
 		return nil
 	}
-	left := resolution.LongCall{
-		Response: o.Kind, Timeout: toolcall.Timeout(tool), MaxRequest: tool.Capabilities.MaxRequest(), UsualTTL: d.usualTTL, Took: took,
-	}.Window()
-	return &window{LeftMS: left.Milliseconds() + 1, MaxRequestMS: tool.Capabilities.MaxRequestMS}
+	return &window{LeftMS: (left + time.Millisecond - 1).Milliseconds(), MaxRequestMS: tool.Capabilities.MaxRequestMS}
 }

@@ -4,8 +4,15 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
+	"io"
 	"log/slog"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -60,5 +67,58 @@ func TestLongCallRecordsHowLongItCanStillAct(t *testing.T) {
 				t.Errorf("%s: detail %q", name, v.Detail)
 			}
 		})
+	}
+}
+
+func TestRepeatableCallRecordsWhetherItWasAnswered(t *testing.T) {
+	t.Parallel()
+	service := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		status, err := strconv.Atoi(r.URL.Path[1:])
+		if err != nil {
+			panic(http.ErrAbortHandler)
+		}
+		w.WriteHeader(status)
+	}))
+	t.Cleanup(service.Close)
+	// requests hides the client's error, as many SDKs do.
+	requests := func(path string) func(context.Context) error {
+		return func(ctx context.Context) error {
+			req, _ := http.NewRequestWithContext(ctx, http.MethodDelete, service.URL+path, nil)
+			if response, err := service.Client().Do(req); err == nil {
+				_ = response.Body.Close()
+			}
+			return errors.New("the request failed")
+		}
+	}
+	fails := func(err error) func(context.Context) error {
+		return func(context.Context) error { return fmt.Errorf("save: %w", err) }
+	}
+	for name, c := range map[string]struct {
+		do       func(context.Context) error
+		answered bool
+	}{
+		"an error response":    {requests("/503"), true},
+		"a refused connection": {fails(&net.OpError{Op: "dial", Err: syscall.ECONNREFUSED}), true},
+		"a lost response":      {requests("/hang-up"), false},
+		"a timeout":            {fails(context.DeadlineExceeded), false},
+		"a broken connection":  {fails(&net.OpError{Op: "read", Err: syscall.ECONNRESET}), false},
+		"a driver's EOF":       {fails(io.ErrUnexpectedEOF), false},
+	} {
+		adapter, capabilities, err := functool.New("save", functool.Options{Repeatable: true}, func(ctx context.Context, _ struct{}) (string, error) {
+			return "", c.do(ctx)
+		}).New("save", nil, tools.Deps{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		tool := tools.Tool{Adapter: adapter, Capabilities: capabilities}
+		deadline := sending.CallDeadline(func() time.Duration { return 0 }, tool, time.Minute, 5*time.Second)
+		v := sending.Call(t.Context(), slog.New(slog.DiscardHandler), tool, tools.Request{Body: []byte(`{}`), Attempt: 1}, deadline)
+		var got struct {
+			Answered bool
+			Window   map[string]int64
+		}
+		if err := json.Unmarshal(v.Evidence, &got); err != nil || got.Answered != c.answered || got.Window["left_ms"] != 60_000 || !v.Stranded {
+			t.Errorf("%s: evidence %s, counts towards a pause: %t", name, v.Evidence, v.Stranded)
+		}
 	}
 }

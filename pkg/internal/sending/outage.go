@@ -48,8 +48,8 @@ func pauseReason(v Verdict, o tools.Outcome) string {
 
 // strands reports whether an attempt with an unknown outcome counts towards a pause of its tool.
 func strands(c tools.Capabilities, attempt int) bool {
-	if c.Attempts > 0 {
-		// The tool's attempts are limited, and an outage would use them up for every call, so count a first attempt.
+	if c.Attempts > 0 || c.Repeatable {
+		// An outage would use up the limited attempts of every call, or make quick resends flood the service. So count a first attempt.
 		// Do not count a resend. A few bad requests that fail on every resend would keep a healthy tool paused.
 		return attempt <= 1
 	}

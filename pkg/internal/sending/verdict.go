@@ -15,6 +15,8 @@ import (
 // with another request. Neither resending nor waiting can resolve that.
 const AttentionKeyConflict = "the tool knows this operation's key for another request"
 
+const attentionStillRunning = "its function is still running after its limit, and could overwrite a later step: resend the call once that has ended"
+
 // longestRetryAfter limits the delay that a remote service can request, so that a bad header cannot
 // postpone an operation for years.
 const longestRetryAfter = 24 * time.Hour
@@ -55,8 +57,8 @@ type Verdict struct {
 	PauseReason string
 	// ClientError is set if the outcome is unknown, but a 4xx shows that the service is up.
 	ClientError bool
-	// Stranded is set if an unknown outcome counts towards a pause of the tool. For a tool with limited attempts, only
-	// a first attempt counts. For any other tool, a call counts if the reconciler would not resend it automatically.
+	// Stranded is set if an unknown outcome counts towards a pause of the tool. For a tool that is repeatable or has limited attempts,
+	// only a first attempt counts. For any other tool, a call counts if the reconciler would not resend it automatically.
 	// Stranded is never set together with ClientError, or for a call that is annotated as read-only.
 	Stranded bool
 	// AwaitsFix is set for a read that has used up its attempts, but is resent because its tool has a bug.
@@ -134,6 +136,9 @@ func (r requestKind) verdict(o tools.Outcome, facts attemptFacts) Verdict {
 	}
 	if facts.Ended == tools.EndedAmbiguously {
 		v.Attention = resolution.AfterAmbiguousResponse().Attention
+	}
+	if facts.Ended == tools.EndedWithoutStop {
+		v.Attention = attentionStillRunning
 	}
 	v.Evidence = evidence(v.Detail, o, facts)
 	return v

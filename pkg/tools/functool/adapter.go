@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"net"
 	"net/http"
 	"reflect"
 	"time"
@@ -134,7 +136,9 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 		return verdict.Accepted(job.RemoteID, job.After, c.hasQuery)
 	}
 	if err != nil {
-		return returned(failure(classify(err), err), tools.EndedWithError)
+		o := returned(failure(classify(err), err), tools.EndedWithError)
+		o.Unanswered = isUnanswered(err)
+		return o
 	}
 	result, err := json.Marshal(&out)
 	if err := cmp.Or(err, lostfield.CheckValue(reflect.ValueOf(&out))); err != nil {
@@ -152,6 +156,15 @@ func (c caller[In, Out]) invoke(ctx context.Context, fn Func[In, Out], req tools
 func returned(o tools.Outcome, how tools.Ending) tools.Outcome {
 	o.Ended = how
 	return o
+}
+
+// isUnanswered reports whether err says that the function has stopped waiting for a response, or has lost it.
+func isUnanswered(err error) bool {
+	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" {
+		return false
+	}
+	_, network := errors.AsType[net.Error](err) // context.DeadlineExceeded is one too
+	return network || errors.Is(err, context.Canceled) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 //nolint:errorlint // errors.Is would also find an absence that is joined with a timeout

@@ -68,6 +68,9 @@ type Options struct {
 	// PauseByTenant declares that each tenant has its own account or limits at the service. [NotExecuted] then pauses the tool
 	// only for the call's tenant. The setting pause_by_tenant does the same.
 	PauseByTenant bool
+	// Repeatable is [tools.Capabilities.Repeatable]. If the function gets a 502 or 504, return an error that wraps
+	// [context.DeadlineExceeded]: like a timeout, it says that the service may still be working on the request.
+	Repeatable bool
 
 	// Resumable declares that the function is safe to run again, from the start or from any progress that it has saved. Such a
 	// function may work for days. A crash, a deploy, a database outage or an error ends only an attempt, and a reconciler starts the
@@ -79,7 +82,7 @@ type Options struct {
 	Resumable bool
 	// Heartbeat is how long a resumable call goes on without reaching the database, at most 10 minutes. It must exceed twice
 	// dispatcher.send_margin, which makes 10 seconds by default. The default is a minute. After a crash, the next attempt starts when
-	// Heartbeat and MaxRequest have passed.
+	// Heartbeat has passed. Unless the tool is Repeatable, every next attempt also waits for MaxRequest.
 	Heartbeat time.Duration
 }
 
@@ -131,6 +134,7 @@ func (o Options) capabilities(query bool) (tools.Capabilities, error) {
 		ReadOnly: o.ReadOnly, AbsenceIsProof: o.AbsenceIsProof, KeyCheckedFirst: o.KeyCheckedFirst,
 		ResourceKey: o.ResourceKey, IntentKey: o.IntentKey, Approval: o.Approval, SecondPerson: o.SecondPerson, OnCancel: o.OnCancel,
 		OnceWithin: o.OnceWithin, SeparateApprover: o.SeparateApprover, SetsState: o.SetsState, Attempts: o.Attempts,
+		Repeatable: o.Repeatable,
 	}.Capabilities(query)
 	c.HeartbeatMS = o.Heartbeat.Milliseconds()
 	if o.Timeout < time.Millisecond || o.Timeout > maxRequest && !o.Resumable {

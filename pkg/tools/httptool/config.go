@@ -177,7 +177,7 @@ type Query struct {
 }
 
 // Promise is the capabilities section of the configuration. It is like [tools.CapabilityConfig], except that
-// RejectsMismatch can be unset, in which case the preset's value applies.
+// RejectsMismatch and Repeatable can be unset, in which case the preset's value applies.
 type Promise struct {
 	Class           string        `yaml:"class"`
 	ReadOnly        bool          `yaml:"read_only"`
@@ -199,6 +199,8 @@ type Promise struct {
 	SetsState bool `yaml:"sets_state"`
 	// Attempts is how often a read, or a call that is proven absent, is tried.
 	Attempts int `yaml:"attempts"`
+	// Repeatable declares that two attempts have the effect of one, even if they overlap.
+	Repeatable *bool `yaml:"repeatable"`
 }
 
 // defaults returns the defaults that do not depend on the preset. Config.expand fills in the rest.
@@ -219,7 +221,7 @@ func (p Promise) capabilities(query, cancel bool) tools.Capabilities {
 		AbsenceIsProof: p.AbsenceIsProof, ResourceKey: p.ResourceKey, IntentKey: p.IntentKey, OnceWithin: p.OnceWithin,
 		Approval: p.Approval, SecondPerson: p.SecondPerson, OnCancel: p.OnCancel, KeyCheckedFirst: p.KeyCheckedFirst,
 		RejectsMismatch: p.RejectsMismatch != nil && *p.RejectsMismatch, SeparateApprover: p.SeparateApprover, SetsState: p.SetsState,
-		Attempts: p.Attempts,
+		Attempts: p.Attempts, Repeatable: p.Repeatable != nil && *p.Repeatable,
 	}.Capabilities(query)
 	c.Cancel = cancel
 	return c

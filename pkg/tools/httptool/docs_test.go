@@ -75,6 +75,9 @@ func promiseCell(c Promise) string {
 	if c.RejectsMismatch != nil {
 		list = append(list, "rejects_mismatch")
 	}
+	if c.Repeatable != nil {
+		list = append(list, "repeatable")
+	}
 	return strings.Join(list, ", ")
 }
 

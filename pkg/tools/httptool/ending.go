@@ -12,6 +12,12 @@ const endedHeader = "Leasehold-Ended"
 // bugHeader marks an exception as a programming error.
 const bugHeader = "Leasehold-Bug"
 
+// unansweredHeader marks an exception that says that the function has stopped waiting for a response, or has lost it.
+const unansweredHeader = "Leasehold-Unanswered"
+
+// runningHeader marks a function that has reached its limit, and cannot be stopped.
+const runningHeader = "Leasehold-Still-Running"
+
 // addEnding adds to an unknown outcome how its call ended.
 func (s *spec) addEnding(o *tools.Outcome, x response) {
 	switch {
@@ -34,6 +40,7 @@ func (s *spec) addPythonEnding(o *tools.Outcome, header http.Header) {
 		if header.Get(bugHeader) != "" {
 			o.Ended = tools.EndedWithBug
 		}
+		o.Unanswered = header.Get(unansweredHeader) != ""
 		setDetail(o, "the function raised an error")
 	case "returned":
 		o.Ended = tools.EndedWithBadResult
@@ -41,6 +48,10 @@ func (s *spec) addPythonEnding(o *tools.Outcome, header http.Header) {
 	case "limit":
 		setDetail(o, "the function gave no result") // the sender adds the timeout
 		o.Ended = tools.EndedByTimeout
+		if s.caps.Repeatable && !s.caps.ReadOnly && header.Get(runningHeader) != "" {
+			setDetail(o, "the function is a plain def, and is still running after its limit")
+			o.Ended = tools.EndedWithoutStop
+		}
 	}
 }
 

@@ -78,7 +78,7 @@ func presets() []preset {
 			},
 			RemoteID:        "/id",
 			ReplayHeader:    "Idempotent-Replayed",
-			Capabilities:    Promise{Class: string(tools.ClassIdempotencyKey), Retention: 24 * time.Hour, RejectsMismatch: &yes},
+			Capabilities:    Promise{Class: string(tools.ClassIdempotencyKey), Retention: 24 * time.Hour, RejectsMismatch: &yes, Repeatable: &yes},
 			EvidenceHeaders: []string{"Stripe-Should-Retry"},
 		}},
 		{name: "ietf", config: Config{
@@ -86,7 +86,7 @@ func presets() []preset {
 			// 400 means that it is missing, 409 that the first request is in progress, and 422 that
 			// it was used with another payload. Each server documents its own retention and whether
 			// it compares payloads. 422 has no rule, because servers also use it for invalid requests:
-			// byHTTP takes it for a key conflict only on a resend.
+			// byHTTP takes it for a key conflict only on a resend. The 409 is only recommended, so the preset is not repeatable.
 			Key: Key{Place: Place{Header: "Idempotency-Key"}, Format: formatQuoted},
 			Answers: []Rule{
 				{Status: []int{http.StatusConflict}, Means: string(tools.InProgress)},
@@ -251,6 +251,9 @@ func (p preset) fill(cfg *Config, c *checker) {
 		caps.Retention = cmp.Or(caps.Retention, of.Capabilities.Retention)
 		if caps.RejectsMismatch == nil {
 			caps.RejectsMismatch = of.Capabilities.RejectsMismatch
+		}
+		if caps.Attempts == 0 && !isStripeDelete(cfg) {
+			caps.Repeatable = cmp.Or(caps.Repeatable, of.Capabilities.Repeatable)
 		}
 	}
 	if caps.MaxRequest == 0 && p.name != PresetNone {

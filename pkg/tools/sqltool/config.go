@@ -85,6 +85,7 @@ func (p Promise) capabilities() tools.Capabilities {
 	return tools.CapabilityConfig{
 		Class: string(tools.ClassIdempotencyKey), AbsenceIsProof: true, RejectsMismatch: true,
 		KeyCheckedFirst: true, // the record is inserted before the statement runs
+		Repeatable:      true, // a second insert of the record waits for the first
 		Retention:       p.Retention, MaxRequest: p.MaxRequest, ResourceKey: p.ResourceKey, IntentKey: p.IntentKey,
 		OnceWithin: p.OnceWithin, Approval: p.Approval, SecondPerson: p.SecondPerson, OnCancel: p.OnCancel,
 		SeparateApprover: p.SeparateApprover, SetsState: p.SetsState,

@@ -48,7 +48,7 @@ func attempts() []mutant {
 		{"attempts: data policy", "protected evidence is copied to a result", code(readsGo, "tool.Guard == nil", "true"), text},
 		{"long call: timeout", "a function that timed out counts as ended", code(endingGo, "took >= timeout", "false"), window},
 		{"long call: cancellation", "a cancelled function counts as ended", code(endingGo, "ctx.Err() != nil, ", ""), window},
-		{"long call: usual window", "a long claim shortens the usual window", code(resolutionGo, "max(0, c.UsualTTL-c.Took) + ", ""), window},
+		{"long call: usual window", "a long claim shortens the usual window", code(resolutionGo, "max(0, a.UsualTTL-a.Took) + ", ""), window},
 		{
 			"long call: proxy", "a proxy's error counts as the function's end",
 			code("pkg/tools/httptool/ending.go", `case "raised":`, `case "raised", "":`),
@@ -65,7 +65,7 @@ func attempts() []mutant {
 		{"long call: lost list", "an audit lists nothing while a lost call runs", code("internal/failover/audit/lookup.go", "&& l.mayOutlastList()", "&& false"), audit},
 		{
 			"long call: error", "a call is resent while its service still works",
-			code(resolutionGo, "c.Response == tools.NotSent ||", "c.Response == tools.Unknown ||"), window,
+			code(resolutionGo, "a.Response == tools.NotSent ||", "a.Response == tools.Unknown ||"), window,
 		},
 		{"long call: claim", "a call outlasts its claim", code("pkg/dispatcher/claim.go", "TTL: length", "TTL: d.cfg.ClaimTTL"), long},
 		{"long call: grant", "a resend outlasts its grant", code("pkg/reconciler/resend.go", "ClaimLength(rd.tool,", "ClaimLength(tools.Tool{},"), long},

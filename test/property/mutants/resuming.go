@@ -33,7 +33,7 @@ func resuming() []mutant {
 		{"resume: last progress", "a deploy loses progress", code(renewalGo, "!v.Status.Final() &&", "false &&"), sender("TestProgressReachesTheNextAttempt")},
 		{
 			"resume: secret", "progress stores a secret",
-			code(functool+"resumable.go", "value = secret.Tracked(ctx).JSON(value)", "_ = secret.Tracked(ctx)"),
+			code(functool+"resumable.go", "!bytes.Equal(secret.Tracked(ctx).JSON(value), value)", "!bytes.Equal(value, value) && secret.Tracked(ctx) != nil"),
 			test{"./pkg/tools/functool", "TestSavedProgressIsSmallAndHasNoSecrets"},
 		},
 		{"resume: advance", "work that advances enters the inbox", code(resendGo, "if v.Advanced {", "if false {"), inbox},

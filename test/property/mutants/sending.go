@@ -17,7 +17,7 @@ func sending() []mutant {
 		{"send fence: deadline", "a first send follows the run's deadline", without("p_run_live IS NOT TRUE"), first},
 		{"send fence: ended run", "a cancelled run's operation is resent", without("NOT leasehold.outlives_run(p)"), byClass},
 		{"send fence: expiry", "an expired approval is used", without("p.approved_until <= p_at"), first},
-		{"send fence: in flight", "two attempts overlap", without("leasehold.in_flight_until(p) > p_at"), byClass},
+		{"send fence: in flight", "two attempts overlap", without("leasehold.resend_from(p) > p_at"), byClass},
 		{"send fence: callback", "a confirmed effect is resent", without("leasehold.called_back(p.operation_id, 'succeeded')"), resend},
 		{"send fence: pause", "a paused tool gets a resend", without("leasehold.is_paused(p, p_at)"), resend},
 		{"send fence: settled", "a compensated operation is resent", without("p.settled_at IS NOT NULL"), resend},

@@ -8,7 +8,7 @@ import (
 // Senders do not decide in the model. This file converts their state, and calls the product's own functions.
 
 // rounds stands for the rounds that an operation has had. Any endless series of rounds reaches this number.
-const rounds = tools.RoundsBeforePerson
+const rounds = 2 * tools.RoundsBeforePerson
 
 // reservation is what take_doubts returns.
 type reservation struct {
@@ -17,20 +17,23 @@ type reservation struct {
 	delivered                                 int8
 	cancelling, authorized, runLive, accepted bool
 	noneExecuted, mayForgetID                 bool
-	resendAfter, settleLeft                   timer
+	repeatable, overlapped                    bool
+	resendAfter, settleLeft, succeedAfter     timer
 }
 
 func (s *scenario) reserve(r *row) reservation {
 	return reservation{
 		basis: r.basis, late: s.lateVerdict(r), delivered: r.deliveredAttempts(), noneExecuted: r.noneExecuted(),
 		cancelling: r.cancelRequested(), authorized: r.consent != noConsent, runLive: !r.runEnded, accepted: r.seenAccepted && s.AbsenceIsProof,
-		resendAfter: s.inFlightUntil(r), settleLeft: r.windowLeft, mayForgetID: s.mayForgetID(r),
+		resendAfter: s.inFlightUntil(r), settleLeft: s.settleLeft(r), mayForgetID: s.mayForgetID(r),
+		repeatable: s.isRepeatable(r), overlapped: r.granted > 0 && r.newest().overlapped, succeedAfter: s.successFrom(r),
 	}
 }
 
 // reliableCapabilities returns the capabilities that the database gives a reconciler.
 func (s *scenario) reliableCapabilities(seen reservation) tools.Capabilities {
 	c := s.Capabilities
+	c.Repeatable = seen.repeatable
 	if seen.accepted {
 		c.AbsenceIsProof, c.Attempts = false, 0
 	}
@@ -44,6 +47,7 @@ func (s *scenario) weigh(c *call, seen reservation) (tools.Facts, resolution.Dec
 		Basis: basis, CoversAll: resolution.CoversAll(basis, delivered, seen.noneExecuted), Delivered: delivered,
 		Cancelling: seen.cancelling, Authorized: seen.authorized, RunLive: seen.runLive, MayForgetID: seen.mayForgetID, Rounds: rounds,
 		ResendAfter: seen.resendAfter.duration(), SettleLeft: seen.settleLeft.duration(), RetentionLeft: s.resendUntil(&c.row),
+		Overlapped: seen.overlapped, SucceedAfter: seen.succeedAfter.duration(),
 	}, statuses[seen.late])
 }
 
@@ -101,14 +105,13 @@ func (s *scenario) receive(c *call, p *sender, response kind, replayed bool) str
 	}
 	result.replayed = replayed && response == rejected
 	result.accepted = s.saysAccepted && response == inProgress
-	switch isLong := s.claim > 1; {
-	case p.phase != awaiting || response == confirmed:
-	case s.renews():
-		result.window = s.maxRequest
-	case isLong:
-		result.window = ticks(resolution.LongCall{
-			Response: kinds[response], Timeout: (s.claim - 1).duration(), MaxRequest: s.MaxRequest(), UsualTTL: tick, Took: tick - p.deadline.duration(),
-		}.Window())
+	result.answered = response == serviceError
+	if p.phase == awaiting {
+		attempt := resolution.Attempt{Capabilities: s.Capabilities, Response: kinds[response]}
+		if s.claim > 1 && !s.renews() {
+			attempt.Timeout, attempt.UsualTTL, attempt.Took = (s.claim - 1).duration(), tick, tick-p.deadline.duration()
+		}
+		result.window = ticks(attempt.Window())
 	}
 	*p = sender{phase: storing, grant: p.grant, result: result}
 	return ""

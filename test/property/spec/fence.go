@@ -24,7 +24,7 @@ func (s *scenario) sendFence(r *row, ruleInForce bool) string {
 // resendRefusal is the second half of send_fence.
 func (s *scenario) resendRefusal(r *row, ruleInForce bool) string {
 	switch {
-	case s.inFlightUntil(r) > 0 && !s.ReadOnly:
+	case s.resendFrom(r) > 0 && !s.ReadOnly:
 		return "an earlier request may be in flight"
 	case s.renews() && r.lateSuccess:
 		return "another attempt would spoil its finished work"
@@ -32,7 +32,7 @@ func (s *scenario) resendRefusal(r *row, ruleInForce bool) string {
 		return "it is settled"
 	case s.missedGuard(r, ruleInForce):
 		return "it would skip the rule"
-	case r.noneExecuted(), r.consent == despiteDuplicate, s.mayResendAbsent(r), s.deduplicatesAt(r, s.claim):
+	case r.noneExecuted(), r.consent == despiteDuplicate, s.mayResendAbsent(r), s.repeatsWithoutKey(r), s.deduplicatesAt(r, s.claim):
 		return ""
 	}
 	return "the service may execute it twice"
@@ -64,7 +64,8 @@ func (s *scenario) grantRequest(r *row, cancels bool) int8 {
 	if r.granted == 0 {
 		r.keyLeft = s.retention
 	}
-	r.grants[r.granted] = grant{cancels: cancels}
+	r.overlap = s.noteOverlap(r)
+	r.grants[r.granted] = grant{cancels: cancels, overlapped: r.earlierLeft > 0 && s.lacks != verdictWaits}
 	r.granted++
 	r.basis = lost
 	r.hasAbsenceProof, r.consent, r.approvalLeft = false, noConsent, 0 // the grant uses them up

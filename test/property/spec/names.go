@@ -46,11 +46,14 @@ const (
 	inProgress
 	// ambiguous is a success status with an error in its body. The ledger stores it as it does lost.
 	ambiguous
+	// serviceError is an error from the service itself, such as a 500. The ledger stores it as lost, and as answered.
+	serviceError
 )
 
 var kinds = []tools.Kind{
 	lost: tools.Unknown, confirmed: tools.Succeeded, rejected: tools.Rejected,
 	notExecuted: tools.NotExecuted, absent: tools.Absent, inProgress: tools.InProgress, ambiguous: tools.Unknown,
+	serviceError: tools.Unknown,
 }
 
 // source is the column resolved_by.

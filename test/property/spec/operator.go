@@ -47,12 +47,12 @@ func (s *scenario) decideOperation(r *row, to status) string {
 }
 
 func (s *steps) authorizeResend(c *call, given consent) string {
-	mayRepeatCall := !c.noneExecuted() && !s.deduplicatesAt(&c.row, 0)
+	mayRepeatCall := !c.noneExecuted() && !s.deduplicatesAt(&c.row, 0) && !s.repeatsWithoutKey(&c.row)
 	mayRepeatIntent := s.rule == onceWithinRule && c.skipsRule(s.from.ruleInForce)
 	if c.settled || c.claimLeft > 0 || c.lateSuccess || given == ifSafe && (mayRepeatCall || mayRepeatIntent) {
 		return notAllowed
 	}
-	c.consent, c.inInbox, c.due = given, false, s.inFlightUntil(&c.row)
+	c.consent, c.inInbox, c.due = given, false, s.resendFrom(&c.row)
 	if s.rule == approvalRule {
 		c.everAuthorized, c.permission = true, never
 	}

@@ -44,6 +44,8 @@ func (s *scenario) violationOf(c *call) string {
 		return "succeeded by " + sources[c.resolvedBy] + ", without an effect"
 	case removed && c.effects > c.duplicates:
 		return "an effect after its undo"
+	case s.mayOverwriteNextStep(c):
+		return "a late attempt can overwrite the next step"
 	case c.unpermitted:
 		return "sent without approval"
 	case s.ReadOnly && c.status == failed && c.resolvedBy != byOperator && !c.mayFail:
@@ -59,7 +61,7 @@ func (s *scenario) mayRest(w world) bool {
 		c, other := &w.calls[i], &w.calls[1-i]
 		needsOperator := c.inInbox && !s.ReadOnly || c.held && other.inInbox
 		isNeedless := s.makesAgain && i == 1 && !other.undecided
-		if open := !c.status.isFinal() && !c.settled && !isNeedless; open && !needsOperator || s.undoIsDue(&c.row) {
+		if open := !c.status.isFinal() && !c.settled && !isNeedless; open && !needsOperator || s.needsUndo(&c.row) {
 			return false
 		}
 	}

@@ -48,8 +48,8 @@ func (s *steps) renewClaim(c *call) string {
 	return ok
 }
 
-// ofWork is the service of a resumable tool. It deduplicates nothing: each attempt may start again, and so spoil work that an
-// earlier one has finished.
+// ofWork is the service of a resumable tool. It deduplicates nothing: each attempt may start again. Unless the tool is
+// repeatable, that spoils work which an earlier one has finished.
 func (s *steps) ofWork(c *call, number int8) {
 	began := c.flights[number-1].began
 	end := func(effects int8, response kind) change {
@@ -59,11 +59,15 @@ func (s *steps) ofWork(c *call, number int8) {
 		}
 	}
 	s.healthy("function begins to write", !began, func(c *call) string {
-		c.effects, c.partial, c.flights[number-1].began = 0, true, true
+		c.flights[number-1].began = true
+		if !s.toleratesOverlap() || c.effects == 0 {
+			c.effects, c.partial = 0, true
+		}
 		return ""
 	})
 	s.healthy("function finishes", began, end(1, confirmed))
-	s.fault("function removes its work", true, end(0, rejected))
+	// A function that could remove the work of a later attempt would not be repeatable.
+	s.fault("function removes its work", !s.Repeatable || c.senders[owner].phase == awaiting && c.senders[owner].grant == number, end(0, rejected))
 	s.fault("service throttles", !began && !c.partial, func(c *call) string { return s.respond(c, number, notExecuted, false) })
 }
 
@@ -76,7 +80,7 @@ func (s *scenario) violationOfWork(c *call) string {
 		}
 	}
 	switch {
-	case writers > 1:
+	case writers > 1 && !s.toleratesOverlap():
 		return "two attempts write at once"
 	case c.partial && (c.status.isFinal() || c.settled):
 		return "ended with unfinished work"

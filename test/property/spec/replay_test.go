@@ -166,7 +166,7 @@ const viewSQL = `SELECT o.status, o.hold IS NOT NULL,
     coalesce(leasehold.last_basis($1), ''), coalesce((SELECT l.to_status FROM leasehold.late_verdict(o) l), ''),
     o.attention IS NOT NULL, (o.next_attempt_at <= now()) IS TRUE, leasehold.none_executed($1), leasehold.has_no_effect($1),
     leasehold.rejection_covers_all(o, NULL, NULL, now()), leasehold.absence_is_proven(o, now()), leasehold.has_absence_proof(o),
-    leasehold.deduplicates_at(o, now()), leasehold.effect_may_change(o, now()), leasehold.in_flight_until(o) - now()
+    leasehold.deduplicates_at(o, now()), leasehold.effect_may_change(o, now()), coalesce(leasehold.in_flight_until(o) - now(), '0')
   FROM leasehold.tool_operations o JOIN leasehold.agent_runs r USING (run_id) WHERE o.operation_id = $1`
 
 func (x *trial) view(id protocol.OperationID) (v view) {

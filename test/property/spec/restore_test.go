@@ -22,6 +22,8 @@ func restoreScenarios() (list []*restoreScenario) {
 		{name: "key-query", Capabilities: caps{Class: tools.ClassIdempotencyKey, Query: true}, retention: 5},
 		{name: "key-proof", Capabilities: caps{Class: tools.ClassIdempotencyKey, Query: true, AbsenceIsProof: true}, retention: 5},
 		{name: "key-attempts", Capabilities: caps{Class: tools.ClassIdempotencyKey, Query: true, AbsenceIsProof: true, Attempts: 2}, retention: 5},
+		{name: "repeatable", Capabilities: caps{Class: tools.ClassNone, Repeatable: true}},
+		{name: "key-repeatable", Capabilities: caps{Class: tools.ClassIdempotencyKey, Repeatable: true}, retention: 5},
 		{name: "id", Capabilities: caps{Class: tools.ClassDeterministicID, Query: true}},
 	}
 	for _, service := range services {

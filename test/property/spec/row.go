@@ -26,6 +26,9 @@ type row struct {
 	claimLeft, due timer
 	// windowLeft ends when no request can be in flight, and a query sees any effect.
 	windowLeft timer
+	overlap
+	// lateLeft ends when no attempt of a succeeded call can act.
+	lateLeft timer
 	// keyLeft is the rest of the key's retention, which counts from the first claim.
 	keyLeft timer
 
@@ -38,7 +41,8 @@ type row struct {
 	lateSuccess, lateRejection, unread bool
 	// hasAbsenceProof is set if the current reconciler has journaled one.
 	hasAbsenceProof bool
-	seenAccepted    bool
+	// seenInProgress is kept only for a repeatable call.
+	seenAccepted, seenInProgress bool
 
 	// consent is an operator's authorization of the next resend.
 	consent        consent
@@ -61,8 +65,11 @@ type row struct {
 // grant is a journaled claim, resend or cancellation.
 type grant struct {
 	cancels bool
-	// response is what its holder has recorded, if that is rejected or notExecuted.
+	// response is what its holder has recorded, if that is rejected or notExecuted. For a repeatable call it can be confirmed too.
 	response kind
+	// ended is set if its holder has recorded an outcome under its claim, and answered if that was an error from the service itself.
+	// overlapped is set if an earlier attempt could still act when it was granted. They are kept only for a repeatable call.
+	ended, answered, overlapped bool
 	// For a rejection: whether the service marked it as a replay, and whether the key was still retained.
 	replayed, keyRetained bool
 	// provenAbsent is set if a later query has proven that the call has no effect.
@@ -84,6 +91,7 @@ const (
 
 func (r *row) elapse() {
 	elapse(&r.claimLeft, &r.due, &r.windowLeft, &r.keyLeft, &r.approvalLeft, &r.intentLeft, &r.startsIn)
+	elapse(&r.earlierLeft, &r.unansweredLeft, &r.lateLeft)
 }
 
 func (r *row) countGrants(match func(grant) bool) (n int8) {
@@ -108,20 +116,32 @@ func (r *row) hasNoEffect() bool {
 
 func (r *row) cancelRequested() bool { return r.attempts() < r.granted }
 
-// inFlightUntil looks only at the newest request, because its grant waited for all earlier ones.
-func (s *scenario) inFlightUntil(r *row) timer {
+func (r *row) newest() *grant { return &r.grants[r.granted-1] }
+
+// newestUntil returns for how long the newest request can act.
+func (s *scenario) newestUntil(r *row) timer {
 	if r.granted == 0 {
 		return 0
 	}
-	if last := r.grants[r.granted-1]; !last.cancels && last.response == notExecuted {
+	if last := r.newest(); !last.cancels && (last.response == notExecuted || s.Repeatable && last.response != noResponse) {
 		return 0
 	}
 	return max(r.windowLeft-s.settle, 0)
 }
 
+func (s *scenario) inFlightUntil(r *row) timer { return max(s.newestUntil(r), s.earlierUntil(r)) }
+
+// settleLeft ends when no request can be in flight, and a query sees any effect.
+func (s *scenario) settleLeft(r *row) timer {
+	if s.lacks == verdictWaits {
+		return r.windowLeft
+	}
+	return max(r.windowLeft, r.earlierLeft)
+}
+
 // effectMayChange reports whether a request in flight can still remove the effect, or bring it back after an undo.
 func (s *scenario) effectMayChange(r *row) bool {
-	mayRecreate := s.Class == tools.ClassDeterministicID && r.deliveredAttempts() > 1
+	mayRecreate := (s.Class == tools.ClassDeterministicID || s.Repeatable) && r.deliveredAttempts() > 1
 	return s.inFlightUntil(r) > 0 && (r.cancelRequested() || mayRecreate)
 }
 
@@ -132,7 +152,7 @@ func (s *scenario) mayForgetID(r *row) bool {
 
 // resendUntil returns for how long a request may leave, and still meet its key. The product computes the margin.
 func (s *scenario) resendUntil(r *row) time.Duration {
-	if s.mayForgetID(r) {
+	if s.mayForgetID(r) || s.mayDuplicate() && !s.ReadOnly {
 		return 0
 	}
 	sinceFirstClaim := (s.retention - r.keyLeft).duration()
@@ -144,14 +164,14 @@ func (s *scenario) deduplicatesAt(r *row, ahead timer) bool {
 }
 
 func (s *scenario) absenceIsProven(r *row) bool {
-	return s.AbsenceIsProof && r.windowLeft == 0 && !r.lateSuccess && !r.seenAccepted && r.failover == noHold
+	return s.AbsenceIsProof && s.settleLeft(r) == 0 && !r.lateSuccess && !r.seenAccepted && r.failover == noHold
 }
 
 // rejectionCoversAll reports whether no attempt can have had an effect. A service can reject a resend before it
 // reads the key, so a rejection usually covers only its own attempt.
 func (s *scenario) rejectionCoversAll(r *row) bool {
 	coversEarlier := func(g grant) bool {
-		sawKey := g.keyRetained && !s.mayForgetID(r) && (g.replayed || s.KeyCheckedFirst)
+		sawKey := g.keyRetained && !s.mayForgetID(r) && (g.replayed || s.KeyCheckedFirst && !g.overlapped)
 		replaysTheOther := g.replayed && r.attempts() == 2
 		return g.response == rejected && (g.cancels || sawKey || replaysTheOther)
 	}

@@ -22,6 +22,10 @@ func scenarios() []*scenario {
 
 		resumable = caps{Class: tools.ClassDeterministicID, KeyCheckedFirst: true, OnCancel: tools.OnCancelComplete, HeartbeatMS: 60_000}
 	)
+	repeatable := func(c caps) caps {
+		c.Repeatable = true
+		return c
+	}
 	list := []*scenario{
 		{name: "none", Capabilities: none},
 		{name: "query", Capabilities: query},
@@ -43,6 +47,16 @@ func scenarios() []*scenario {
 		{name: "resumable", Capabilities: resumable, hasUndo: true},
 		{name: "resumable-long", Capabilities: resumable, claim: 2},
 
+		{name: "repeatable", Capabilities: repeatable(none), hasUndo: true},
+		{name: "repeatable-long", Capabilities: repeatable(none), claim: 3, maxRequest: 2},
+		{name: "repeatable-proof", Capabilities: repeatable(proof), settle: 1},
+		{name: "repeatable-job", Capabilities: repeatable(query), hasJobs: true, saysAccepted: true},
+		{name: "repeatable-key", Capabilities: repeatable(key), retention: 5},
+		{name: "repeatable-key-first", Capabilities: repeatable(keyFirst), hasUndo: true, retention: 5},
+		{name: "repeatable-key-cancel", Capabilities: repeatable(keyCancel), retention: 5},
+		{name: "repeatable-id", Capabilities: repeatable(id), hasUndo: true},
+		{name: "repeatable-resumable", Capabilities: repeatable(resumable), hasUndo: true},
+
 		{name: "job-attempts", Capabilities: attempts, hasJobs: true, saysAccepted: true},
 		{name: "job-proof", Capabilities: proof, hasJobs: true, settle: 1},
 		{name: "job-key", Capabilities: key, hasJobs: true, retention: 5},
@@ -63,6 +77,7 @@ func scenarios() []*scenario {
 		{name: "once-none", Capabilities: none, rule: onceWithinRule, onceWithin: never},
 		{name: "once-attempts", Capabilities: attempts, rule: onceWithinRule, onceWithin: never},
 		{name: "once-key", Capabilities: key, rule: onceWithinRule, onceWithin: never, retention: 5},
+		{name: "once-repeatable", Capabilities: repeatable(none), rule: onceWithinRule, onceWithin: never},
 		{name: "once-window", Capabilities: query, rule: onceWithinRule, onceWithin: 2},
 		{name: "once-undo", Capabilities: query, rule: onceWithinRule, onceWithin: never, hasUndo: true},
 	}

@@ -174,7 +174,7 @@ func (s *steps) stopWaiting(c *call) string {
 	p := &c.senders[s.actor]
 	f := &c.flights[p.grant-1]
 	f.left = min(f.left, p.deadline+s.maxRequest)
-	if s.renews() { // the function has returned, so only its last request is left
+	if !p.cancels && (!s.mayDuplicate() || s.Repeatable) { // for other requests, the ledger allows for a whole claim
 		f.left = min(f.left, s.maxRequest)
 	}
 	return s.receive(c, p, lost, false)

@@ -28,6 +28,10 @@ type flight struct {
 	cancels bool
 	// began is set once the function of a resumable call has written something.
 	began bool
+	// missedKey is set if the service looked up the request's id before it had stored that for an overlapping request.
+	missedKey bool
+	// answered is set if the service has responded with an error. The request can still be executed.
+	answered bool
 }
 
 func (v *service) elapse() {
@@ -73,6 +77,9 @@ func (s *scenario) execute(c *call, outcome kind) {
 	}
 	s.startLag(&c.service)
 	c.stored, c.keyKept, c.deleted = outcome, s.retention, false
+	for i := range c.flights { // unless it is repeatable, the service stores an id only after the work
+		c.flights[i].missedKey = c.flights[i].left > 0 && !s.toleratesOverlap()
+	}
 	if outcome == inProgress {
 		c.jobs++
 	}
@@ -82,7 +89,9 @@ func (s *scenario) execute(c *call, outcome kind) {
 }
 
 func (s *scenario) addEffect(c *call) {
-	c.effects++
+	if !s.isUpsert() || c.effects == 0 {
+		c.effects++
+	}
 	c.recentEffect = s.onceWithin
 }
 
@@ -120,6 +129,12 @@ func (s *steps) ofService(c *call) {
 		default:
 			s.ofRequest(c, number)
 		}
+		s.fault("service responds with an error", s.Repeatable && !f.cancels && !f.answered, func(c *call) string {
+			s.respond(c, number, serviceError, false)
+			c.flights[i] = f
+			c.flights[i].left, c.flights[i].answered = min(f.left, s.maxRequest), true
+			return ""
+		})
 		s.fault("request is lost", true, func(c *call) string {
 			c.flights[i] = flight{}
 			return ""
@@ -148,7 +163,7 @@ const (
 )
 
 func (s *steps) ofRequest(c *call, number int8) {
-	isRepeat := c.stored != noResponse && (c.keyKept > 0 || s.Class == tools.ClassDeterministicID)
+	isRepeat := c.stored != noResponse && (c.keyKept > 0 || s.Class == tools.ClassDeterministicID) && !c.flights[number-1].missedKey
 	executes := func(outcome kind) change {
 		return func(c *call) string {
 			s.execute(c, outcome)

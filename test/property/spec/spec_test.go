@@ -29,6 +29,30 @@ func TestLedgerKeepsItsProperties(t *testing.T) {
 	checkLedger(t, bounds{oneTask: 4, twoTasks: 1})
 }
 
+// Without any one of its safeguards, the checker finds the harm that overlapping attempts can do.
+func TestOverlapNeedsEachSafeguard(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		scenario string
+		lacks    safeguard
+		want     string
+	}{
+		{"repeatable-key", trueDeclaration, "two effects of one call"},
+		{"repeatable-resumable", trueDeclaration, "two attempts write at once"},
+		{"repeatable", verdictWaits, "failed by operator, with an effect"},
+		{"repeatable-key-first", verdictWaits, "failed by retry, with an effect"},
+		{"repeatable", undoWaits, "an effect after its undo"},
+		{"repeatable", successWaits, "a late attempt can overwrite the next step"},
+	} {
+		all := scenarios()
+		s := all[slices.IndexFunc(all, func(s *scenario) bool { return s.name == c.scenario })]
+		s.lacks = c.lacks
+		if got := slices.Sorted(maps.Keys(explore(s, 3, nil).violations)); !slices.Contains(got, c.want) {
+			t.Errorf("%s without safeguard %d: %q, want %q", c.scenario, c.lacks, got, c.want)
+		}
+	}
+}
+
 func checkLedger(t *testing.T, b bounds) {
 	t.Helper()
 	for _, s := range scenarios() {

@@ -238,7 +238,8 @@ func (x *trial) take() error {
 		noneExecuted: d.NoneExecuted, mayForgetID: resolution.MayForgetID(x.scenario.Capabilities, d.RetentionLeft),
 		delivered:   int8(must(dbquery.ReadAttempts(x.ctx, x.reconciler, x.op().id)).Delivered),
 		accepted:    x.scenario.AbsenceIsProof && !must(tools.ParseCapabilities(d.Capabilities)).AbsenceIsProof,
-		resendAfter: ticks(d.ResendAfter), settleLeft: ticks(d.SettleLeft),
+		resendAfter: ticks(d.ResendAfter), settleLeft: ticks(d.SettleLeft), succeedAfter: ticks(d.SucceedAfter),
+		repeatable: must(tools.ParseCapabilities(d.Capabilities)).Repeatable, overlapped: d.Overlapped,
 	}
 	if d.Late != nil {
 		got.late = byteOf[status](statuses, d.Late.Status)
@@ -313,7 +314,7 @@ func (x *trial) evidence(c conclusion) json.RawMessage {
 	if c.window > 0 {
 		window = fmt.Sprintf(`, "window": {"left_ms": %d, "max_request_ms": %d}`, c.window.duration().Milliseconds(), x.scenario.MaxRequestMS)
 	}
-	return fmt.Appendf(nil, `{"replayed": %t, "accepted": %t%s}`, c.replayed, c.accepted, window)
+	return fmt.Appendf(nil, `{"replayed": %t, "accepted": %t, "answered": %t%s}`, c.replayed, c.accepted, c.answered, window)
 }
 
 func (x *trial) approval() store.Approval {

@@ -7,22 +7,26 @@ type conclusion struct {
 	resolvedBy source
 	// inInbox shows the operation to operators, and parks also ends its rounds.
 	inInbox, parks bool
-	// The rest is in the evidence. window is how long the request of a long call can still act.
-	replayed, accepted bool
-	window             timer
+	// The rest is in the evidence. window is how long the request can still act.
+	replayed, accepted, answered bool
+	window                       timer
 }
 
 // verdictIsProven reports whether the evidence supports a final status. It is what stops a false failure.
 func (s *scenario) verdictIsProven(r row, number int8, c conclusion) bool {
 	s.journal(&r, number, c)
 	switch {
+	case c.status == succeeded && !r.cancelRequested():
+		return s.successFrom(&r) == 0
 	case c.status == succeeded:
 		// After a cancellation request, an effect that was seen earlier may be gone.
-		return !r.cancelRequested() || c.resolvedBy == byCancel || c.resolvedBy == byQuery && s.inFlightUntil(&r) == 0
+		return c.resolvedBy == byCancel || c.resolvedBy == byQuery && s.inFlightUntil(&r) == 0
 	case r.lateSuccess:
 		return false
 	case s.ReadOnly && r.runEnded:
 		return true
+	case s.earlierUntil(&r) > 0:
+		return false
 	case c.basis == rejected:
 		return c.resolvedBy == byQuery || s.rejectionCoversAll(&r)
 	case c.basis == absent:
@@ -35,6 +39,16 @@ func (s *scenario) verdictIsProven(r row, number int8, c conclusion) bool {
 func (s *scenario) journal(r *row, number int8, c conclusion) {
 	r.basis = c.basis
 	r.seenAccepted = r.seenAccepted || c.accepted
+	if s.Repeatable {
+		r.seenInProgress = r.seenInProgress || c.basis == inProgress
+	}
+	if s.Repeatable && number > 0 {
+		g := &r.grants[number-1]
+		g.answered = g.answered || c.answered
+		if c.basis == confirmed {
+			g.response = confirmed
+		}
+	}
 	if number > 0 && (c.basis == rejected || c.basis == notExecuted) {
 		g := &r.grants[number-1]
 		g.response, g.replayed = c.basis, c.replayed
@@ -53,8 +67,12 @@ func (s *scenario) storeResult(r *row, number int8, c conclusion, ruleInForce bo
 	case r.status == dispatching && c.status == failed && r.failover != noHold && !s.coversLostSend(r, c.replayed):
 		s.leaveUnknown(r, number, conclusion{basis: rejected, replayed: c.replayed, inInbox: true, parks: true}, ruleInForce)
 	case r.status == unknown && !s.verdictIsProven(*r, number, c):
+		if c.status == succeeded && c.resolvedBy == byResponse && !r.cancelRequested() {
+			s.storeEvidence(r, number, c)
+		}
 		return notAllowed
 	default:
+		s.journal(r, number, c)
 		wasRejected := r.countGrants(func(g grant) bool { return g.response == rejected }) > 0
 		undecided := s.makesAgain && c.basis == absent && !wasRejected && !r.runEnded
 		s.finish(r, c.status, c.resolvedBy)
@@ -69,6 +87,9 @@ func (s *scenario) leaveUnknown(r *row, number int8, c conclusion, ruleInForce b
 		c.basis = lost // it counts only under a live claim
 	}
 	s.journal(r, number, c)
+	if s.Repeatable && number > 0 {
+		r.newest().ended = !r.newest().cancels
+	}
 	r.inInbox = c.inInbox || !byDispatcher && s.missedGuard(r, ruleInForce)
 	switch {
 	case byDispatcher && c.parks:
@@ -117,6 +138,9 @@ func (s *scenario) finish(r *row, to status, by source) {
 	if to == succeeded {
 		final.intentLeft = s.onceWithin
 		final.runEnded = r.runEnded && s.hasUndo
+		if s.Repeatable && s.hasUndo && r.attempts() > 1 && s.lacks != undoWaits {
+			final.lateLeft = s.inFlightUntil(r)
+		}
 	}
 	*r = final
 }

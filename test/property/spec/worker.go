@@ -35,8 +35,12 @@ func (s *steps) ofWorker(c *call) {
 	s.fault("undo", s.hasUndo && c.runEnded && !c.undone && !s.undoIsDue(&c.row), func(*call) string { return notAllowed })
 }
 
-// undoIsDue is read_compensated. An undo waits while the outcome of its call is unknown.
+// undoIsDue is read_compensated. An undo waits while the outcome of its call is unknown, or a late attempt could restore the effect.
 func (s *scenario) undoIsDue(r *row) bool {
+	return s.needsUndo(r) && r.lateLeft == 0
+}
+
+func (s *scenario) needsUndo(r *row) bool {
 	return s.hasUndo && r.runEnded && r.status == succeeded && !r.settled && !r.undone
 }
 
@@ -52,7 +56,7 @@ func (s *scenario) intentHolder(holder *row) string {
 	switch {
 	case holder.status.deniesEffect(), holder.settled, holder.undone, windowEnded:
 		return free
-	case holder.status != succeeded, s.undoIsDue(holder):
+	case holder.status != succeeded, s.needsUndo(holder):
 		return undecided
 	}
 	return taken

@@ -19,6 +19,8 @@ type scenario struct {
 	hasJobs, saysAccepted bool
 	// isAmbiguous lets the service respond with both a success and an error.
 	isAmbiguous bool
+	// lacks is a flaw that a test puts into the scenario, to see the checker find its harm.
+	lacks safeguard
 	// hasSecondCall gives one task two calls. Only the scenarios with a restore set it.
 	hasSecondCall bool
 	// makesAgain makes the second call a repeat of the first, which follows if that has failed without a decision.

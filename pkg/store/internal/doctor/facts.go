@@ -35,7 +35,8 @@ const failureWithoutEvidenceSQL = `
                        WHERE x.operation_id = o.operation_id AND x.kind IN ('claim','resend','ask_cancel')
                        ORDER BY x.revision DESC LIMIT 1) a
           JOIN leasehold.operation_journal p ON p.operation_id = o.operation_id AND p.claim_revision = a.revision AND p.owner = a.owner
-          WHERE a.kind <> 'ask_cancel' AND p.kind IN ('result','query') AND p.trusted AND p.basis IN ('not_sent','not_executed'))
+          WHERE a.kind <> 'ask_cancel' AND p.trusted
+            AND ((p.kind IN ('result','query') AND p.basis IN ('not_sent','not_executed')) OR (p.basis = 'rejected' AND o.capabilities ? 'repeatable')))
         WHEN 'resolve absent' THEN coalesce((o.capabilities ->> 'absence_is_proof')::boolean, false)
           AND j.created_at >= s.dead + coalesce((o.capabilities ->> 'settle_ms')::bigint, 0) * interval '1 millisecond'
         ELSE j.kind = 'resolve' AND j.basis IN ('not_sent','not_executed') AND NOT EXISTS (

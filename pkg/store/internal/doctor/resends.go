@@ -10,14 +10,14 @@ const recordedWindowEnd = `(
 const provesAbsence = `q.kind = 'query' AND q.evidence @> '{"absence_proven":true}'`
 
 // This check finds resends that were made while an earlier request could still be in flight. A resend need not wait if the
-// tool is read-only, or if the earlier attempt is recorded as not executed.
+// tool is read-only or repeatable, or if the earlier attempt is recorded as not executed.
 //
 // The journal does not record when each grant ends, so the check uses the time of each send and the end of each expired
 // claim. grant_resend compared the same timestamps before it allowed the resend. A finding is therefore a real violation
 // even if the clock was changed.
 const resendTooEarlySQL = `
   SELECT s.operation_id, 'revision ' || s.revision || ' at ' || s.created_at || '; an earlier request could be in flight until ' || s.busy
-  FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, max(
+  FROM (SELECT e.operation_id, e.revision, e.kind, e.created_at, o.capabilities ? 'repeatable' AS repeatable, max(
           CASE WHEN e.kind IN ('claim','resend') AND EXISTS (
                  SELECT FROM leasehold.operation_journal p
                  WHERE p.operation_id = e.operation_id AND p.claim_revision = e.revision AND p.owner = e.owner
@@ -28,11 +28,12 @@ const resendTooEarlySQL = `
         FROM checked_operation_journal e JOIN leasehold.tool_operations o USING (operation_id),
           LATERAL (SELECT coalesce((o.capabilities ->> 'max_request_ms')::bigint, 0) * interval '1 millisecond') c(max_request)
         WHERE e.kind IN ('claim','resend','ask_cancel','expire') AND NOT o.capabilities @> '{"read_only":true}') s
-  WHERE s.kind IN ('resend','ask_cancel') AND s.created_at < s.busy`
+  WHERE s.kind IN ('resend','ask_cancel') AND s.created_at < s.busy AND NOT s.repeatable`
 
 // This check finds resends that the SQL function grant_resend should have refused. A resend needs one of these grounds:
 //
 //   - The tool is read-only, or its class is deterministic_id.
+//   - The tool is repeatable, and has no idempotency key.
 //   - The class is idempotency_key, and less than 90% of the key's retention has passed since the first send.
 //   - The sender of every earlier attempt recorded that the attempt had no effect.
 //   - The tool sets the capabilities attempts and absence_is_proof, and a query has just proven absence.
@@ -47,7 +48,7 @@ const resendNotAllowedSQL = `
           WHEN 'deterministic_id' THEN false
           WHEN 'idempotency_key' THEN s.created_at >= o.first_send_at
             + coalesce((o.capabilities ->> 'retention_ms')::bigint, 0) * interval '1 millisecond' * 0.9
-          ELSE true END
+          ELSE NOT o.capabilities ? 'repeatable' END
     AND NOT (o.capabilities ?& '{attempts,absence_is_proof}' AND EXISTS (
       SELECT FROM leasehold.operation_journal q
       WHERE q.operation_id = s.operation_id AND q.revision = s.revision - 1 AND q.owner = s.owner AND ` + provesAbsence + `))

@@ -1,8 +1,8 @@
 """The responses of the tools' port.
 
 Leasehold-Outcome has the outcome. With "unknown", Leasehold-Ended says why: the function `raised` by itself, it
-`returned` a value that cannot be stored, or it reached its `limit`. In the last case it may still be running.
-Leasehold-Bug marks what it raised as a programming error.
+`returned` a value that cannot be stored, or it reached its `limit`. Leasehold-Still-Running says that it goes on.
+Leasehold-Bug marks what it raised as a programming error, and Leasehold-Unanswered as the lack of a response.
 Leasehold-Remote-Id has the id of a job that is in progress, and Leasehold-Busy-For the delay for a busy resource.
 """
 
@@ -11,10 +11,12 @@ import math
 import os
 import re
 import traceback
+import urllib.error
 import urllib.parse
 from dataclasses import dataclass
 from typing import Literal
 
+import httpx
 from starlette.responses import Response
 
 from . import errors, exact
@@ -113,10 +115,14 @@ class Outcomes:
         response = self._unknown("raised", f"raised {kind}", _describe(error), _stack(error))
         if errors.bug_in(error):
             response.headers["Leasehold-Bug"] = "1"
+        if any(map(_is_unanswered, _with_causes(error))):
+            response.headers["Leasehold-Unanswered"] = "1"
         return response
 
     def still_running(self) -> Response:
-        return self._over_limit("cannot be stopped, and is still running after")
+        response = self._over_limit("cannot be stopped, and is still running after")
+        response.headers["Leasehold-Still-Running"] = "1"
+        return response
 
     def _over_limit(self, event: str, stack: str = "") -> Response:
         event += f" its limit of {self.limit:g}s. If it needs longer, raise `timeout` in the tool's entry"
@@ -154,18 +160,35 @@ def _is_empty(value: object) -> bool:
         return False
 
 
-def _stack(error: BaseException) -> str:
-    """Return the frames of an exception, after those of its causes. It has no texts, because those may hold data."""
-    lines: list[str] = []
+def _with_causes(error: BaseException) -> list[BaseException]:
+    """Return an exception, its causes and the members of its groups."""
     parts = [error]
     for part in parts:
-        frames = [frame for frame in traceback.extract_tb(part.__traceback__) if not errors.is_library(frame.filename)]
-        if frames:
-            end = [] if part is error else [f"{type(part).__name__}\n\n"]
-            lines[:0] = ["Traceback (most recent call last):\n", *traceback.format_list(frames), *end]
         cause = part.__cause__ if part.__suppress_context__ else part.__context__
         for other in [cause, *(part.exceptions if isinstance(part, BaseExceptionGroup) else ())]:
             if other is not None and len(parts) < _MAX_CAUSES and not any(other is known for known in parts):
                 parts.append(other)
+    return parts
+
+
+def _is_unanswered(error: BaseException) -> bool:
+    """Whether the function or a gateway has stopped waiting for a response, or has lost it."""
+    if isinstance(error, httpx.HTTPStatusError):
+        return error.response.status_code in (502, 504)
+    if isinstance(error, urllib.error.HTTPError):
+        return error.code in (502, 504)
+    if isinstance(error, ConnectionRefusedError | httpx.ConnectError):
+        return False
+    return isinstance(error, TimeoutError | ConnectionError | EOFError | httpx.TransportError)
+
+
+def _stack(error: BaseException) -> str:
+    """Return the frames of an exception, after those of its causes. It has no texts, because those may hold data."""
+    lines: list[str] = []
+    for part in _with_causes(error):
+        frames = [frame for frame in traceback.extract_tb(part.__traceback__) if not errors.is_library(frame.filename)]
+        if frames:
+            end = [] if part is error else [f"{type(part).__name__}\n\n"]
+            lines[:0] = ["Traceback (most recent call last):\n", *traceback.format_list(frames), *end]
     text = "".join(lines).rstrip()
     return text if len(text) <= _MAX_TRACEBACK else "...\n" + text[-_MAX_TRACEBACK:].partition("\n")[2]
