@@ -6,13 +6,13 @@ func modelled() []mutant {
 	model := test{"./test/property/spec", "TestLedgerKeepsItsPropertiesInDepth"}
 	replay := test{"./test/property/spec", "TestSQLFollowsTheModel"}
 	replace := func(file, old, with string) []edit { return []edit{{file: file, old: old, new: with}} }
-	overlap := test{"./test/property/spec", "TestSQLFollowsTheModel/^repeatable(-key-first)?$"}
+
 	return []mutant{
-		{"overlap: live sender", "a resend overtakes a live claim", sql("resend_from", "p.last_send_until", "p.created_at"), overlap},
-		{"overlap: verdict", "a verdict overtakes an earlier attempt", sql("attempt_windows", "greatest(earlier_until, v_until)", "v_until"), overlap},
-		{"overlap: rejection", "a rejection covers an attempt that arrives later", sql("rejection_covers_all", "r.overlapped IS NOT TRUE", "true"), overlap},
-		{"overlap: success", "the next step overtakes an unanswered attempt", sql("success_from", "<= 1", "<= 9"), overlap},
-		{"overlap: undo", "an undo overtakes an earlier attempt", sql("read_compensated", "o.attempts > 1", "false"), overlap},
+		{"overlap: live sender", "a resend overtakes a live claim", sql("resend_from", "p.last_send_until", "p.created_at"), replay},
+		{"overlap: verdict", "a verdict overtakes an earlier attempt", sql("attempt_windows", "greatest(earlier_until, v_until)", "v_until"), replay},
+		{"overlap: rejection", "a rejection covers an attempt that arrives later", sql("rejection_covers_all", "r.overlapped IS NOT TRUE", "true"), replay},
+		{"overlap: success", "the next step overtakes an unanswered attempt", sql("success_from", "<= 1", "<= 9"), replay},
+		{"overlap: undo", "an undo overtakes an earlier attempt", sql("read_compensated", "o.attempts > 1", "false"), replay},
 		{
 			"model: key's margin", "a slow resend is executed after its key has expired",
 			replace("pkg/tools/legality.go", "max(c.Retention()/10, c.MaxRequest())", "c.Retention()/10"), model,
