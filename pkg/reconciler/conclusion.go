@@ -38,7 +38,7 @@ type conclusion struct {
 func (rd round) unresolved() conclusion {
 	return conclusion{
 		tool: rd.op.Tool,
-		age:  rd.op.UnknownSince + rd.after.Elapsed(), rounds: rd.op.Rounds,
+		age:  rd.op.UnknownSince + rd.after.Elapsed(), rounds: max(rd.op.Rounds-rd.uncounted, 1),
 		Resolution: store.Resolution{
 			Claim:  rd.op.Claim,
 			Call:   protocol.NewCallID(),

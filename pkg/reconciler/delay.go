@@ -72,10 +72,21 @@ func (r *Reconciler) firstBackoff() time.Duration {
 	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, 1)
 }
 
-// backoff starts one doubling lower for a repeatable call, which continues the dispatcher's first delay.
+// quickBase is the first backoff of a repeatable call. It is twice the delay that the dispatcher gave the first resend.
+const quickBase = 500 * time.Millisecond
+
+// quickRounds returns how many rounds of a repeatable call have a shorter backoff than any other call's first. They do not
+// count towards manual review.
+func (r *Reconciler) quickRounds() (n int) {
+	for quickBase<<n < r.cfg.RetryBase {
+		n++
+	}
+	return n
+}
+
 func (r *Reconciler) backoff(rd round) time.Duration {
 	if rd.capabilities.Repeatable {
-		return backoff.Delay(r.cfg.RetryBase/2, r.cfg.RetryCap, rd.op.Rounds)
+		return backoff.Delay(min(quickBase, r.cfg.RetryBase), r.cfg.RetryCap, rd.op.Rounds)
 	}
 	return backoff.Delay(r.cfg.RetryBase, r.cfg.RetryCap, rd.op.Rounds)
 }

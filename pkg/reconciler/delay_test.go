@@ -6,6 +6,7 @@ import (
 
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/store"
+	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -47,5 +48,27 @@ func TestBusyCallIsResentAfterATenthOfItsWait(t *testing.T) {
 	r, rd := &Reconciler{cfg: DefaultConfig()}, round{op: store.Doubt{Rounds: 10, UnknownSince: 200 * time.Second}}
 	if delay := r.resendDelay(rd, sending.Verdict{Kind: tools.NotExecuted, Busy: true}); delay != 20*time.Second {
 		t.Errorf("the delay is %s", delay)
+	}
+}
+
+func TestQuickResendsReachTheInboxNoSooner(t *testing.T) {
+	t.Parallel()
+	for _, base := range []time.Duration{100 * time.Millisecond, time.Second, 5 * time.Second, time.Minute} {
+		r := &Reconciler{cfg: Config{RetryBase: base, RetryCap: 5 * time.Minute}}
+		rd := round{capabilities: tools.Capabilities{Repeatable: true}, uncounted: r.quickRounds()}
+		var quick, usual time.Duration
+		for rd.op.Rounds = 1; rd.facts().Rounds < tools.RoundsBeforePerson; rd.op.Rounds++ {
+			bound := backoff.Bound(min(quickBase, base), r.cfg.RetryCap, rd.op.Rounds)
+			if got := r.backoff(rd); got < bound/2 || got > bound {
+				t.Errorf("base %s: round %d waits %s, want up to %s", base, rd.op.Rounds, got, bound)
+			}
+			quick += bound
+		}
+		for n := range tools.RoundsBeforePerson {
+			usual += backoff.Bound(base, r.cfg.RetryCap, n+1)
+		}
+		if quick < usual {
+			t.Errorf("base %s: a repeatable call reaches the inbox after up to %s, and any other after %s", base, quick, usual)
+		}
 	}
 }

@@ -31,6 +31,8 @@ type round struct {
 	capabilities tools.Capabilities
 	// delivered counts the attempts that are not proven unexecuted.
 	delivered int
+	// uncounted is the number of first rounds that do not count towards manual review.
+	uncounted int
 	// steady is how long the database's clock is known to have run without a jump larger than
 	// maxJump.
 	steady, maxJump time.Duration
@@ -45,6 +47,9 @@ func (r *Reconciler) newRound(d store.Doubt, before, after protocol.Instant, cal
 		capabilities = tools.Capabilities{}
 	}
 	rd := round{op: d, before: before, after: after, tool: tool, calls: calls, group: r.tools.Group(d.Tool), capabilities: capabilities}
+	if capabilities.Repeatable {
+		rd.uncounted = r.quickRounds()
+	}
 	rd.steady, rd.maxJump = r.clock.read(d.TakenAt, before, after)
 	return rd
 }
@@ -67,7 +72,7 @@ func (rd round) facts() tools.Facts {
 		Overlapped:    d.Overlapped,
 		Cancelling:    d.Cancelling,
 		Authorized:    d.Authorized,
-		Rounds:        d.Rounds - 1,
+		Rounds:        max(d.Rounds-1-rd.uncounted, 0),
 	}
 }
 

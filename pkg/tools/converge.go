@@ -76,7 +76,7 @@ type Facts struct {
 	ClockLeft time.Duration
 	// RetryAfter is the delay that the remote service requested.
 	RetryAfter time.Duration
-	// Rounds is the number of earlier reconciliation rounds.
+	// Rounds is the number of earlier reconciliation rounds, without the first, quick ones of a repeatable call.
 	Rounds int
 	// Delivered is the number of attempts that are not proven unexecuted.
 	Delivered int
@@ -127,11 +127,7 @@ func Converge(c Capabilities, f Facts) Step {
 		refused := f.Authorized && s.Do == ActionResend
 		// A success that only waits for a late attempt needs no operator either.
 		succeeding := c.Repeatable && (f.Basis == Succeeded || f.Asked == Succeeded) && s.Do == ActionWait
-		limit := RoundsBeforePerson
-		if c.Repeatable {
-			limit++ // its backoff starts one doubling lower
-		}
-		if f.Rounds >= limit && (refused || !working && !retrying && !succeeding) {
+		if f.Rounds >= RoundsBeforePerson && (refused || !working && !retrying && !succeeding) {
 			s.Attention = fmt.Sprintf("still unknown after %d rounds: %s", f.Rounds, s.Reason)
 		}
 	}

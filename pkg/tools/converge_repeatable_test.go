@@ -31,15 +31,10 @@ func TestResendWaitsForTheClockOnlyIfNoEndWasRecorded(t *testing.T) {
 	}
 }
 
-func TestQuickResendsReachTheInboxNoSooner(t *testing.T) {
+func TestSuccessThatWaitsNeedsNoOperator(t *testing.T) {
 	t.Parallel()
 	c := tools.Capabilities{Class: tools.ClassNone, Repeatable: true, MaxRequestMS: 1000}
-	f := tools.Facts{Basis: tools.Unknown, RunLive: true, ResendAfter: time.Minute}
-	for f.Rounds = range tools.RoundsBeforePerson + 2 {
-		if s := tools.Converge(c, f); s.Do != tools.ActionResend || (s.Attention != "") != (f.Rounds > tools.RoundsBeforePerson) {
-			t.Errorf("round %d: %+v", f.Rounds, s)
-		}
-	}
+	f := tools.Facts{RunLive: true, Rounds: tools.RoundsBeforePerson}
 	f.Basis, f.SucceedAfter = tools.Succeeded, time.Minute
 	if s := tools.Converge(c, f); s.Do != tools.ActionWait || s.Attention != "" {
 		t.Errorf("a success that waits for an unanswered attempt: %+v", s)

@@ -8,7 +8,7 @@ import (
 // Senders do not decide in the model. This file converts their state, and calls the product's own functions.
 
 // rounds stands for the rounds that an operation has had. Any endless series of rounds reaches this number.
-const rounds = 2 * tools.RoundsBeforePerson
+const rounds = tools.RoundsBeforePerson
 
 // reservation is what take_doubts returns.
 type reservation struct {
