@@ -97,6 +97,10 @@ func TestDownAndUpRoundTripForAnOrdinaryMigrator(t *testing.T) {
 	}
 	upgrade()
 	tables, installed := tablesOf(t, conn), query[string](t, conn, installedSQL)
+	mustExec(t, conn, `INSERT INTO leasehold.schedules (name, schedule_id, cron, time_zone, overlap, catch_up, tenant_id, workflow, queue, input,
+		priority, max_attempts, deadline_ms, delay_ms, task_digest, handled_until, due_at, created_at, authors, keeps_owner, jitter_ms, offset_ms)
+		VALUES ('s', gen_random_uuid(), '@daily', 'UTC', 'allow', 'none', 'default', 'w', 'default', 'null',
+		0, 1, 0, 0, 'd', '2030-01-01Z', '2030-01-02 00:00:05Z', now(), 'shop', true, 9000, 5000)`)
 	mustExec(t, conn, "CREATE VIEW results AS SELECT * FROM leasehold.task_result('a')")
 
 	mustExec(t, admin, "CREATE ROLE embedded LOGIN IN ROLE leasehold_worker PASSWORD '"+server.Password()+"'")
@@ -114,6 +118,9 @@ func TestDownAndUpRoundTripForAnOrdinaryMigrator(t *testing.T) {
 	mustExec(t, conn, "DROP VIEW results")
 	if diff := cmp.Diff(before, tablesOf(t, conn)); diff != "" {
 		t.Errorf("a Down section is incomplete (-previous release +after Down):\n%s", diff)
+	}
+	if !query[bool](t, conn, `SELECT authors = 'shop' AND due_at = '2030-01-02Z' FROM leasehold.schedules`) {
+		t.Error("after Down, the schedule has lost its owner or is not due at its tick")
 	}
 	const left = `SELECT string_agg(proname, ' ' ORDER BY proname) FROM pg_proc WHERE pronamespace = 'leasehold'::regnamespace`
 	if got := query[string](t, conn, left); got != "disabled_features signal_task submit_task task_result" {

@@ -36,8 +36,12 @@ type Scope struct {
 	Tools Names
 	// CancelOwn lets a submitter cancel the tasks that it created.
 	CancelOwn bool
+	// ListOwn lets a submitter list those tasks. With CancelOwn, it can also cancel them by a filter.
+	ListOwn bool
 	// UnmaskOwn lets a submitter read the results and values of those tasks despite omit-from-logs.
 	UnmaskOwn bool
+	// SchedulesOwn lets a submitter manage its schedules, whose tasks then count as created by it.
+	SchedulesOwn bool
 }
 
 // ListsTools reports whether Tools allows only some tools.
@@ -48,7 +52,7 @@ func (s Scope) ListsTools() bool { return s.Tools != "" && s.Tools != AllTools }
 func parseScope(role Role, fields []string) (Scope, error) {
 	var s Scope
 	limits := map[string]*Names{"tenants": &s.Tenants, "workflows": &s.Workflows, "tools": &s.Tools, "signals": &s.Signals}
-	rights := map[string]*bool{"cancel": &s.CancelOwn, "unmask": &s.UnmaskOwn}
+	rights := map[string]*bool{"cancel": &s.CancelOwn, "list": &s.ListOwn, "unmask": &s.UnmaskOwn, "schedules": &s.SchedulesOwn}
 	for _, field := range fields {
 		key, value, _ := strings.Cut(field, "=")
 		switch limit, right := limits[key], rights[key]; {
@@ -57,7 +61,7 @@ func parseScope(role Role, fields []string) (Scope, error) {
 		case right != nil:
 			*right = true
 		case limit == nil:
-			return s, errors.New("a limit must begin with tenants=, workflows=, tools=, signals=, cancel= or unmask=")
+			return s, errors.New("a limit must begin with tenants=, workflows=, tools=, signals=, cancel=, list=, unmask= or schedules=")
 		case *limit != "":
 			return s, fmt.Errorf("%s is given twice", key)
 		case key == "tools" && Names(value) != AllTools && slices.ContainsFunc(strings.Split(value, ","), isInexactTool):

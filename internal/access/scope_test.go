@@ -23,6 +23,7 @@ func TestLimitsAreParsedStrictly(t *testing.T) {
 		{role: "submitter", limits: "tools=mail,*", problem: "or * alone"},
 		{role: "submitter", limits: "cancel=own", want: Scope{CancelOwn: true}},
 		{role: "submitter", limits: "unmask=own", want: Scope{UnmaskOwn: true}},
+		{role: "submitter", limits: "list=own schedules=own", want: Scope{ListOwn: true, SchedulesOwn: true}},
 		{role: "viewer", limits: "unmask=own", problem: "only for the role submitter"},
 		{role: "submitter", limits: "cancel=all", problem: "must be cancel=own"},
 		{role: "viewer", limits: "cancel=own", problem: "only for the role submitter"},

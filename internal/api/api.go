@@ -152,7 +152,11 @@ type personKey struct{}
 const roleKey = "role"
 
 // submitterOperations are open to the role submitter, within its scope.
-var submitterOperations = []string{"create-task", "create-tasks", "cancel-task", "signal-task", "signal-run", taskResultOperation, taskValueOperation, taskStreamOperation, "who-am-i"}
+var submitterOperations = []string{
+	"create-task", "create-tasks", "cancel-task", "signal-task", "signal-run", taskResultOperation, taskValueOperation, taskStreamOperation, "who-am-i",
+	"list-tasks", "bulk-cancel",
+	"create-schedule", "list-schedules", "get-schedule", "update-schedule", "trigger-schedule", "pause-schedule", "resume-schedule", "delete-schedule",
+}
 
 // admit is middleware that checks the user's role for the operation. Package control checks the scope.
 func (a *API) admit(c huma.Context, next func(huma.Context)) {

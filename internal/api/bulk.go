@@ -39,9 +39,13 @@ func (a *API) bulkRoutes() {
 		store.BulkCancel: "Cancel the runs that match a filter, and start their undos",
 		store.BulkRetry:  "Retry the tasks whose latest run matches a filter",
 	} {
+		description := bulkDescription
+		if action == store.BulkCancel {
+			description += " A child is left out if it ends with a matching ancestor. A submitter needs cancel=own and list=own, and reaches the tasks that it created."
+		}
 		register(a, access.Operator, huma.Operation{
 			OperationID: "bulk-" + string(action), Method: http.MethodPost, Path: "/bulk/" + string(action), Tags: []string{"runs"}, Summary: summary,
-			Description: bulkDescription,
+			Description: description,
 		}, func(ctx context.Context, in *struct{ Body BulkRequest }) (*body[list[store.BulkItem]], error) {
 			batch, err := a.bulk(ctx, store.BulkRequest{Action: action}, in.Body)
 			return paged(control.Page[store.BulkItem]{Items: batch.Items, Next: batch.Next}, err)

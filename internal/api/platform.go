@@ -64,6 +64,9 @@ type me struct {
 	Signals   []string `json:"signals,omitempty"`
 	CancelOwn bool     `json:"cancel_own,omitempty" doc:"this submitter can cancel the tasks that it created"`
 	UnmaskOwn bool     `json:"unmask_own,omitempty" doc:"this submitter can read the results and values of the tasks that it created despite omit-from-logs"`
+
+	ListOwn      bool `json:"list_own,omitempty" doc:"this submitter can list the tasks that it created"`
+	SchedulesOwn bool `json:"schedules_own,omitempty" doc:"this submitter can create schedules, and manage those"`
 }
 
 func (a *API) routes() {
@@ -166,7 +169,10 @@ func (a *API) platformRoutes() {
 	}, func(ctx context.Context, _ *struct{}) (*body[me], error) {
 		person, _ := ctx.Value(personKey{}).(access.Person) // set by admit
 		s := person.Scope
-		return answer(me{person.Name, person.Role.String(), a.Version, s.Tenants.List(), s.Workflows.List(), s.Tools.List(), s.Signals.List(), s.CancelOwn, s.UnmaskOwn}, nil)
+		return answer(me{
+			person.Name, person.Role.String(), a.Version, s.Tenants.List(), s.Workflows.List(), s.Tools.List(), s.Signals.List(),
+			s.CancelOwn, s.UnmaskOwn, s.ListOwn, s.SchedulesOwn,
+		}, nil)
 	})
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "get-overview", Method: http.MethodGet, Path: "/overview", Summary: "Get queue, lease and operation counts", Tags: tags,

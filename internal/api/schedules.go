@@ -9,6 +9,7 @@ import (
 	"github.com/danielgtaylor/huma/v2"
 
 	"github.com/leasehold/leasehold/internal/access"
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/control/taskspec"
 	"github.com/leasehold/leasehold/pkg/store"
 )
@@ -19,6 +20,7 @@ type newSchedule struct {
 	TimeZone string          `json:"time_zone,omitempty" doc:"IANA name; default: UTC"`
 	Overlap  store.Overlap   `json:"overlap,omitempty" doc:"allow (default), skip or wait"`
 	CatchUp  store.CatchUp   `json:"catch_up,omitempty" doc:"latest (default), all or none"`
+	Jitter   string          `json:"jitter,omitempty" example:"10m" doc:"Delays every tick by one offset below this duration, from a hash of the name. At most 24h."`
 	Task     json.RawMessage `json:"task" doc:"A task as for create-task. task_id is ignored; deadline and available_at are durations such as 10m."`
 	Replace  bool            `json:"replace,omitempty" doc:"Update an existing schedule to this definition."`
 	Reason   string          `json:"reason,omitempty" maxLength:"2000"`
@@ -29,6 +31,7 @@ type scheduleUpdate struct {
 	TimeZone string          `json:"time_zone,omitempty" doc:"IANA name"`
 	Overlap  store.Overlap   `json:"overlap,omitempty" doc:"allow, skip or wait"`
 	CatchUp  store.CatchUp   `json:"catch_up,omitempty" doc:"latest, all or none"`
+	Jitter   string          `json:"jitter,omitempty" example:"10m" doc:"0s removes it"`
 	Task     json.RawMessage `json:"task,omitempty" doc:"Replaces the whole template. See create-schedule."`
 	Reason   string          `json:"reason,omitempty" maxLength:"2000"`
 }
@@ -51,7 +54,8 @@ func (a *API) scheduleRoutes() {
 	tags := []string{"schedules"}
 	register(a, access.Operator, huma.Operation{
 		OperationID: "create-schedule", Method: http.MethodPost, Path: "/schedules", Summary: "Create a schedule", Tags: tags,
-		Description: "Safe to repeat with the same definition. A different definition under an existing name is a conflict, unless replace is set.",
+		Description: "Safe to repeat with the same definition. A different definition under an existing name is a conflict, unless replace is set. " +
+			"A submitter needs schedules=own for this and the other routes of schedules, and finds only its own. Another's name is always a conflict.",
 	}, a.createSchedule)
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-schedules", Method: http.MethodGet, Path: "/schedules", Summary: "List schedules, the newest first", Tags: tags,
@@ -106,12 +110,23 @@ func (a *API) createSchedule(ctx context.Context, in *body[newSchedule]) (*body[
 	if err := parseTemplate(b.Task, &n); err != nil {
 		return nil, err
 	}
+	var err error
+	if n.Jitter, err = control.ParseJitter(b.Jitter); err != nil {
+		return nil, err
+	}
 	return a.scheduleDone(ctx, &n.Task, a.Control.CreateSchedule(ctx, n, by(ctx, b.Reason)))
 }
 
 func (a *API) updateSchedule(ctx context.Context, in *scheduleRequest[scheduleUpdate]) (*body[done], error) {
 	b := in.Body
 	u := store.ScheduleUpdate{Name: in.Name, Cron: b.Cron, TimeZone: b.TimeZone, Overlap: b.Overlap, CatchUp: b.CatchUp}
+	if b.Jitter != "" {
+		jitter, err := control.ParseJitter(b.Jitter)
+		if err != nil {
+			return nil, err
+		}
+		u.Jitter = &jitter
+	}
 	if len(b.Task) > 0 {
 		var n store.NewSchedule
 		if err := parseTemplate(b.Task, &n); err != nil {

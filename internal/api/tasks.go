@@ -30,6 +30,7 @@ func (a *API) taskRoutes() {
 	a.taskCancelRoutes()
 	register(a, access.Viewer, huma.Operation{
 		OperationID: "list-tasks", Method: http.MethodGet, Path: "/tasks", Summary: "List tasks, the newest first", Tags: []string{"tasks"},
+		Description: "A submitter needs list=own, and gets the tasks that it created.",
 	}, func(ctx context.Context, in *struct {
 		Earlier
 		Paging

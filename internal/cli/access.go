@@ -198,7 +198,15 @@ func (e *env) readPassword() (string, error) {
 func (e *env) newTokenCommand() *cobra.Command {
 	limits := []string{"tenants", "workflows", "tools", "signals"}
 	names := make([][]string, len(limits))
-	var cancelOwn, unmaskOwn bool
+	rights := []struct {
+		name, usage string
+		given       bool
+	}{
+		{name: "cancel", usage: "cancel the tasks that it created"},
+		{name: "list", usage: "list the tasks that it created"},
+		{name: "unmask", usage: "read its tasks' results and values despite omit-from-logs"},
+		{name: "schedules", usage: "create schedules, and manage those"},
+	}
 	cmd := &cobra.Command{
 		Use:   "new-token NAME ROLE",
 		Short: "Generate an API token and its console.tokens entry",
@@ -220,11 +228,10 @@ With -o json, standard output has name, role, token and entry.`,
 					line += " " + limit + "=" + strings.Join(names[i], ",")
 				}
 			}
-			if cancelOwn {
-				line += " cancel=own"
-			}
-			if unmaskOwn {
-				line += " unmask=own"
+			for _, right := range rights {
+				if right.given {
+					line += " " + right.name + "=own"
+				}
 			}
 			if _, err := access.ParseTokens(line); err != nil {
 				return usageError{err}
@@ -241,8 +248,9 @@ With -o json, standard output has name, role, token and entry.`,
 		cmd.Flags().StringSliceVar(&names[i], limit, nil, "allow only these "+limit+", separated by commas")
 	}
 	cmd.Flags().Lookup("tools").Usage = "let a submitter's plans and agents name these tools, separated by commas, or * for all"
-	cmd.Flags().BoolVar(&cancelOwn, "cancel-own", false, "let a submitter cancel the tasks that it created")
-	cmd.Flags().BoolVar(&unmaskOwn, "unmask-own", false, "let a submitter read its tasks' results and values despite omit-from-logs")
+	for i, right := range rights {
+		cmd.Flags().BoolVar(&rights[i].given, right.name+"-own", false, "let a submitter "+right.usage)
+	}
 	return cmd
 }
 

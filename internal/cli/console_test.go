@@ -43,10 +43,10 @@ func TestNewTokenPrintsAnEntryWithItsLimits(t *testing.T) {
 func TestNewTokenPrintsJSON(t *testing.T) {
 	t.Parallel()
 	var out strings.Builder
-	cli.Main(t.Context(), strings.Fields("console new-token shop submitter --cancel-own -o json"), cli.Streams{Out: &out, Err: io.Discard}, runner.Builtins())
+	cli.Main(t.Context(), strings.Fields("console new-token shop submitter --cancel-own --list-own --schedules-own -o json"), cli.Streams{Out: &out, Err: io.Discard}, runner.Builtins())
 	var got struct{ Name, Role, Token, Entry string }
 	err := json.Unmarshal([]byte(out.String()), &got)
-	if err != nil || got.Name != "shop" || got.Role != "submitter" || !strings.HasPrefix(got.Token, "lsh_") || !strings.HasSuffix(got.Entry, " cancel=own") {
+	if err != nil || got.Name != "shop" || got.Role != "submitter" || !strings.HasPrefix(got.Token, "lsh_") || !strings.HasSuffix(got.Entry, " cancel=own list=own schedules=own") {
 		t.Errorf("%s: %v", &out, err)
 	}
 }

@@ -133,6 +133,8 @@ func TestRecoveryNamesAndCountsDroppedTicks(t *testing.T) {
 		for _, name := range []string{"yearly", "paused"} {
 			s.expect("cli", "schedule create "+name+" --cron @yearly -f "+s.file("task.yaml", "workflow: report\ninput: {}\n"), 200)
 		}
+		// Its offset is 17 hours, so one more of its ticks was due after the last heartbeat.
+		s.expect("cli", "schedule create b --cron @yearly --jitter 24h -f "+s.file("task.yaml", "workflow: report\n"), 200)
 		s.expect("cli", "schedule pause paused --reason unused", 200)
 		backup := "'" + year(5).Format(time.RFC3339) + "'"
 		s.rewrite(`UPDATE leasehold.schedules SET handled_until = ` + backup + `; UPDATE leasehold.contract_beat SET beat = 1, at = ` + backup +
@@ -141,6 +143,7 @@ func TestRecoveryNamesAndCountsDroppedTicks(t *testing.T) {
 		named := []string{
 			"yearly has dropped 3 tick(s) from " + year(4).Format(time.DateOnly), "may have run",
 			"yearly has dropped 2 tick(s) from " + year(1).Format(time.DateOnly), "count as skipped", "!paused has dropped",
+			"b has dropped 2 tick(s) from " + year(4).Format(time.DateOnly),
 		}
 		s.expect("cli", command, 200, named...)
 		s.expect("cli", recoverNow, 200, named...)

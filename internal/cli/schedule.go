@@ -71,12 +71,13 @@ name is a conflict (exit code 4). With --replace, it updates the schedule.`,
 	flags.StringVar(&n.Cron, "cron", "", `cron expression, such as "30 2 * * *", "@daily" or "@every 2s"`)
 	flags.StringVar(&n.TimeZone, "time-zone", "UTC", "IANA time zone of the expression")
 	n.Overlap, n.CatchUp = store.OverlapAllow, store.CatchUpLatest
-	addSchedulePolicies(flags, &n.Overlap, &n.CatchUp)
+	addSchedulePolicies(flags, &n.Overlap, &n.CatchUp, &n.Jitter)
 	flags.BoolVar(&n.Replace, "replace", false, "update an existing schedule to this definition, including the defaults of omitted flags")
 	return cmd
 }
 
-func addSchedulePolicies(flags *pflag.FlagSet, overlap *store.Overlap, catchUp *store.CatchUp) {
+func addSchedulePolicies(flags *pflag.FlagSet, overlap *store.Overlap, catchUp *store.CatchUp, jitter *time.Duration) {
+	flags.DurationVar(jitter, "jitter", 0, "delay every tick by one offset below this, from a hash of the name")
 	addChoice(flags, overlap, "overlap", "if the previous task is unfinished", store.OverlapAllow, store.OverlapSkip, store.OverlapWait)
 	addChoice(flags, catchUp, "catch-up", "missed ticks to fire after an outage", store.CatchUpLatest, store.CatchUpAll, store.CatchUpNone)
 }
@@ -92,8 +93,9 @@ func scheduleError(err error) error {
 
 func (e *env) scheduleUpdate() *cobra.Command {
 	var (
-		u    store.ScheduleUpdate
-		file string
+		u      store.ScheduleUpdate
+		jitter time.Duration
+		file   string
 	)
 	cmd := &cobra.Command{
 		Use:   "update NAME",
@@ -114,6 +116,9 @@ time zone applies to the time after the update.`,
 				return usageError{fmt.Errorf("--%s must not be empty", name)}
 			}
 		}
+		if flags.Changed("jitter") {
+			u.Jitter = &jitter
+		}
 		if file != "" {
 			var n store.NewSchedule
 			if err := e.readTemplate(file, &n); err != nil {
@@ -129,7 +134,7 @@ time zone applies to the time after the update.`,
 	flags.StringVarP(&file, "file", "f", "", "YAML or JSON file with one task (- for standard input)")
 	flags.StringVar(&u.Cron, "cron", "", `cron expression, such as "30 2 * * *", "@daily" or "@every 2s"`)
 	flags.StringVar(&u.TimeZone, "time-zone", "", "IANA time zone of the expression")
-	addSchedulePolicies(flags, &u.Overlap, &u.CatchUp)
+	addSchedulePolicies(flags, &u.Overlap, &u.CatchUp, &jitter)
 	return cmd
 }
 
@@ -202,7 +207,7 @@ func (e *env) scheduleList() *cobra.Command {
 			}
 			rows := make([][]string, len(list))
 			for i, v := range list {
-				rows[i] = []string{v.Name, v.State, v.Cron, v.TimeZone, v.Workflow, stampOf(v.NextTick), lastStatus(v.LastTaskID, v.LastStatus)}
+				rows[i] = []string{v.Name, v.State, v.Cron, v.TimeZone, v.Workflow, stampOf(v.NextDue()), lastStatus(v.LastTaskID, v.LastStatus)}
 				if v.Warning != "" {
 					e.say("warning: %s: %s", v.Name, v.Warning)
 				}
@@ -238,10 +243,12 @@ func (e *env) showSchedule(ctx context.Context, l ledger, args []string) error {
 	return e.printPairs(v, []pair{
 		{"schedule", v.Name},
 		{"state", v.State},
+		{"owner", v.Owner},
 		{"error", v.Error},
 		{"warning", v.Warning},
 		{"cron", v.Cron + " (" + v.TimeZone + ")"},
-		{"next tick", stampOf(v.NextTick)},
+		{"jitter", control.DescribeJitter(v)},
+		{"next tick", stampOf(v.NextDue())},
 		{"overlap", string(v.Overlap)},
 		{"catch-up", string(v.CatchUp)},
 		{"workflow", v.Workflow},

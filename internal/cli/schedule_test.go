@@ -225,3 +225,30 @@ func TestScheduleInputStaysMaskedWithoutItsLastTask(t *testing.T) {
 		}
 	}
 }
+
+func TestJitterIsSetKeptAndRemovedThroughEveryInterface(t *testing.T) {
+	t.Parallel()
+	s := serve(t)
+	const task = `{"workflow":"w"}`
+	commands := []string{"create s --cron @daily --jitter $ -f " + s.file("task.json", task), "update s --jitter $", "update s --overlap skip", "show s", "delete s"}
+	for via, r := range map[string][]string{
+		"cli": commands, "remote-cli": commands,
+		"api":     {` {"name":"s","cron":"@daily","jitter":"$","task":` + task + `}`, `/s/update {"jitter":"$"}`, `/s/update {"overlap":"skip"}`, "/s", "/s/delete {}"},
+		"console": {" name=s&cron=@daily&jitter=$&reason=x&task=" + task, "/s/update seen_jitter=1h0m0s&jitter=$&reason=x", "/s/update overlap=skip&reason=x", "/s", "/s/delete reason=x"},
+	} {
+		prefix := cmp.Or(map[string]string{"api": "/schedules", "console": "/schedules"}[via], "schedule ")
+		send := func(i int, jitter string, status int, texts ...string) {
+			t.Helper()
+			s.expect(via, prefix+strings.Replace(r[i], "$", jitter, 1), status, texts...)
+		}
+		for _, invalid := range []string{"-1s", "25h", "soon"} {
+			send(0, invalid, 422, "itter")
+		}
+		send(0, "1h", 200)
+		send(2, "", 200)
+		send(3, "", 200, cmp.Or(map[string]string{"api": `"offset_ms":1359403`}[via], "by 22m39.403s"))
+		send(1, "0s", 200)
+		send(3, "", 200, "!offset_ms", "!delays each tick by")
+		send(4, "", 200)
+	}
+}

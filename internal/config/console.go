@@ -23,7 +23,7 @@ type Console struct {
 	UsersFile string `yaml:"users_file"`
 	// API tokens: lines of "NAME ROLE SHA256" from `leasehold console new-token`. A line may end with
 	// tenants=A,B. The role submitter can also be limited by workflows= and signals=, and its plans and agents can name
-	// only the tools in tools=.
+	// only the tools in tools=. Its further rights are cancel=own, list=own, schedules=own and unmask=own.
 	Tokens Secret `yaml:"tokens"`
 	// File with tokens.
 	TokensFile string `yaml:"tokens_file"`

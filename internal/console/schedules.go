@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/control"
 	"github.com/leasehold/leasehold/internal/control/taskspec"
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
@@ -26,6 +27,8 @@ type schedulePage struct {
 
 	Schedule        store.ScheduleView
 	Deadline, Delay time.Duration
+	// Jitter is the value of the form's field, and JitterText its description.
+	Jitter, JitterText string
 	// Template is the task file that the edit form starts with.
 	Template string
 	// TriggerKey makes a resubmitted form create no second task.
@@ -57,6 +60,7 @@ func (c *Console) schedule(q *request) error {
 	q.show(http.StatusOK, "schedule", schedulePage{
 		frame: q.frame("Schedule "+v.Name, "schedules"), Schedule: v, Template: pretty(template), TriggerKey: strings.ToLower(rand.Text()),
 		Deadline: time.Duration(v.DeadlineMS) * time.Millisecond, Delay: time.Duration(v.DelayMS) * time.Millisecond,
+		Jitter: (time.Duration(v.JitterMS) * time.Millisecond).String(), JitterText: control.DescribeJitter(v),
 	})
 	return nil
 }
@@ -70,7 +74,11 @@ func (c *Console) createSchedule(q *request) (string, error) {
 	if err := taskspec.ReadTemplate("task", strings.NewReader(q.PostFormValue("task")), &n); err != nil {
 		return "", formError{err.Error()}
 	}
-	err := c.Control.CreateSchedule(q.Context(), n, q.by())
+	var err error
+	if n.Jitter, err = control.ParseJitter(field("jitter")); err != nil {
+		return "", err
+	}
+	err = c.Control.CreateSchedule(q.Context(), n, q.by())
 	if errors.Is(err, protocol.ErrConflict) {
 		err = formError{err.Error()} // the name is taken; reloading the page would not help
 	}
@@ -88,6 +96,13 @@ func (c *Console) updateSchedule(q *request) (string, error) {
 	u := store.ScheduleUpdate{
 		Name: q.PathValue("name"), Cron: changed("cron"), TimeZone: changed("time_zone"),
 		Overlap: store.Overlap(changed("overlap")), CatchUp: store.CatchUp(changed("catch_up")),
+	}
+	if text := strings.TrimSpace(q.PostFormValue("jitter")); text != q.PostFormValue("seen_jitter") { // an emptied field removes it
+		jitter, err := control.ParseJitter(text)
+		if err != nil {
+			return "", err
+		}
+		u.Jitter = &jitter
 	}
 	if q.PostForm.Has("task") {
 		var n store.NewSchedule

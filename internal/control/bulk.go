@@ -167,7 +167,11 @@ func (s *Service) keepContinued(ctx context.Context, runs []store.RunView, curso
 func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.RunPage, error) {
 	f := r.Filter
 	f.Status, f.Limit = cmp.Or(f.Status, bulkStatuses[r.Action][0]), cmp.Or(f.Limit, maxBrowsed)
-	page, err := s.BrowseRuns(ctx, f)
+	browse := s.BrowseRuns
+	if callerOf(ctx).submitter && r.Action == store.BulkCancel && !r.KeepEffects {
+		browse = s.ownRunsToCancel
+	}
+	page, err := browse(ctx, f)
 	if err != nil {
 		return page, err
 	}
@@ -181,7 +185,8 @@ func (s *Service) bulkTargets(ctx context.Context, r store.BulkRequest) (store.R
 		page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool {
 			return f.Workflow == "" && (strings.HasPrefix(string(run.TaskID), "compensate/") || r.KeepEffects && run.TaskID.IsChild())
 		})
-		return page, nil
+		page.Runs, err = s.leaveToAncestors(unlimited(ctx), f, page.Runs) // browse has applied the scope
+		return page, err
 	}
 	// A parent may have handled its child's failure. If it has not, retrying it resumes the child.
 	page.Runs = slices.DeleteFunc(page.Runs, func(run store.RunView) bool { return f.Workflow == "" && run.TaskID.IsChild() })
@@ -238,7 +243,7 @@ func (s *Service) applyTo(ctx context.Context, r store.BulkRequest, run store.Ru
 // BulkPreview summarizes a dry run.
 type BulkPreview struct {
 	Count int
-	// Undos is the sum of the matches' undos. It counts an undo twice if both a child and its parent match.
+	// Undos is the sum of the matches' undos.
 	Undos int
 	// Partial reports that counting stopped early.
 	Partial bool

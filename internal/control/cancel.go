@@ -54,7 +54,7 @@ func (s *Service) CancelRun(ctx context.Context, id protocol.RunID, by store.Act
 
 // CancelTask cancels a task's active run and returns its id.
 func (s *Service) CancelTask(ctx context.Context, task protocol.TaskID, by store.Actor) (protocol.RunID, error) {
-	ctx, err := s.admitCancel(ctx, task, by.Name)
+	ctx, err := s.admitCancel(ctx, task)
 	if err != nil {
 		return protocol.RunID{}, err
 	}

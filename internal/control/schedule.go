@@ -2,10 +2,12 @@ package control
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/config"
 	"github.com/leasehold/leasehold/internal/control/taskspec"
@@ -27,6 +29,20 @@ func Preparer(ctx context.Context, cfg *config.Config) (p taskspec.Preparer, err
 	return p, err
 }
 
+// ParseJitter reads a schedule's jitter. An empty text means none.
+func ParseJitter(text string) (time.Duration, error) {
+	d, err := protocol.ParseDuration(cmp.Or(text, "0s"))
+	return d, require(err == nil, "jitter", "must be a duration such as 10m")
+}
+
+// DescribeJitter returns a schedule's jitter with its offset, or "" if it has none.
+func DescribeJitter(v store.ScheduleView) string {
+	if v.JitterMS == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s, which delays each tick by %s", time.Duration(v.JitterMS)*time.Millisecond, time.Duration(v.OffsetMS)*time.Millisecond)
+}
+
 // CreateSchedule validates a schedule, encrypts the sensitive fields of its plan and stores it.
 func (s *Service) CreateSchedule(ctx context.Context, n store.NewSchedule, by store.Actor) error {
 	if problems := taskspec.Problems(n.Validate()); len(problems) > 0 {
@@ -35,9 +51,9 @@ func (s *Service) CreateSchedule(ctx context.Context, n store.NewSchedule, by st
 	if err := checkUnmasked(n.Task); n.Replace && err != nil {
 		return err
 	}
-	// Schedule names are unique across tenants. Replace is kept only for a schedule that the caller may
-	// access, so that another tenant's schedule gives a conflict and is not overwritten.
-	_, absent := s.admitSchedule(ctx, n.Name)
+	// Schedule names are unique across tenants and owners. Replace is kept only for a schedule that the caller may
+	// access, so that another's schedule gives a conflict and is not overwritten.
+	absent := s.admitSchedule(ctx, n.Name)
 	if err := ignoreAbsent(absent); err != nil {
 		return err
 	}
@@ -45,7 +61,7 @@ func (s *Service) CreateSchedule(ctx context.Context, n store.NewSchedule, by st
 	if err := s.prepareTemplate(ctx, n.Name, &n.Task); err != nil {
 		return err
 	}
-	return s.store.CreateSchedule(unlimited(ctx), n, by)
+	return s.store.CreateSchedule(unlimited(ctx), n, asCaller(ctx, by))
 }
 
 // UpdateSchedule changes a schedule in place. A new template is encrypted with the current data
@@ -54,8 +70,11 @@ func (s *Service) UpdateSchedule(ctx context.Context, u store.ScheduleUpdate, by
 	if problems := taskspec.Problems(u.Validate()); len(problems) > 0 {
 		return invalidField(problems[0].Field, problems[0].Cause)
 	}
-	open, err := s.admitSchedule(ctx, u.Name)
-	if err != nil {
+	admit := s.admitSchedule
+	if u.Task == nil {
+		admit = s.admitTemplate
+	}
+	if err := admit(ctx, u.Name); err != nil {
 		return err
 	}
 	if u.Task != nil {
@@ -67,7 +86,7 @@ func (s *Service) UpdateSchedule(ctx context.Context, u store.ScheduleUpdate, by
 			return err
 		}
 	}
-	return s.store.UpdateSchedule(open, u, by)
+	return s.store.UpdateSchedule(unlimited(ctx), u, asCaller(ctx, by))
 }
 
 // checkUnmasked keeps an edited copy of the displayed input from replacing a secret by its mask.
@@ -98,16 +117,14 @@ func (s *Service) prepareTemplate(ctx context.Context, name string, t *store.New
 
 // TriggerSchedule creates a task from a schedule's template, once for each key.
 func (s *Service) TriggerSchedule(ctx context.Context, name, key string, by store.Actor) (store.TriggeredTask, error) {
-	limited := IsLimited(ctx)
-	ctx, err := s.admitSchedule(ctx, name)
-	if err != nil {
+	if err := s.admitTemplate(ctx, name); err != nil {
 		return store.TriggeredTask{}, err
 	}
-	task, err := s.store.TriggerSchedule(ctx, name, key, by)
+	task, err := s.store.TriggerSchedule(unlimited(ctx), name, key, asCaller(ctx, by))
 	if err == nil {
-		s.logTriggered(ctx, task, by)
+		s.logTriggered(unlimited(ctx), task, by)
 	}
-	if limited && errors.Is(err, protocol.ErrRunLive) { // err names the task; see hideForeignTasks
+	if IsLimited(ctx) && errors.Is(err, protocol.ErrRunLive) { // err names the task; see hideForeignTasks
 		err = fmt.Errorf("trigger schedule %q: %w, and the overlap policy allows one at a time", name, protocol.ErrRunLive)
 	}
 	return task, err
@@ -115,30 +132,29 @@ func (s *Service) TriggerSchedule(ctx context.Context, name, key string, by stor
 
 // GetSchedule returns a schedule. Its input is masked like that of its last tasks.
 func (s *Service) GetSchedule(ctx context.Context, name string) (store.ScheduleView, error) {
-	tenants := callerOf(ctx).Tenants
-	ctx, err := s.admitSchedule(ctx, name)
-	if err != nil {
-		return store.ScheduleView{}, err
-	}
-	v, err := s.store.GetSchedule(ctx, name)
+	v, err := s.findSchedule(ctx, name)
 	if err != nil {
 		return v, err
 	}
 	v.WorkerWarning = s.WorkerWarnings(ctx, store.NewTask{Workflow: v.Workflow, Queue: v.Queue, Input: v.Input})[0]
 	last := []store.RunView{{TaskID: v.LastTaskID, Input: v.Input}, {TaskID: v.TriggeredTaskID, Input: v.Input}}
-	private, err := s.privateRuns(ctx, last)
+	private, err := s.privateRuns(unlimited(ctx), last)
 	if err != nil {
 		return store.ScheduleView{}, err
 	}
-	named, err := s.rules.InputIsHidden(ctx, v.Workflow, v.Input, s.privateTools)
+	named, err := s.rules.InputIsHidden(unlimited(ctx), v.Workflow, v.Input, s.privateTools)
 	if err != nil {
 		return store.ScheduleView{}, err
 	}
 	// A purged task no longer shows whether it had hidden fields.
 	purged := v.LastTaskID != "" && v.LastStatus == "" || v.TriggeredTaskID != "" && v.TriggeredStatus == ""
-	v.Input = maskDocument(v.Input, named || private(last[0]) || private(last[1]) || purged && len(s.privateTools) > 0)
+	if templateIsInScope(ctx, v) {
+		v.Input = maskDocument(v.Input, named || private(last[0]) || private(last[1]) || purged && len(s.privateTools) > 0)
+	} else {
+		v.Input = nil
+	}
 	list := []store.ScheduleView{v}
-	err = s.hideForeignTasks(ctx, tenants, list)
+	err = s.hideForeignTasks(ctx, list)
 	return list[0], err
 }
 
@@ -162,27 +178,26 @@ func ScheduleCursor(v store.ScheduleView) store.Cursor {
 
 // PauseSchedule stops a schedule from creating tasks.
 func (s *Service) PauseSchedule(ctx context.Context, name string, by store.Actor) error {
-	ctx, err := s.admitSchedule(ctx, name)
-	if err != nil {
+	if err := s.admitSchedule(ctx, name); err != nil {
 		return err
 	}
+	by, ctx = asCaller(ctx, by), unlimited(ctx)
 	return s.logInput(ctx, s.store.PauseSchedule(ctx, name, by), "pause", by, slog.String("schedule", name))
 }
 
 // ResumeSchedule continues a paused schedule at its next future tick.
 func (s *Service) ResumeSchedule(ctx context.Context, name string, by store.Actor) error {
-	ctx, err := s.admitSchedule(ctx, name)
-	if err != nil {
+	if err := s.admitTemplate(ctx, name); err != nil {
 		return err
 	}
+	by, ctx = asCaller(ctx, by), unlimited(ctx)
 	return s.logInput(ctx, s.store.ResumeSchedule(ctx, name, by), "resume", by, slog.String("schedule", name))
 }
 
 // DeleteSchedule removes a schedule and keeps its tasks.
 func (s *Service) DeleteSchedule(ctx context.Context, name string, by store.Actor) error {
-	ctx, err := s.admitSchedule(ctx, name)
-	if err != nil {
+	if err := s.admitSchedule(ctx, name); err != nil {
 		return err
 	}
-	return s.store.DeleteSchedule(ctx, name, by)
+	return s.store.DeleteSchedule(unlimited(ctx), name, asCaller(ctx, by))
 }

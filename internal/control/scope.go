@@ -21,7 +21,7 @@ func forbidden(format string, args ...any) error {
 
 var (
 	errAllTenants = forbidden("this concerns all tenants, and your access is limited to some")
-	errSubmitter  = forbidden("a submitter can only create tasks, send signals, and read results and streams")
+	errSubmitter  = forbidden("a submitter can only create tasks, send signals, read results and streams, and use the rights in its entry of console.tokens")
 )
 
 type callerKey struct{}
@@ -169,21 +169,6 @@ func tenantOf(id protocol.OperationID) string {
 		return ""
 	}
 	return parts.Tenant
-}
-
-func (s *Service) admitSchedule(ctx context.Context, name string) (context.Context, error) {
-	open, tenants, err := admitFiltered(ctx)
-	if err != nil || tenants == "" {
-		return open, err
-	}
-	v, err := s.store.GetSchedule(open, name)
-	if errors.Is(err, protocol.ErrNotFound) || err == nil && !tenants.Allows(v.Tenant) {
-		err = fmt.Errorf("schedule %q: %w", name, protocol.ErrNotFound)
-	}
-	if err != nil {
-		return ctx, err
-	}
-	return open, nil
 }
 
 // ignoreAbsent turns ErrNotFound into nil. It is for lists that are empty if their task or run does not exist.

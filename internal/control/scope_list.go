@@ -172,45 +172,6 @@ func (s *Service) scopedTasks(ctx context.Context, f store.TaskFilter, p store.P
 	}.page(p)
 }
 
-// scopedSchedules is ListSchedules for a caller who is limited to tenants.
-func (s *Service) scopedSchedules(ctx context.Context, p store.Page) ([]store.ScheduleView, error) {
-	open, tenants, err := admitFiltered(ctx)
-	if err != nil {
-		return nil, err
-	}
-	list, err := scopedList[store.ScheduleView]{
-		read: func(p store.Page) (Page[store.ScheduleView], error) { return s.Schedules(open, p) },
-		keep: keepTenants(tenants, func(v store.ScheduleView) string { return v.Tenant }), position: ScheduleCursor, lastID: lastName,
-	}.fill(p)
-	if err != nil {
-		return nil, err
-	}
-	return list, s.hideForeignTasks(open, tenants, list)
-}
-
-// hideForeignTasks clears a schedule's last tasks unless they are the caller's. A schedule can change
-// its tenant, and it inherits the last tasks of a deleted schedule of the same name.
-func (s *Service) hideForeignTasks(ctx context.Context, tenants access.Names, list []store.ScheduleView) error {
-	if tenants == "" {
-		return nil
-	}
-	var tasks []protocol.TaskID
-	for _, v := range list {
-		tasks = append(tasks, v.LastTaskID, v.TriggeredTaskID)
-	}
-	own, err := s.findOwn(ctx, tenants, tasks, nil)
-	for i := range list {
-		v := &list[i]
-		if _, ok := own.tasks[v.LastTaskID]; !ok {
-			v.LastTaskID, v.LastStatus = "", ""
-		}
-		if _, ok := own.tasks[v.TriggeredTaskID]; !ok {
-			v.TriggeredTaskID, v.TriggeredStatus = "", ""
-		}
-	}
-	return err
-}
-
 // scopedQuestions is ListQuestions for a caller who is limited to tenants.
 func (s *Service) scopedQuestions(ctx context.Context, p store.Page) ([]store.OpenQuestion, error) {
 	open, tenants, err := admitFiltered(ctx)

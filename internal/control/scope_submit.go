@@ -43,22 +43,22 @@ func AdmitNewTask(ctx context.Context, t *store.NewTask) error {
 	return c.checkTools(t.Workflow, t.Input)
 }
 
-// admitCancel returns a context without the caller's limits if the caller, whose name is actor, may cancel the task. It
+// admitCancel returns a context without the caller's limits if the caller may cancel the task. It
 // needs no lock, because the facts that it checks, such as the task's tenant and creator, never change.
-func (s *Service) admitCancel(ctx context.Context, id protocol.TaskID, actor string) (context.Context, error) {
+func (s *Service) admitCancel(ctx context.Context, id protocol.TaskID) (context.Context, error) {
 	c := callerOf(ctx)
 	if !c.submitter {
 		return s.admitTask(ctx, id)
 	}
 	if !c.CancelOwn {
-		return ctx, forbidden("a submitter needs cancel=own in its entry of console.tokens to cancel a task")
+		return ctx, lacksRight("cancel", "cancel a task")
 	}
 	task, err := s.findInScope(ctx, id, protocol.RunID{})
 	switch {
 	case err != nil:
 		return ctx, err
-	case !isSubmittedBy(task, actor):
-		return ctx, forbidden("%s can cancel only the tasks that it submitted", actor)
+	case !c.owns(task):
+		return ctx, forbidden("%s can cancel only the tasks that it submitted", c.name)
 	}
 	return unlimited(ctx), nil
 }
@@ -70,14 +70,7 @@ func (s *Service) mayUnmask(ctx context.Context, id protocol.TaskID) (bool, erro
 		return false, nil
 	}
 	task, err := s.findInScope(ctx, id, protocol.RunID{})
-	return err == nil && isSubmittedBy(task, c.name), err
-}
-
-// isSubmittedBy reports whether the user called name has submitted the task directly. It is false for a compensation
-// and for a task with a reserved id, such as a child, even if that user is recorded as the creator. Otherwise a
-// submitter could cancel an undo, or read a result that a child returns only to its parent.
-func isSubmittedBy(task dbquery.ScopeView, name string) bool {
-	return task.Creator == name && task.Workflow != compensation.Name && !hasReservedPrefix(task.TaskID)
+	return err == nil && c.owns(task), err
 }
 
 // admitTenant returns the tenant that a request names, or else the caller's only one, or else "default".

@@ -23,6 +23,9 @@ func (s *Service) Tasks(ctx context.Context, f store.TaskFilter, p store.Page) (
 	if err := checkLabels(f.Labels); err != nil {
 		return Page[store.TaskView]{}, err
 	}
+	if callerOf(ctx).submitter {
+		return s.ownTasks(ctx, f, p)
+	}
 	if IsLimited(ctx) {
 		return s.scopedTasks(ctx, f, p)
 	}

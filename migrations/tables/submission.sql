@@ -47,10 +47,15 @@ CREATE TABLE leasehold.schedules (
   -- The last task that trigger_schedule has created.
   triggered_task_id text COLLATE "C",
   -- The actors who wrote the template, or have changed the schedule since, one on each line. They become the creators of
-  -- each task, for separate_approver. Null in older rows.
+  -- each task, for separate_approver. The first is the schedule's owner. Null in older rows.
   authors           text,
   -- When a tick first met the task that it overlaps. The value is obsolete if that task is newer.
-  overlap_since     timestamptz
+  overlap_since     timestamptz,
+  -- True once a submitter has written the schedule. It then stays the first author when an operator replaces the template.
+  keeps_owner       boolean NOT NULL DEFAULT false,
+  -- Each tick is due offset_ms after its time. That is jitter_offset(name, jitter_ms).
+  jitter_ms         bigint NOT NULL DEFAULT 0,
+  offset_ms         bigint NOT NULL DEFAULT 0
 );
 -- The schedules that are due (due_schedules).
 CREATE INDEX schedules_due_idx ON leasehold.schedules (due_at);

@@ -3,10 +3,32 @@ package client
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/store"
 )
+
+// CancelTasks cancels the unfinished tasks that have all of the labels, given as "key=value,key=value", and starts their undos.
+// Children end with their parents. A submitter needs cancel=own and list=own, and reaches only its own tasks.
+//
+// It returns an item for each task, whose Outcome is "cancelled" or "skipped". After an error, it returns the items so far,
+// and can be called again.
+func (c *Client) CancelTasks(ctx context.Context, labels string, by store.Actor) ([]store.BulkItem, error) {
+	if strings.TrimSpace(labels) == "" {
+		return nil, fmt.Errorf("%w: labels must be given", protocol.ErrInvalid)
+	}
+	var items []store.BulkItem
+	r := store.BulkRequest{Action: store.BulkCancel, Filter: store.RunQuery{Labels: labels}, Actor: by}
+	for {
+		batch, err := c.ApplyBulk(ctx, r)
+		items = append(items, batch.Items...)
+		if err != nil || batch.Next.IsZero() {
+			return items, err
+		}
+		r.Filter.After = batch.Next
+	}
+}
 
 // ApplyBulk cancels, retries or continues one batch of the runs that match a filter. For the next batch, set
 // r.Filter.After to the returned Next. A batch may be empty even if more batches follow.

@@ -13,6 +13,7 @@ type newSchedule struct {
 	TimeZone string        `json:"time_zone,omitempty"`
 	Overlap  store.Overlap `json:"overlap,omitempty"`
 	CatchUp  store.CatchUp `json:"catch_up,omitempty"`
+	Jitter   string        `json:"jitter,omitempty"`
 	Task     taskTemplate  `json:"task"`
 	Replace  bool          `json:"replace,omitempty"`
 	Reason   string        `json:"reason,omitempty"`
@@ -23,6 +24,7 @@ type scheduleUpdate struct {
 	TimeZone string        `json:"time_zone,omitempty"`
 	Overlap  store.Overlap `json:"overlap,omitempty"`
 	CatchUp  store.CatchUp `json:"catch_up,omitempty"`
+	Jitter   string        `json:"jitter,omitempty"`
 	Task     *taskTemplate `json:"task,omitempty"`
 	Reason   string        `json:"reason,omitempty"`
 }
@@ -43,7 +45,11 @@ func (c *Client) CreateSchedule(ctx context.Context, n store.NewSchedule, by sto
 		return err
 	}
 	task := taskTemplate{newTask(n.Task), n.Deadline.String(), n.Delay.String()}
-	request := post(newSchedule{n.Name, n.Cron, n.TimeZone, n.Overlap, n.CatchUp, task, n.Replace, by.Reason}, "schedules")
+	body := newSchedule{n.Name, n.Cron, n.TimeZone, n.Overlap, n.CatchUp, "", task, n.Replace, by.Reason}
+	if n.Jitter != 0 {
+		body.Jitter = n.Jitter.String()
+	}
+	request := post(body, "schedules")
 	request.repeat = true
 	_, err := do[struct{}](ctx, c, request)
 	return err
@@ -55,6 +61,9 @@ func (c *Client) UpdateSchedule(ctx context.Context, u store.ScheduleUpdate, by 
 		return err
 	}
 	body := scheduleUpdate{Cron: u.Cron, TimeZone: u.TimeZone, Overlap: u.Overlap, CatchUp: u.CatchUp, Reason: by.Reason}
+	if u.Jitter != nil {
+		body.Jitter = u.Jitter.String()
+	}
 	if u.Task != nil {
 		body.Task = &taskTemplate{newTask(*u.Task), u.Deadline.String(), u.Delay.String()}
 	}

@@ -17,7 +17,7 @@ func ExampleClient_CreateSchedule() {
 		fmt.Println(err)
 		return
 	}
-	err = c.CreateSchedule(ctx, store.NewSchedule{
+	err = c.CreateSchedule(ctx, client.NewSchedule{
 		Name: "nightly", Cron: "30 2 * * *", TimeZone: "Europe/Berlin", Overlap: store.OverlapSkip,
 		Task: client.NewTask{Workflow: "report"}, Deadline: time.Hour,
 		Replace: true, // a later deploy can change the definition

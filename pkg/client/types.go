@@ -20,6 +20,8 @@ type (
 	SentSignal = store.SentSignal
 	// TaskEvent is an event of [Client.TaskEvents].
 	TaskEvent = store.TaskEvent
+	// NewSchedule defines a schedule for [Client.CreateSchedule].
+	NewSchedule = store.NewSchedule
 	// Actor has the reason that a [Client] sends for the audit log.
 	Actor = store.Actor
 	// FieldError names an invalid field. It matches [ErrInvalid].

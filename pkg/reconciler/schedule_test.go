@@ -3,6 +3,7 @@
 package reconciler_test
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -172,4 +173,45 @@ func TestScheduleThatTimesOutStopsNoOther(t *testing.T) {
 	b.schedule(t, "other", "@every 1h", store.CatchUpAll, 2*time.Hour)
 	ledgertest.Run(t, b.reconciler(t, fast(), slowScheduleStore{b.Open("reconciler", nil)}))
 	b.untilSchedules("CASE name WHEN 'slow' THEN error IS NOT NULL ELSE fired > 0 END")
+}
+
+func TestJitterDelaysTicksAndKeepsTheirIDs(t *testing.T) {
+	t.Parallel()
+	b, ctx, by := setup(t), t.Context(), store.Actor{Name: "test"}
+	for _, name := range []string{"a", "b"} {
+		b.schedule(t, name, "@every 1h", store.CatchUpAll, 30*time.Hour)
+	}
+	// With its offset of hours, a punctual tick must not count as missed.
+	b.schedule(t, "none", "@every 1s", store.CatchUpNone, 30*time.Hour)
+	for _, name := range []string{"a", "b", "none"} {
+		if err := b.Operator.UpdateSchedule(ctx, store.ScheduleUpdate{Name: name, Jitter: new(24 * time.Hour)}, by); err != nil {
+			t.Fatal(err)
+		}
+	}
+	// The offsets must not change between releases.
+	if got := b.Text(`SELECT string_agg(offset_ms::text, ' ' ORDER BY name) FROM leasehold.schedules`); got != "9010140 63342996 26494677" {
+		t.Errorf("the offsets are %s", got)
+	}
+	stop := ledgertest.Run(t, b.reconciler(t, fast(), nil))
+	b.untilSchedules("fired > 0 AND (name = 'none' OR due_at > now())")
+	if err := stop(); err != nil {
+		t.Fatal(err)
+	}
+	wrong := b.Text(`SELECT concat(string_agg(t.task_id, ' ')) FROM leasehold.agent_tasks t JOIN leasehold.schedules s ON s.name = t.workflow,
+	  LATERAL (SELECT right(t.task_id, 20)::timestamptz) x(tick)
+	  WHERE t.created_at < tick + s.offset_ms * interval '1 ms' OR (s.name <> 'none' AND extract(epoch FROM tick) % 3600 <> 0)`)
+	if wrong != "" {
+		t.Errorf("these tasks are early, or lack the time of their tick: %s", wrong)
+	}
+	b.untilSchedules("name = 'none' OR due_at = handled_until + interval '1 hour' + offset_ms * interval '1 ms'")
+
+	// A pause keeps the ticks that are not yet due.
+	before, err := b.Operator.GetSchedule(ctx, "a")
+	if err := cmp.Or(err, b.Operator.PauseSchedule(ctx, "a", by), b.Operator.ResumeSchedule(ctx, "a", by)); err != nil {
+		t.Fatal(err)
+	}
+	after, err := b.Operator.GetSchedule(ctx, "a")
+	if err != nil || !after.NextTick.Equal(*before.NextTick) && before.NextDue().After(time.Now()) {
+		t.Errorf("the pause has moved the next tick from %v to %v: %v", before.NextTick, after.NextTick, err)
+	}
 }

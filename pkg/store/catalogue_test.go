@@ -109,6 +109,7 @@ var withoutLease = map[string]string{
 	"failed_undos":              "reads where compensations have stopped",
 	"awaited_failed_undo":       "reads what holds up one run",
 	"cancel_keeping_effects":    "as cancel_run",
+	"cancelling_runs":           "reads the live ancestors of the given tasks",
 	"plan_cancel":               "reads what the end of one task would do",
 	"keeps_effect":              "reads how the run of one operation has ended",
 	"cancel_task":               "as cancel_run",

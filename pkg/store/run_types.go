@@ -46,6 +46,9 @@ type CreatedTask struct {
 type Actor struct {
 	Name   string
 	Reason string
+	// Submitter makes the store's methods for schedules treat those that Name does not own as absent. The API sets it
+	// for a submitter's token. Other methods ignore it.
+	Submitter bool
 }
 
 // RetryTask asks for a new run of a task whose active run is final.

@@ -44,6 +44,9 @@ type NewSchedule struct {
 	TimeZone string  // an IANA name; "" means UTC
 	Overlap  Overlap // "" means OverlapAllow
 	CatchUp  CatchUp // "" means CatchUpLatest
+	// Jitter delays every tick by one offset below it, which comes from a hash of Name. A task's id keeps the time of
+	// its tick. The limit is 24 hours.
+	Jitter time.Duration
 	// Task is the template. Its TaskID and TraceParent are ignored. Its Deadline and
 	// AvailableAt must be zero.
 	Task NewTask
@@ -54,6 +57,8 @@ type NewSchedule struct {
 	// it, another definition is a conflict.
 	Replace bool
 }
+
+const maxJitter = 24 * time.Hour
 
 var scheduleName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,99}$`)
 
@@ -78,6 +83,7 @@ func (n NewSchedule) Validate() error {
 		zoneErr,
 		requireField(slices.Contains([]Overlap{OverlapAllow, OverlapSkip, OverlapWait}, n.Overlap), "overlap", "must be allow, skip or wait"),
 		requireField(slices.Contains([]CatchUp{CatchUpLatest, CatchUpAll, CatchUpNone}, n.CatchUp), "catch_up", "must be latest, all or none"),
+		requireField(n.Jitter >= 0 && n.Jitter <= maxJitter, "jitter", "must be between 0 and 24h"),
 		requireField(n.Task.AvailableAt.IsZero() && n.Delay >= 0, "task.available_at", "must be a positive duration"),
 		requireField(n.Task.Deadline.IsZero() && (n.Deadline == 0 || n.Deadline.Milliseconds() > n.Delay.Milliseconds()),
 			"task.deadline", "must be a duration longer than available_at"),
@@ -92,11 +98,11 @@ func requireField(ok bool, field, problem string) error {
 	return &protocol.FieldError{Field: field, Err: errors.New(problem)}
 }
 
-const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
+const createScheduleSQL = `SELECT leasehold.create_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21)`
 
 // CreateSchedule stores a schedule. If the task's input is a plan, the caller must validate and encrypt it first.
 // Creating an identical schedule again changes nothing. The error wraps ErrInvalid, or ErrConflict if the name has
-// another definition and n.Replace is not set.
+// another definition and n.Replace is not set, or if by is a submitter that does not own it.
 func (s *Store) CreateSchedule(ctx context.Context, n NewSchedule, by Actor) error {
 	verb := fmt.Sprintf("create schedule %q", n.Name)
 	n = n.withDefaults()
@@ -108,31 +114,33 @@ func (s *Store) CreateSchedule(ctx context.Context, n NewSchedule, by Actor) err
 	outcome, err := query(ctx, s, retried(verb, createScheduleSQL,
 		n.Name, n.Cron, n.TimeZone, string(n.Overlap), string(n.CatchUp), t.Tenant, t.Workflow, t.Queue, jsonText(input),
 		labelsJSON(t.Labels), t.Priority, t.MaxAttempts, n.Deadline.Milliseconds(), n.Delay.Milliseconds(), digest, by.Name, by.Reason,
-		nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
+		nullText(t.ConcurrencyKey), t.ConcurrencyLimit, n.Jitter.Milliseconds(), by.Submitter,
 	), pgx.RowTo[string])
 	switch {
 	case err != nil || outcome[0] == "created":
 		return err
+	case outcome[0] == "foreign":
+		return scheduleExistsError{n.Name, "is not yours; choose another name, such as one that begins with your application's"}
 	case n.Replace: // also for an equal definition, whose input may be encrypted with a new key
 		return s.UpdateSchedule(ctx, ScheduleUpdate{
-			Name: n.Name, Cron: n.Cron, TimeZone: n.TimeZone, Overlap: n.Overlap, CatchUp: n.CatchUp,
+			Name: n.Name, Cron: n.Cron, TimeZone: n.TimeZone, Overlap: n.Overlap, CatchUp: n.CatchUp, Jitter: &n.Jitter,
 			Task: &n.Task, Deadline: n.Deadline, Delay: n.Delay,
 		}, by)
 	case outcome[0] == "conflict":
-		return scheduleExistsError{n.Name}
+		return scheduleExistsError{n.Name, "exists with another definition; update or replace it"}
 	}
 	return nil
 }
 
-type scheduleExistsError struct{ name string }
+type scheduleExistsError struct{ name, problem string }
 
 func (e scheduleExistsError) Error() string {
-	return fmt.Sprintf("schedule %q exists with another definition; update or replace it", e.name)
+	return fmt.Sprintf("schedule %q %s", e.name, e.problem)
 }
 
 func (scheduleExistsError) Unwrap() error { return protocol.ErrConflict }
 
-const pauseScheduleSQL = `SELECT leasehold.set_schedule_paused($1, true, $2, $3)`
+const pauseScheduleSQL = `SELECT leasehold.set_schedule_paused($1, true, $2, $3, $4)`
 
 // PauseSchedule stops a schedule from creating tasks. A paused schedule is left unchanged.
 // The error wraps ErrNotFound.
@@ -140,7 +148,7 @@ func (s *Store) PauseSchedule(ctx context.Context, name string, by Actor) error 
 	return s.changeSchedule(ctx, "pause", pauseScheduleSQL, name, by)
 }
 
-const resumeScheduleSQL = `SELECT leasehold.set_schedule_paused($1, false, $2, $3)`
+const resumeScheduleSQL = `SELECT leasehold.set_schedule_paused($1, false, $2, $3, $4)`
 
 // ResumeSchedule continues a paused schedule at its next future tick. An active schedule is
 // left unchanged. The error wraps ErrNotFound.
@@ -148,7 +156,7 @@ func (s *Store) ResumeSchedule(ctx context.Context, name string, by Actor) error
 	return s.changeSchedule(ctx, "resume", resumeScheduleSQL, name, by)
 }
 
-const deleteScheduleSQL = `SELECT leasehold.delete_schedule($1, $2, $3)`
+const deleteScheduleSQL = `SELECT leasehold.delete_schedule($1, $2, $3, $4)`
 
 // DeleteSchedule removes a schedule and keeps its tasks. The error wraps ErrNotFound.
 func (s *Store) DeleteSchedule(ctx context.Context, name string, by Actor) error {
@@ -159,7 +167,7 @@ func (s *Store) DeleteSchedule(ctx context.Context, name string, by Actor) error
 func (s *Store) changeSchedule(ctx context.Context, action, sql, name string, by Actor) error {
 	verb := fmt.Sprintf("%s schedule %q", action, name)
 	if scheduleName.MatchString(name) {
-		found, err := query(ctx, s, once(verb, sql, name, by.Name, by.Reason), pgx.RowTo[bool])
+		found, err := query(ctx, s, once(verb, sql, name, by.Name, by.Reason, by.Submitter), pgx.RowTo[bool])
 		if err != nil || found[0] {
 			return err
 		}

@@ -19,6 +19,7 @@ type ScheduleUpdate struct {
 	Name, Cron, TimeZone string
 	Overlap              Overlap
 	CatchUp              CatchUp
+	Jitter               *time.Duration
 	// Task replaces the whole template, together with Deadline and Delay.
 	Task            *NewTask
 	Deadline, Delay time.Duration
@@ -29,7 +30,7 @@ func (u ScheduleUpdate) Validate() error {
 	// Valid values stand in for the fields that are kept.
 	n := NewSchedule{
 		Name: u.Name, Cron: cmp.Or(u.Cron, "@daily"), TimeZone: u.TimeZone, Overlap: u.Overlap, CatchUp: u.CatchUp,
-		Task: *cmp.Or(u.Task, &NewTask{Workflow: "kept"}), Deadline: u.Deadline, Delay: u.Delay,
+		Task: *cmp.Or(u.Task, &NewTask{Workflow: "kept"}), Deadline: u.Deadline, Delay: u.Delay, Jitter: *cmp.Or(u.Jitter, new(time.Duration)),
 	}
 	return cmp.Or(
 		requireField(u.Task != nil || u.Deadline == 0 && u.Delay == 0, "task", "must be given with a deadline or delay"),
@@ -38,7 +39,7 @@ func (u ScheduleUpdate) Validate() error {
 	)
 }
 
-const updateScheduleSQL = `SELECT leasehold.update_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19)`
+const updateScheduleSQL = `SELECT leasehold.update_schedule($1, $2, $3, $4, $5, $6, $7, $8, $9, $10, $11, $12, $13, $14, $15, $16, $17, $18, $19, $20, $21)`
 
 // UpdateSchedule changes a schedule. It keeps the schedule's pause and counters. Ticks that are already due still fire,
 // with the new template and policies. A new expression or time zone applies only to the time after the update. If the
@@ -49,7 +50,11 @@ func (s *Store) UpdateSchedule(ctx context.Context, u ScheduleUpdate, by Actor) 
 		t      NewTask
 		input  = []byte("null")
 		digest string
+		jitter *int64
 	)
+	if u.Jitter != nil {
+		jitter = new(u.Jitter.Milliseconds())
+	}
 	err := u.Validate()
 	if err == nil && u.Task != nil {
 		t = NewSchedule{Task: *u.Task}.withDefaults().Task
@@ -63,6 +68,7 @@ func (s *Store) UpdateSchedule(ctx context.Context, u ScheduleUpdate, by Actor) 
 		u.Name, nullText(strings.Join(strings.Fields(u.Cron), " ")), nullText(u.TimeZone), nullText(string(u.Overlap)), nullText(string(u.CatchUp)),
 		t.Tenant, nullText(t.Workflow), t.Queue, jsonText(input), labelsJSON(t.Labels), t.Priority, t.MaxAttempts,
 		u.Deadline.Milliseconds(), u.Delay.Milliseconds(), digest, by.Name, by.Reason, nullText(t.ConcurrencyKey), t.ConcurrencyLimit,
+		jitter, by.Submitter,
 	), pgx.RowTo[bool])
 	if err == nil && !found[0] {
 		return fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
@@ -79,11 +85,11 @@ type TriggeredTask struct {
 
 var triggerKey = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
 
-const triggerScheduleSQL = `SELECT outcome, task_id FROM leasehold.trigger_schedule($1, $2, $3, $4)`
+const triggerScheduleSQL = `SELECT outcome, task_id FROM leasehold.trigger_schedule($1, $2, $3, $4, $5)`
 
 // TriggerSchedule creates the task schedule/NAME/trigger/KEY from a schedule's template, also while
 // the schedule is paused. Repeating a key returns its task. The error wraps ErrInvalid,
-// ErrNotFound, ErrTaskConflict if the key's task is another tenant's, or ErrRunLive if the overlap policy
+// ErrNotFound, ErrTaskConflict if the key's task is another tenant's or owner's, or ErrRunLive if the overlap policy
 // forbids another task now.
 func (s *Store) TriggerSchedule(ctx context.Context, name, key string, by Actor) (TriggeredTask, error) {
 	verb := fmt.Sprintf("trigger schedule %q", name)
@@ -93,7 +99,7 @@ func (s *Store) TriggerSchedule(ctx context.Context, name, key string, by Actor)
 	if !scheduleName.MatchString(name) {
 		return TriggeredTask{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
 	}
-	rows, err := query(ctx, s, retried(verb, triggerScheduleSQL, name, key, by.Name, by.Reason), pgx.RowToStructByPos[struct {
+	rows, err := query(ctx, s, retried(verb, triggerScheduleSQL, name, key, by.Name, by.Reason, by.Submitter), pgx.RowToStructByPos[struct {
 		Outcome string
 		TaskID  protocol.TaskID
 	}])
@@ -104,7 +110,7 @@ func (s *Store) TriggerSchedule(ctx context.Context, name, key string, by Actor)
 	case "missing":
 		return TriggeredTask{}, fmt.Errorf("%s: %w", verb, protocol.ErrNotFound)
 	case "conflict":
-		return TriggeredTask{}, fmt.Errorf("%s: key %q was used by another tenant: %w", verb, key, protocol.ErrTaskConflict)
+		return TriggeredTask{}, fmt.Errorf("%s: key %q was used by another tenant or owner: %w", verb, key, protocol.ErrTaskConflict)
 	case "overlap":
 		return TriggeredTask{}, scheduleOverlapError{name, row.TaskID}
 	default:

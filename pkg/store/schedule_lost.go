@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"time"
 
 	"github.com/leasehold/leasehold/internal/db/dbquery"
 	"github.com/leasehold/leasehold/pkg/internal/cron"
@@ -32,7 +33,7 @@ func (s *Store) CountLostTicks(ctx context.Context, by Actor) error {
 
 // lostTicks returns the ticks of p, split at the last heartbeat.
 func lostTicks(p dbquery.TickPeriod, timings []scheduleTiming) (ticks []dbquery.LostTicks, skipped int64) {
-	since := p.Since
+	since, offset := p.Since, time.Duration(timings[len(timings)-1].OffsetMS)*time.Millisecond
 	for _, t := range timings {
 		until := p.Until
 		if !t.Until.IsZero() && t.Until.Before(until) {
@@ -46,7 +47,7 @@ func lostTicks(p dbquery.TickPeriod, timings []scheduleTiming) (ticks []dbquery.
 			break
 		}
 		for tick := expr.Next(since); !tick.After(until); tick = expr.Next(tick) {
-			mayHaveRun := p.LastHeartbeat == nil || !tick.After(*p.LastHeartbeat)
+			mayHaveRun := p.LastHeartbeat == nil || !tick.Add(offset).After(*p.LastHeartbeat)
 			if len(ticks) == 0 || ticks[len(ticks)-1].MayHaveRun != mayHaveRun {
 				ticks = append(ticks, dbquery.LostTicks{Schedule: p.Schedule, First: tick, MayHaveRun: mayHaveRun})
 			}

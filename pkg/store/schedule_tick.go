@@ -17,8 +17,8 @@ type DueSchedule struct {
 	CatchUp              CatchUp
 	// HandledUntil is the time up to which all ticks have been fired or dropped.
 	HandledUntil time.Time
-	// Now is the database's time. If an update has replaced Cron or TimeZone, it is the time of
-	// that update.
+	// Now is the database's time, minus the offset of the schedule's jitter. If an update has replaced Cron or TimeZone, it is
+	// at most the time of that update.
 	Now time.Time
 }
 

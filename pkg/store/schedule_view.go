@@ -19,6 +19,11 @@ type ScheduleView struct {
 	TimeZone string  `json:"time_zone"`
 	Overlap  Overlap `json:"overlap"`
 	CatchUp  CatchUp `json:"catch_up"`
+	JitterMS int64   `json:"jitter_ms,omitempty"`
+	// OffsetMS is how long after its time each tick creates its task, because of the jitter.
+	OffsetMS int64 `json:"offset_ms,omitempty"`
+	// Owner is the submitter that has written the schedule, or else the last author of its template.
+	Owner string `json:"owner,omitempty"`
 
 	Tenant      string          `json:"tenant_id"`
 	Workflow    string          `json:"workflow"`
@@ -28,7 +33,7 @@ type ScheduleView struct {
 	DeadlineMS  int64           `json:"deadline_ms,omitempty"`
 	DelayMS     int64           `json:"delay_ms,omitempty"`
 	Labels      protocol.Labels `json:"labels,omitempty"`
-	// Input is absent from lists.
+	// Input is absent from lists, and for a submitter if the template is beyond its limits.
 	Input json.RawMessage `json:"input,omitempty"`
 
 	ConcurrencyKey   string `json:"concurrency_key,omitempty"`
@@ -56,11 +61,20 @@ type ScheduleView struct {
 	CreatedAt time.Time `json:"created_at"`
 }
 
+// NextDue returns when NextTick creates its task, or nil.
+func (v ScheduleView) NextDue() *time.Time {
+	if v.NextTick == nil {
+		return nil
+	}
+	return new(v.NextTick.Add(time.Duration(v.OffsetMS) * time.Millisecond))
+}
+
 const scheduledTaskStatus = `SELECT coalesce((SELECT r.status FROM leasehold.all_runs r WHERE r.run_id = t.active_run_id LIMIT 1), t.purged_status)
   FROM leasehold.agent_tasks t`
 
 const scheduleColumns = `s.name, s.cron, s.time_zone, s.overlap, s.catch_up, s.tenant_id AS tenant, s.workflow, s.queue,
-  s.priority, s.max_attempts, s.deadline_ms, s.delay_ms, s.labels,
+  s.priority, s.max_attempts, s.deadline_ms, s.delay_ms, s.labels, s.jitter_ms, s.offset_ms,
+  coalesce(split_part(s.authors, chr(10), 1), '') AS owner,
   CASE WHEN s.due_at IS NULL THEN 'paused' WHEN s.error IS NULL THEN 'active' ELSE 'failing' END AS state,
   coalesce(s.error, '') AS error, s.handled_until, s.earlier_timings,
   coalesce(s.last_task_id, '') AS last_task_id,
@@ -74,6 +88,8 @@ type scheduleTiming struct {
 	Cron     string    `json:"cron"`
 	TimeZone string    `json:"time_zone"`
 	Until    time.Time `json:"until"`
+	// OffsetMS is set only in the last timing of a period of lost ticks, and applies to the whole period.
+	OffsetMS int64 `json:"offset_ms"`
 }
 
 // nextTick returns the first tick after handled, or nil if its expression cannot be read.
@@ -113,12 +129,18 @@ func scanSchedule(row pgx.CollectableRow) (ScheduleView, error) {
 }
 
 const listSchedulesSQL = `SELECT ` + scheduleColumns + `, NULL::jsonb AS raw_input FROM leasehold.schedules s
-  WHERE (s.created_at, s.name) < ($1, $2) ORDER BY s.created_at DESC, s.name DESC LIMIT $3`
+  WHERE (s.created_at, s.name) < ($1, $2) AND $4 IN ('', split_part(s.authors, chr(10), 1))
+  ORDER BY s.created_at DESC, s.name DESC LIMIT $3`
 
 // ListSchedules returns up to p.Limit schedules, newest first.
 func (s *Store) ListSchedules(ctx context.Context, p Page) ([]ScheduleView, error) {
+	return s.ListSchedulesOf(ctx, "", p)
+}
+
+// ListSchedulesOf is [Store.ListSchedules] for one owner, or for all if owner is empty.
+func (s *Store) ListSchedulesOf(ctx context.Context, owner string, p Page) ([]ScheduleView, error) {
 	end, limit := p.bounds()
-	return query(ctx, s, retried("list schedules", listSchedulesSQL, end.At, end.ID, limit), scanSchedule)
+	return query(ctx, s, retried("list schedules", listSchedulesSQL, end.At, end.ID, limit, owner), scanSchedule)
 }
 
 const getScheduleSQL = `SELECT ` + scheduleColumns + `, s.input AS raw_input FROM leasehold.schedules s WHERE s.name = $1`

@@ -71,8 +71,13 @@ func (q RunQuery) sinceMS() *int64 {
 
 // BrowseRuns lists runs that are not in the archive. An unknown status lists none.
 func (s *Store) BrowseRuns(ctx context.Context, q RunQuery) (RunPage, error) {
+	return s.BrowseRunsOf(ctx, "", q)
+}
+
+// BrowseRunsOf is [Store.BrowseRuns] for the tasks that [Store.ScanTasksOf] selects.
+func (s *Store) BrowseRunsOf(ctx context.Context, creator string, q RunQuery) (RunPage, error) {
 	limit := browseLimit(q.Limit)
-	runs, edge, err := s.newestRuns(ctx, dbquery.Summary, q, q.After.runID(), limit+1)
+	runs, edge, err := s.newestRuns(ctx, dbquery.Summary, creator, q, q.After.runID(), limit+1)
 	if len(runs) > limit {
 		last := runs[limit-1]
 		return RunPage{Runs: runs[:limit], Next: Cursor{last.CreatedAt, last.RunID.String()}}, nil
@@ -100,7 +105,7 @@ func (s *Store) ScanRuns(ctx context.Context, f RunFilter, p Page) (runs []RunVi
 		return s.readRuns(ctx, retried("list runs", dbquery.TaskRunsSQL,
 			dbquery.Listed, string(f.TaskID), before.At, last, q.statuses(), q.Workflow, limit, labels, q.Queue, q.Tenant, q.sinceMS()))
 	}
-	return s.newestRuns(ctx, dbquery.Listed, q, last, limit)
+	return s.newestRuns(ctx, dbquery.Listed, "", q, last, limit)
 }
 
 // GetRun reads one run with its bodies. The error wraps ErrNotFound.
@@ -112,18 +117,18 @@ func (s *Store) GetRun(ctx context.Context, id protocol.RunID) (RunView, error) 
 // newestRuns reads up to limit runs that match q, newest first. It starts after the run whose creation time is
 // q.After.At and whose id is last. If it reaches the scan limit before the page is full, the returned cursor is where
 // it stopped.
-func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
+func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, creator string, q RunQuery, last uuid.UUID, limit int) ([]RunView, Cursor, error) {
 	labels, err := dbquery.LabelFilter(q.Labels)
 	if err != nil {
 		return nil, Cursor{}, err
 	}
 	walk := limit
-	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" || labels != nil || q.NoChildren {
+	if q.Workflow != "" || q.Queue != "" || q.Tenant != "" || labels != nil || q.NoChildren || creator != "" {
 		walk = scanLimit
 	}
 	since := q.sinceMS()
 	runs, stop, err := s.readRuns(ctx, retried("list runs", dbquery.RunsSQL,
-		detail, q.statuses(), q.After.at(), last, walk, q.Workflow, q.Queue, q.Tenant, limit, since, labels, q.NoChildren).inOrder())
+		detail, q.statuses(), q.After.at(), last, walk, q.Workflow, q.Queue, q.Tenant, limit, since, labels, q.NoChildren, creator).inOrder())
 	if err != nil || len(runs) == limit {
 		return runs, Cursor{}, err
 	}
@@ -135,7 +140,7 @@ func (s *Store) newestRuns(ctx context.Context, detail dbquery.Detail, q RunQuer
 		return runs, stop, err
 	}
 	return s.readRuns(ctx, retried("list runs", dbquery.NamedTasksRunsSQL,
-		detail, q.statuses(), q.After.at(), last, limit, q.Workflow, q.Queue, q.Tenant, limit, since, ids, q.NoChildren).byKey())
+		detail, q.statuses(), q.After.at(), last, limit, q.Workflow, q.Queue, q.Tenant, limit, since, ids, q.NoChildren, creator).byKey())
 }
 
 // readRuns executes one of the run queries of package dbquery. edge is where its scan stopped, or

@@ -30,23 +30,32 @@ func (s *Store) FindTasks(ctx context.Context, f TaskFilter, p Page) ([]TaskView
 // ScanTasks is [Store.FindTasks] at a bounded cost. If it reaches its scan limit before the page is
 // full, stop is the position from which to continue.
 func (s *Store) ScanTasks(ctx context.Context, f TaskFilter, p Page) (tasks []TaskView, stop Cursor, err error) {
+	return s.ScanTasksOf(ctx, "", f, p)
+}
+
+// ScanTasksOf is [Store.ScanTasks] for the tasks that creator has caused, without children and undos. An empty creator
+// selects all tasks.
+func (s *Store) ScanTasksOf(ctx context.Context, creator string, f TaskFilter, p Page) (tasks []TaskView, stop Cursor, err error) {
 	end, limit := p.bounds()
 	labels, err := dbquery.LabelFilter(f.Labels)
-	if err == nil && labels != nil {
+	if err == nil && (labels != nil || creator != "") {
 		stop, err = s.scanEdge(ctx, retried("list tasks", dbquery.TasksEdgeSQL, end.At, end.ID, scanLimit))
 	}
 	if err != nil {
 		return nil, Cursor{}, err
 	}
-	tasks, err = query(ctx, s, retried("list tasks", dbquery.TasksSQL, end.At, end.ID, limit, stop.At, stop.ID, labels).inOrder(), scanTask)
+	tasks, err = query(ctx, s, retried("list tasks", dbquery.TasksSQL, end.At, end.ID, limit, stop.At, stop.ID, labels, creator).inOrder(), scanTask)
 	if err != nil || len(tasks) == limit || stop.IsZero() {
 		return tasks, Cursor{}, err
+	}
+	if labels == nil {
+		return tasks, stop, nil
 	}
 	ids, rare, err := s.tasksWithRareLabels(ctx, labels)
 	if !rare {
 		return tasks, stop, err
 	}
-	tasks, err = query(ctx, s, retried("list tasks", dbquery.NamedTasksSQL, end.At, end.ID, limit, ids).byKey(), scanTask)
+	tasks, err = query(ctx, s, retried("list tasks", dbquery.NamedTasksSQL, end.At, end.ID, limit, ids, creator).byKey(), scanTask)
 	return tasks, Cursor{}, err
 }
 

@@ -3,6 +3,7 @@ package dbquery
 import (
 	"context"
 
+	"github.com/google/uuid"
 	"github.com/jackc/pgx/v5"
 	"github.com/jackc/pgx/v5/pgxpool"
 
@@ -36,4 +37,21 @@ const readAncestrySQL = `SELECT i.id, a.path, a.is_undo FROM unnest($1::text[]) 
 func ReadAncestry(ctx context.Context, pool *pgxpool.Pool, tasks []protocol.TaskID, tenants []string) ([]Ancestry, error) {
 	ids := mapSlice(tasks, func(id protocol.TaskID) string { return string(id) })
 	return dbcall.Query(ctx, pool, byKey(dbcall.Retried("read ancestry", readAncestrySQL, ids, tenants)), pgx.RowToStructByPos[Ancestry])
+}
+
+// CancellingRun is a live run whose cancellation also cancels the task, which descends from it.
+type CancellingRun struct {
+	TaskID protocol.TaskID
+	RunID  protocol.RunID
+}
+
+const readCancellingRunsSQL = `SELECT task_id, run_id FROM leasehold.cancelling_runs($1::text[])`
+
+// ReadCancellingRuns returns those runs for each of the tasks.
+func ReadCancellingRuns(ctx context.Context, pool *pgxpool.Pool, tasks []protocol.TaskID) ([]CancellingRun, error) {
+	ids := mapSlice(tasks, func(id protocol.TaskID) string { return string(id) })
+	return dbcall.Query(ctx, pool, dbcall.Retried("read live ancestors", readCancellingRunsSQL, ids), func(row pgx.CollectableRow) (c CancellingRun, err error) {
+		err = row.Scan((*string)(&c.TaskID), (*uuid.UUID)(&c.RunID))
+		return c, err
+	})
 }

@@ -117,7 +117,7 @@ const NamedTasksRunsSQL = `WITH page AS MATERIALIZED (
     SELECT w.run_id FROM unnest($11::text[]) i(id) CROSS JOIN LATERAL (
       SELECT x.run_id, x.created_at FROM leasehold.agent_runs x
       WHERE x.task_id = i.id AND array_position($2::text[], x.status) > 0 AND NOT ($12::boolean AND ` + isChild + `)
-        AND ` + runMatches + runsBefore + `) w
+        AND ` + runMatches + ` AND ` + runHasCreator + runsBefore + `) w
     ORDER BY w.created_at DESC, w.run_id DESC LIMIT $9)` + noEdge + readRuns
 
 // RunsSQL reads a page of runs. It merges the index scans of the statuses $2 for at most $5 rows, and
@@ -131,7 +131,7 @@ const RunsSQL = `WITH walked AS MATERIALIZED (
   edge AS (SELECT w.created_at, w.run_id FROM walked w ORDER BY w.created_at DESC, w.run_id DESC OFFSET $5 - 1 LIMIT 1),
   page AS MATERIALIZED (
     SELECT x.run_id FROM (SELECT * FROM walked w ORDER BY w.created_at DESC, w.run_id DESC OFFSET 0) x
-    WHERE ` + runMatches + ` AND NOT ($12::boolean AND ` + isChild + `)
+    WHERE ` + runMatches + ` AND ` + runHasCreator + ` AND NOT ($12::boolean AND ` + isChild + `)
       AND ($11::jsonb IS NULL OR (SELECT k.labels FROM leasehold.agent_tasks k WHERE k.task_id = x.task_id) @> $11)
     ORDER BY x.created_at DESC, x.run_id DESC LIMIT $9)` + readRuns
 
@@ -141,7 +141,8 @@ const (
 	runsBefore = ` AND x.created_at <= $3 AND (x.created_at <> $3 OR x.run_id < $4::uuid)
       AND x.created_at >= coalesce(now() - $10::bigint * interval '1 millisecond', '-infinity')
       ORDER BY x.created_at DESC, x.run_id DESC LIMIT $5`
-	runMatches = `($6 = '' OR x.workflow = $6) AND ($7 = '' OR x.queue = $7) AND ($8 = '' OR x.tenant_id = $8)`
+	runMatches    = `($6 = '' OR x.workflow = $6) AND ($7 = '' OR x.queue = $7) AND ($8 = '' OR x.tenant_id = $8)`
+	runHasCreator = `($13 = '' OR $13 = (SELECT ` + rootCreator + ` FROM leasehold.agent_tasks t WHERE t.task_id = x.task_id))`
 	// With EXISTS, the planner could hash the whole table.
 	isChild = `(SELECT true FROM leasehold.child_tasks c WHERE c.task_id = x.task_id) IS NOT NULL`
 )

@@ -8,7 +8,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   DELETE FROM lost_ticks t WHERE t.until < p_first_at;
   INSERT INTO lost_ticks (schedule, since, until, timings)
-  SELECT s.name, s.handled_until, p_at, s.earlier_timings || jsonb_build_object('cron', s.cron, 'time_zone', s.time_zone)
+  SELECT s.name, s.handled_until, p_at, s.earlier_timings || jsonb_build_object('cron', s.cron, 'time_zone', s.time_zone, 'offset_ms', s.offset_ms)
   FROM schedules s WHERE s.due_at IS NOT NULL AND s.handled_until < p_at;
   UPDATE schedules s SET handled_until = greatest(s.handled_until, p_at);
 END $$;

@@ -1,5 +1,22 @@
--- Schedules. Operators store them. A tick is one time at which the cron expression fires. Reconcilers evaluate the expression
+-- Schedules. The operator role stores them. A tick is one time at which the cron expression fires. Reconcilers evaluate the expression
 -- and say which tick is due, but can neither read nor change the task template. A schedule is locked before its task.
+--
+-- Reconcilers know nothing of jitter. They get the time minus the schedule's offset, and the offset is added to their next tick.
+--
+-- With p_submitter, the API acts for a submitter's token. Only the schedules that p_actor owns then exist. That is checked on
+-- the locked row, because a name can pass to another owner at any time.
+
+-- is_open_to reports whether an actor may manage the schedule or task that has these authors or creators.
+CREATE OR REPLACE FUNCTION leasehold.is_open_to(p_authors text, p_actor text, p_submitter boolean) RETURNS boolean
+LANGUAGE sql IMMUTABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT (NOT p_submitter OR split_part(p_authors, chr(10), 1) = p_actor) IS TRUE
+$$;
+
+-- jitter_offset spreads names evenly over the milliseconds below p_jitter_ms.
+CREATE OR REPLACE FUNCTION leasehold.jitter_offset(p_name text, p_jitter_ms bigint) RETURNS bigint
+LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT ('x' || left(encode(sha256(convert_to(p_name, 'UTF8')), 'hex'), 15))::bit(60)::bigint % greatest(p_jitter_ms, 1)
+$$;
 
 CREATE OR REPLACE FUNCTION leasehold.scheduled_task_id(p_name text, p_tick timestamptz) RETURNS text
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
@@ -52,65 +69,74 @@ BEGIN
 END $$;
 
 -- create_schedule stores a schedule. Only ticks after its creation fire. If the name is taken, nothing changes: the
--- outcome is 'exists' if the definition is the same, and 'conflict' otherwise.
--- outcome: created | exists | conflict.
+-- outcome is 'foreign' if a submitter does not own that schedule, 'exists' if the definition is the same, and 'conflict' otherwise.
+-- outcome: created | foreign | exists | conflict.
 CREATE OR REPLACE FUNCTION leasehold.create_schedule(
   p_name text, p_cron text, p_time_zone text, p_overlap text, p_catch_up text,
   p_tenant text, p_workflow text, p_queue text, p_input jsonb, p_labels jsonb, p_priority integer, p_max_attempts integer,
   p_deadline_ms bigint, p_delay_ms bigint, p_digest text, p_actor text, p_reason text,
-  p_key text DEFAULT NULL, p_limit integer DEFAULT NULL
+  p_key text DEFAULT NULL, p_limit integer DEFAULT NULL, p_jitter_ms bigint DEFAULT 0, p_submitter boolean DEFAULT false
 ) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 DECLARE
   v_at   timestamptz := clock_timestamp();
   v_last text;
+  v      schedules;
 BEGIN
   PERFORM pg_current_xact_id();
   PERFORM enter_gate(false);
-  -- The overlap policy also applies to the last task of a deleted schedule of this name and tenant.
+  -- The overlap policy also applies to the last task of a deleted schedule of this name and tenant. A submitter
+  -- inherits only its own tasks.
   SELECT t.task_id INTO v_last FROM agent_tasks t
   WHERE t.task_id BETWEEN scheduled_task_id(p_name, 'epoch') AND scheduled_task_id(p_name, v_at)
     AND length(t.task_id) = length(scheduled_task_id(p_name, v_at)) AND t.tenant_id || '' = p_tenant
+    AND is_open_to(t.creators, p_actor, p_submitter)
   ORDER BY t.task_id DESC LIMIT 1;
   INSERT INTO schedules (name, schedule_id, cron, time_zone, overlap, catch_up, tenant_id, workflow, queue, input, labels,
                          priority, max_attempts, deadline_ms, delay_ms, task_digest, handled_until, due_at, last_task_id, created_at,
-                         concurrency_key, concurrency_limit, authors)
+                         concurrency_key, concurrency_limit, authors, keeps_owner, jitter_ms, offset_ms)
   VALUES (p_name, gen_random_uuid(), p_cron, p_time_zone, p_overlap, p_catch_up, p_tenant, p_workflow, p_queue, p_input, p_labels,
-          p_priority, p_max_attempts, p_deadline_ms, p_delay_ms, p_digest, v_at, v_at, v_last, v_at, p_key, nullif(p_limit, 0), p_actor)
+          p_priority, p_max_attempts, p_deadline_ms, p_delay_ms, p_digest, v_at, v_at, v_last, v_at, p_key, nullif(p_limit, 0), p_actor,
+          p_submitter, p_jitter_ms, jitter_offset(p_name, p_jitter_ms))
   ON CONFLICT (name) DO NOTHING;
   IF FOUND THEN
     -- Also carry over the deleted schedule's last manually triggered task. Such ids do not sort by time, so order by created_at.
     UPDATE schedules s SET triggered_task_id = (
       SELECT t.task_id FROM agent_tasks t
       WHERE t.task_id BETWEEN triggered_task_prefix(p_name) AND triggered_task_prefix(p_name) || '~' AND t.tenant_id || '' = p_tenant
+        AND is_open_to(t.creators, p_actor, p_submitter)
       ORDER BY t.created_at + interval '0' DESC LIMIT 1)  -- + '0' rules out an index on created_at
     WHERE s.name = p_name;
     PERFORM write_audit(p_actor, 'create_schedule', NULL, NULL, NULL, p_reason,
                         jsonb_build_object('schedule', p_name, 'cron', p_cron, 'time_zone', p_time_zone));
     RETURN 'created';
   END IF;
-  PERFORM FROM schedules s
-  WHERE (s.name, s.cron, s.time_zone, s.overlap, s.catch_up, s.deadline_ms, s.delay_ms, s.task_digest)
-      = (p_name, p_cron, p_time_zone, p_overlap, p_catch_up, p_deadline_ms, p_delay_ms, p_digest)
-    AND s.labels IS NOT DISTINCT FROM p_labels;
-  RETURN CASE WHEN FOUND THEN 'exists' ELSE 'conflict' END;
+  SELECT * INTO v FROM schedules s WHERE s.name = p_name;
+  RETURN CASE
+    WHEN NOT is_open_to(v.authors, p_actor, p_submitter) THEN 'foreign'
+    WHEN (v.cron, v.time_zone, v.overlap, v.catch_up, v.jitter_ms, v.deadline_ms, v.delay_ms, v.task_digest)
+       = (p_cron, p_time_zone, p_overlap, p_catch_up, p_jitter_ms, p_deadline_ms, p_delay_ms, p_digest)
+     AND v.labels IS NOT DISTINCT FROM p_labels THEN 'exists'
+    ELSE 'conflict' END;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.create_schedule TO leasehold_operator;
 
--- set_schedule_paused pauses or resumes a schedule. Resuming drops all past ticks. The function ignores the gate, so
+-- set_schedule_paused pauses or resumes a schedule. Resuming drops the ticks that are due. The function ignores the gate, so
 -- that an operator can drop a backlog of ticks before opening the gate. It returns false if there is no such schedule.
-CREATE OR REPLACE FUNCTION leasehold.set_schedule_paused(p_name text, p_paused boolean, p_actor text, p_reason text) RETURNS boolean
+CREATE OR REPLACE FUNCTION leasehold.set_schedule_paused(
+  p_name text, p_paused boolean, p_actor text, p_reason text, p_submitter boolean DEFAULT false
+) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 DECLARE
   v_paused boolean;
 BEGIN
-  SELECT s.due_at IS NULL INTO v_paused FROM schedules s WHERE s.name = p_name FOR NO KEY UPDATE;
+  SELECT s.due_at IS NULL INTO v_paused FROM schedules s WHERE s.name = p_name AND is_open_to(s.authors, p_actor, p_submitter) FOR NO KEY UPDATE;
   IF v_paused <> p_paused THEN
     UPDATE schedules s
     SET due_at = CASE WHEN NOT p_paused THEN clock_timestamp() END, error = NULL,
-        handled_until = greatest(s.handled_until, clock_timestamp())
+        handled_until = greatest(s.handled_until, clock_timestamp() - s.offset_ms * interval '1 ms')
     WHERE s.name = p_name;
     PERFORM write_audit(p_actor, CASE WHEN p_paused THEN 'pause_schedule' ELSE 'resume_schedule' END,
                         NULL, NULL, NULL, p_reason, jsonb_build_object('schedule', p_name));
@@ -120,11 +146,11 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.set_schedule_paused TO leasehold_operator;
 
 -- delete_schedule removes a schedule and keeps its tasks. False: no such schedule.
-CREATE OR REPLACE FUNCTION leasehold.delete_schedule(p_name text, p_actor text, p_reason text) RETURNS boolean
+CREATE OR REPLACE FUNCTION leasehold.delete_schedule(p_name text, p_actor text, p_reason text, p_submitter boolean DEFAULT false) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET lock_timeout = '5s' AS $$
 BEGIN
-  DELETE FROM schedules s WHERE s.name = p_name;
+  DELETE FROM schedules s WHERE s.name = p_name AND is_open_to(s.authors, p_actor, p_submitter);
   IF NOT FOUND THEN
     RETURN false;
   END IF;
@@ -143,15 +169,15 @@ BEGIN
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.next_schedule_due TO leasehold_reconciler;
 
--- due_schedules lists up to 100 schedules that are due. The column "at" is normally the current time. If an update has
--- replaced a cron expression that still has due ticks, the row has the old expression, and "at" is the time of that
+-- due_schedules lists up to 100 schedules that are due. The column "at" is normally the current time minus the offset. If an
+-- update has replaced a cron expression that still has ticks, the row has the old expression, and "at" is at most the time of that
 -- update.
 CREATE OR REPLACE FUNCTION leasehold.due_schedules() RETURNS TABLE (
   schedule_id uuid, name text, cron text, time_zone text, catch_up text, handled_until timestamptz, at timestamptz
 )
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT s.schedule_id, s.name, coalesce(e.timing ->> 'cron', s.cron), coalesce(e.timing ->> 'time_zone', s.time_zone),
-         s.catch_up, s.handled_until, least(now(), (e.timing ->> 'until')::timestamptz)
+         s.catch_up, s.handled_until, least(now() - s.offset_ms * interval '1 ms', (e.timing ->> 'until')::timestamptz)
   FROM schedules s CROSS JOIN LATERAL (SELECT CASE WHEN s.earlier_timings <> '[]' THEN unhandled_timings(s) -> 0 END OFFSET 0) e(timing)
   WHERE s.due_at <= now() ORDER BY s.due_at LIMIT 100
 $$;
@@ -170,6 +196,7 @@ SET lock_timeout = '250ms' AS $$
 DECLARE
   v         schedules;
   v_at      timestamptz;
+  v_offset  interval;
   v_until   timestamptz;  -- set if the caller has read a replaced expression: when it was replaced
   v_task    text;
   v_outcome text;
@@ -184,15 +211,16 @@ BEGIN
     UPDATE schedules s SET error = left(p_error, 500), due_at = v_at + interval '10 s' WHERE s.name = v.name;
     RETURN 'failed';
   END IF;
+  v_offset := v.offset_ms * interval '1 ms';
   v_until := unhandled_timings(v) -> 0 ->> 'until';
-  IF ((p_to > p_from AND p_to <= least(v_at, v_until)) OR (p_to = p_from AND NOT p_fire)) IS NOT TRUE THEN
+  IF ((p_to > p_from AND p_to <= least(v_at - v_offset, v_until)) OR (p_to = p_from AND NOT p_fire)) IS NOT TRUE THEN
     RETURN 'stale';  -- the clock may have been set back since the caller read it
   END IF;
 
   v_task := scheduled_task_id(v.name, p_to);
   -- With catch_up 'none', a tick that is over a minute late is dropped. If an update has replaced the tick's cron expression,
   -- v_until is the time of that update. The caller has then measured the delay only up to v_until, so measure it again up to now.
-  IF NOT p_fire OR (v_until IS NOT NULL AND v.catch_up = 'none' AND p_to < v_at - interval '1 minute') THEN
+  IF NOT p_fire OR (v_until IS NOT NULL AND v.catch_up = 'none' AND p_to < v_at - v_offset - interval '1 minute') THEN
     v_outcome := 'advanced';
   ELSIF overlapping_task(v) IS NOT NULL THEN
     UPDATE schedules s SET overlap_since = v_at WHERE s.name = v.name
@@ -207,12 +235,12 @@ BEGIN
   END IF;
   IF p_next > v_until THEN  -- the replaced expression has no more ticks, so the next one takes over
     p_to := v_until;
-    p_next := v_at;
+    p_next := v_at - v_offset;
   END IF;
   v.handled_until := p_to;
   UPDATE schedules s
   SET handled_until = p_to, earlier_timings = unhandled_timings(v), error = NULL,
-      due_at = greatest(p_next, v_at),  -- a schedule with a backlog goes behind the others that are due
+      due_at = greatest(p_next + v_offset, v_at),  -- a schedule with a backlog goes behind the others that are due
       last_task_id = CASE v_outcome WHEN 'fired' THEN v_task ELSE s.last_task_id END,
       fired = s.fired + (v_outcome = 'fired')::integer, skipped = s.skipped + (v_outcome = 'skipped')::integer
   WHERE s.name = v.name;
