@@ -30,6 +30,10 @@ func TestInstalledClientsFollowARefund(t *testing.T) {
 			server := clients.StartServer(t, &programs)
 			server.FollowRefund(installed)
 			server.ReviewRefunds(installed)
+			// The client's submitter has left this task of the operator alone.
+			if items, err := server.Client().CancelTasks(t.Context(), "batch=b", client.Actor{Reason: "done"}); len(items) != 1 || items[0].TaskID != "foreign" || err != nil {
+				t.Errorf("Go cancels by label: got %v, %v", items, err)
+			}
 			repeat := client.Signal{TaskID: "chat", Name: "say", Key: "ü/1", Data: []byte(`"hello"`)}
 			if got, err := client.Request[string](t.Context(), server.Client(), repeat); got != "1 hello" {
 				t.Errorf("Go repeats this client's request: got %q, %v", got, err)

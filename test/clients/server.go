@@ -28,6 +28,7 @@ console:
     shop submitter %s workflows=refund cancel=own
     guide submitter %s workflows=plan tools=refund cancel=own
     staff operator %s
+    app submitter %s workflows=refund cancel=own list=own schedules=own
 tools:
   - {name: refund, kind: http, config: {url: %q, timeout: 10s, capabilities: {class: none, max_request: 30s, approval: true}}}
 `
@@ -42,7 +43,7 @@ type Server struct {
 	programs              *lab.Programs
 	config                string
 	shopToken, guideToken string
-	staffToken            string
+	staffToken, appToken  string
 	console, worker       *lab.Process
 }
 
@@ -52,8 +53,9 @@ func StartServer(t *testing.T, programs *lab.Programs) *Server {
 	shopToken, shopDigest := access.NewToken()
 	guideToken, guideDigest := access.NewToken()
 	staffToken, staffDigest := access.NewToken()
-	s := &Server{World: labtest.New(t, programs), Bank: lab.NewTool(t), t: t, programs: programs, shopToken: shopToken, guideToken: guideToken, staffToken: staffToken}
-	s.config = s.File(fmt.Sprintf(settings, s.DB.DSN("operator"), s.DB.DSN("worker"), s.DB.DSN("dispatcher"), shopDigest, guideDigest, staffDigest, s.Bank.URL+"/effects"))
+	appToken, appDigest := access.NewToken()
+	s := &Server{World: labtest.New(t, programs), Bank: lab.NewTool(t), t: t, programs: programs, shopToken: shopToken, guideToken: guideToken, staffToken: staffToken, appToken: appToken}
+	s.config = s.File(fmt.Sprintf(settings, s.DB.DSN("operator"), s.DB.DSN("worker"), s.DB.DSN("dispatcher"), shopDigest, guideDigest, staffDigest, appDigest, s.Bank.URL+"/effects"))
 	s.worker = s.start("process", "worker")
 	s.worker.AwaitLog("role started")
 	s.start("process", "dispatcher").AwaitLog("role started")
@@ -126,7 +128,7 @@ func (s *Server) FollowRefund(installed Installation) {
 // ReviewRefunds runs a client's tests of lists and decisions. They approve one refund and deny another.
 func (s *Server) ReviewRefunds(installed Installation) {
 	before := len(s.Bank.All())
-	installed.Start(s.t, installed.review, "SERVER="+s.url(), "LOSSY_SERVER="+lossyProxy(s.t, s.url()), "TOKEN="+s.staffToken).Wait()
+	installed.Start(s.t, installed.review, "SERVER="+s.url(), "LOSSY_SERVER="+lossyProxy(s.t, s.url()), "TOKEN="+s.staffToken, "SUBMITTER_TOKEN="+s.appToken).Wait()
 	const want = "approve, deny"
 	got := s.Text(`SELECT string_agg(action, ', ' ORDER BY action) FROM leasehold.audit_log WHERE actor = 'staff' AND operation_id IS NOT NULL`)
 	if refunds := len(s.Bank.All()) - before; got != want || refunds != 1 {

@@ -34,7 +34,8 @@ func TestApplicationGuideRunsAsWritten(t *testing.T) {
 		"```go file=submit.go\n" + fmt.Sprintf(goSubmitter, strings.Join(doctest.Blocks(page, "go"), "")) + "```\n" +
 		shellBlock(`test "$(python3 submit.py | xargs)" = "parcel-17 750"
 test "$(go run -C "$LEASEHOLD" "$PWD/submit.go" | xargs)" = "parcel-18 750"
-curl -s -H "Authorization: Bearer $TOKEN" $SERVER/api/v1/me | grep 'submitter.*cancel_own'`)
+curl -s -H "Authorization: Bearer $TOKEN" $SERVER/api/v1/me | grep 'submitter.*cancel_own'
+curl -s -H "Authorization: Bearer $TOKEN" $SERVER/api/v1/schedules | grep 'shop-box-18.*shop-box-17'`)
 	page = regexp.MustCompile("(?s)```(python|go)\n.*?```").ReplaceAllString(page, "")
 	page = insertBefore(t, page, "## Start a task", submit)
 	doctest.Run(t, strings.ReplaceAll(page, "127.0.0.1:8088", wiretest.ReserveAddress(t)), environ)

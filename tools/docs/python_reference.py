@@ -22,7 +22,7 @@ PAGES = {
         "StepError CallError RepeatError ChildError StepTimeoutError "
         "TaskFailedError TaskCancelledError TimedOutError UnavailableError ApiError LeaseholdError",
     ),
-    "client": ("Client", "Client TaskHandle AsyncClient AsyncTaskHandle"),
+    "client": ("Client", "Client TaskHandle Schedules AsyncClient AsyncTaskHandle AsyncSchedules"),
     "testing": ("Testing", "testing.Env testing.Task testing.tool_call"),
 }
 # Only asyncio calls these.

@@ -17,13 +17,20 @@ def _block(call: Awaitable[object] | AsyncIterator[object]) -> object:
     return asyncio.run_coroutine_threadsafe(asyncio.wait_for(call, 120), _loop).result(130)
 
 
-class BlockingAsyncClient:
-    def __init__(self, server: str, token: str, **options: Any) -> None:
-        self._client = AsyncClient(server, token, **options)
+class _Blocking:
+    def __init__(self, wrapped: object) -> None:
+        self._wrapped = wrapped
 
     def __getattr__(self, name: str) -> Callable[..., object]:
-        method = getattr(self._client, "aclose" if name == "close" else name)
+        method = getattr(self._wrapped, "aclose" if name == "close" else name)
         return lambda *args, **options: _block(method(*args, **options))
+
+
+class BlockingAsyncClient(_Blocking):
+    def __init__(self, server: str, token: str, **options: Any) -> None:
+        client = AsyncClient(server, token, **options)
+        super().__init__(client)
+        self.schedules = _Blocking(client.schedules)
 
     def __enter__(self) -> Self:
         return self

@@ -1,4 +1,4 @@
-"""test/clients runs this after the other tests, with an operator's token. Pydantic is not installed."""
+"""test/clients runs this after the other tests, as an operator and as a submitter. Pydantic is not installed."""
 
 import enum
 import os
@@ -61,6 +61,37 @@ class ReviewTest(unittest.TestCase):
         for id in ids:
             self.client.submit({"task_id": id, "workflow": "refund", "queue": "idle", "labels": {"batch": "a"}})
         self.assertEqual([task["task_id"] for task in self.client.tasks(labels={"batch": "a"})], ids[::-1])
+
+    def test_submitter_manages_only_its_own_schedules(self) -> None:
+        own = self.enterContext(Client(os.environ["LOSSY_SERVER"], os.environ["SUBMITTER_TOKEN"])).schedules
+        task = {"workflow": "refund", "queue": "idle"}
+        self.client.schedules.create({"name": "staff", "cron": "@yearly", "task": task})
+        own.create({"name": "own", "cron": "@yearly", "jitter": "1h", "task": task})
+        self.assertRaisesRegex(ApiError, "409", own.create, {"name": "staff", "cron": "@yearly", "task": task})
+        own.update("own", {"overlap": "skip"})
+        own.pause("own")
+        self.assertEqual(
+            [(s["name"], s["state"], s["overlap"], s.get("jitter_ms")) for s in own.list()],
+            [("own", "paused", "skip", 3_600_000)],
+        )
+        own.resume("own")
+        self.assertEqual(own.get("own")["state"], "active")
+        self.assertEqual(own.trigger("own", key="k")["task_id"], "schedule/own/trigger/k")
+        self.assertRaisesRegex(ApiError, "404", own.pause, "staff")
+        self.assertFalse(own.delete("staff"))
+        own.delete("own")
+        self.assertEqual([s["name"] for s in self.client.schedules.list()], ["staff"])
+        self.assertTrue(self.client.schedules.delete("staff"))
+
+    def test_submitter_cancels_its_tasks_across_batches(self) -> None:
+        own = self.enterContext(Client(os.environ["SERVER"], os.environ["SUBMITTER_TOKEN"]))
+        ids, labels = [f"own-{n}" for n in range(201)], {"batch": "b"}
+        for client, id in [(self.client, "foreign"), *((own, id) for id in ids)]:
+            client.submit({"task_id": id, "workflow": "refund", "queue": "idle", "labels": labels})
+        self.assertRaises(ValueError, own.cancel_tasks, {}, "all")
+        self.assertEqual([item["task_id"] for item in own.cancel_tasks(labels, "withdrawn")], ids[::-1])
+        self.assertEqual({task["status"] for task in own.tasks(labels=labels)}, {"cancelled"})
+        self.assertEqual(self.client.status("foreign")["status"], "pending")
 
     def test_request_is_handled_once_and_gets_its_own_reply(self) -> None:
         def say(key: str, text: str) -> object:

@@ -7,7 +7,7 @@ from collections.abc import Awaitable
 from decimal import Decimal
 from unittest.mock import patch
 
-from leasehold import AsyncClient, Client, TimedOutError
+from leasehold import AsyncClient, AsyncSchedules, Client, Schedules, TimedOutError
 from leasehold.types import NewTask
 
 Connection = tuple[asyncio.StreamReader, asyncio.StreamWriter]
@@ -103,7 +103,8 @@ class AsyncClientTest(unittest.IsolatedAsyncioTestCase):
         self.assertRaises(TypeError, blocking.submit, {**TASK, "input": object()}, timeout=1)
 
     def test_methods_have_the_parameters_of_client(self) -> None:
-        for name, method in vars(Client).items():
-            if not name.startswith("_") and name != "close":
-                parameters = inspect.signature(getattr(AsyncClient, name)).parameters
-                self.assertEqual(parameters, inspect.signature(method).parameters, name)
+        for blocking, other in [(Client, AsyncClient), (Schedules, AsyncSchedules)]:
+            for name, method in vars(blocking).items():
+                if not name.startswith("_") and name not in ("close", "schedules"):
+                    parameters = inspect.signature(getattr(other, name)).parameters
+                    self.assertEqual(parameters, inspect.signature(method).parameters, name)

@@ -1,8 +1,10 @@
 import { Call, type CallOptions } from "./call.js";
 import { ApiError, LeaseholdError, TaskCancelledError, TaskFailedError } from "./errors.js";
+import { segment } from "./path.js";
+import { Schedules } from "./schedules.js";
 import type * as api from "./types.js";
 
-export type { CallOptions };
+export type { CallOptions, Schedules };
 
 export interface ClientOptions {
   /** How long to retry while the server is unavailable. The default is a minute. */
@@ -19,11 +21,22 @@ export interface Decision {
   reason: string;
 }
 
+interface Page<T> {
+  items: T[];
+  next?: string;
+}
+
 /** A client of one Leasehold console. It sends only requests that are safe to repeat. */
 export class Client {
   readonly #api: string;
   readonly #token: string;
   readonly #retryForMs: number;
+
+  /** The methods for schedules. */
+  readonly schedules: Schedules = new Schedules({
+    json: (options, path, request) => this.#json(this.#call(options), path, request),
+    list: (options, path) => this.#list(path, new URLSearchParams(), options),
+  });
 
   constructor(server: string, token: string, { retryForMs = 60_000, plainHttp }: ClientOptions = {}) {
     const url = URL.canParse(server) ? new URL(server) : undefined;
@@ -157,10 +170,27 @@ export class Client {
     }
   }
 
-  /** Yields the tasks that have all of the `labels`, newest first. The token needs the role viewer. */
+  /**
+   * Cancels the unfinished tasks that have all of the `labels`. Their children end with them. A submitter's token needs
+   * `cancel=own` and `list=own`. Returns each task's outcome, except those of an attempt whose response was lost.
+   */
+  async cancelTasks(labels: Record<string, string>, reason: string, options: CallOptions = {}): Promise<api.BulkItem[]> {
+    const label = pairs(labels).join(",");
+    if (!label) throw new TypeError("labels must not be empty");
+    const call = this.#call(options);
+    const items: api.BulkItem[] = [];
+    for (let cursor = ""; ; ) {
+      const batch = await this.#json<Page<api.BulkItem>>(call, "/bulk/cancel", { label, reason, cursor });
+      items.push(...batch.items);
+      if (!batch.next) return items;
+      cursor = batch.next;
+    }
+  }
+
+  /** Yields the tasks that have all of the `labels`, newest first. A submitter's token needs `list=own`, and gets only its own. */
   tasks(options: CallOptions & { labels?: Record<string, string> | undefined } = {}): AsyncGenerator<api.TaskView, void> {
     const query = new URLSearchParams();
-    for (const [key, value] of Object.entries(options.labels ?? {})) query.append("label", `${key}=${value}`);
+    for (const label of pairs(options.labels ?? {})) query.append("label", label);
     return this.#list("/tasks", query, options);
   }
 
@@ -184,7 +214,7 @@ export class Client {
   async *#list<T>(path: string, query: URLSearchParams, options: CallOptions): AsyncGenerator<T, void> {
     const call = this.#call(options);
     for (;;) {
-      const page = await this.#json<{ items: T[]; next?: string }>(call, `${path}?${query.toString()}`);
+      const page = await this.#json<Page<T>>(call, `${path}?${query.toString()}`);
       yield* page.items;
       if (!page.next) return;
       query.set("cursor", page.next);
@@ -253,9 +283,8 @@ function route(taskId: string, rest: string): string {
   return `/tasks/${segment("taskId", taskId)}/${rest}`;
 }
 
-function segment(field: string, text: string): string {
-  if (!text || text === "." || text === "..") throw new TypeError(`${field} must not be empty, "." or ".."`);
-  return encodeURIComponent(text);
+function pairs(labels: Record<string, string>): string[] {
+  return Object.entries(labels).map(([key, value]) => `${key}=${value}`);
 }
 
 /** JSON.stringify would send an amount of NaN as null. */

@@ -26,10 +26,43 @@ export interface components {
             /** @description Recorded in the audit log with your name. */
             reason: string;
         };
+        /** @description The result for one run. */
+        BulkItem: {
+            blocked?: components["schemas"]["Mismatch"];
+            blocked_detail?: components["schemas"]["MismatchDetail"];
+            /** Format: date-time */
+            created_at: string;
+            /** @description `error` says why the run was skipped. */
+            error?: string;
+            /** @description `new_run_id` is the run that a retry started. */
+            new_run_id?: string;
+            outcome: components["schemas"]["BulkItemOutcome"];
+            run_id: string;
+            task_id: string;
+            /**
+             * Format: int64
+             * @description `undos` is how many undos a cancellation of the run starts, with those of its descendants.
+             */
+            undos?: number;
+            workflow: string;
+        };
+        /**
+         * @description `outcome` is cancelled, retried, continued, skipped or, in a dry run, matched.
+         * @enum {string}
+         */
+        BulkItemOutcome: "cancelled" | "retried" | "continued" | "skipped" | "matched";
         /** @description Names the run that was cancelled. */
         CancelledTask: {
             run_id: string;
         };
+        /**
+         * @description Says which ticks fire when a schedule is more than 10 seconds behind.
+         *     - `latest`: the most recent tick
+         *     - `all`: every tick, oldest first
+         *     - `none`: the most recent tick, unless it is over a minute old
+         * @enum {string}
+         */
+        CatchUp: "latest" | "all" | "none";
         /**
          * @description A class of reasons why a run is stuck. Later releases may add kinds.
          *     - `review`: an unknown operation needs manual review
@@ -59,6 +92,11 @@ export interface components {
             run_id?: string;
             task_id: string;
             /** @description the task was created, but no live worker serves its workflow, queue or model */
+            warning?: string;
+        };
+        /** @description The response of an action without a result. */
+        Done: {
+            done: boolean;
             warning?: string;
         };
         /** @description A problem with one part of a request. */
@@ -147,6 +185,60 @@ export interface components {
              */
             turn: number;
         };
+        /** @description Says why a run is blocked. Usually its workflow code no longer fits its journal. It holds no request data. */
+        Mismatch: {
+            reason: string;
+            /** @description `recorded` is the step in the journal, and `requested` the one that the code asked for. `recorded` is empty if the code is at fault regardless of any recorded step, for example if it has a bug. An operator cannot let such a run continue: it needs corrected code. */
+            recorded: string;
+            requested: string;
+        };
+        /** @description Says more about a Mismatch. An operator's permission to continue names only the mismatch. */
+        MismatchDetail: {
+            /** @description `crashed` is set if the run has used up its attempts, and a worker died or stalled during them. Unless `retrying` is set, the run waits until an operator continues it. */
+            crashed?: boolean;
+            /** @description `error` and `traceback` describe a bug in the code, or the last error of a retrying run. They can quote values, so data rules apply to them. */
+            error?: string;
+            /** @description `fields` has the JSON Pointers at which a changed request differs from the recorded one, without their values. */
+            fields?: string[] | null;
+            /** @description `rejected` is the step of a call whose request did not fit its tool's input type. The rejection is recorded, so a rollback does not free the run. The call is sent again only under a higher version. */
+            rejected?: string;
+            /** @description `repeats` is set if the new call appears to be one of `skips`, with only the tool's name changed. Continuing would then cause that effect again, so an operator must allow it explicitly. */
+            repeats?: boolean;
+            /** @description `retrying` is set if the run has used up its attempts, and is still retried because its failure could start an undo. */
+            retrying?: boolean;
+            /** @description `returned` is set if the unreadable value is the result of a tool call. It names the tool and the kind of value, as in "tool pay returned null". */
+            returned?: string;
+            /** @description `sends` describes the new call or child that the run would start if it continued. */
+            sends?: string;
+            /** @description `signal` is the name of a signal whose data does not fit its type. The run goes on when a signal of that name fits. A run that is continued drops the misfit. */
+            signal?: string;
+            /** @description `skips` has the recorded calls and children that the code has not reached, and whose effect exists or still may. */
+            skips?: components["schemas"]["SkippedEffect"][] | null;
+            traceback?: string;
+            /** @description `unreadable` is set if a stored value does not fit the code's type. A run that continues gets an error or an empty field for it. */
+            unreadable?: boolean;
+        };
+        NewSchedule: {
+            /** @description latest (default), all or none */
+            catch_up?: string;
+            /** @example 30 2 * * * */
+            cron: string;
+            /**
+             * @description Delays every tick by one offset below this duration, from a hash of the name. At most 24h.
+             * @example 10m
+             */
+            jitter?: string;
+            name: string;
+            /** @description allow (default), skip or wait */
+            overlap?: string;
+            reason?: string;
+            /** @description Update an existing schedule to this definition. */
+            replace?: boolean;
+            /** @description A task as for create-task. task_id is ignored; deadline and available_at are durations such as 10m. */
+            task: unknown;
+            /** @description IANA name; default: UTC */
+            time_zone?: string;
+        };
         /** @description A signal to send. */
         NewSignal: {
             /**
@@ -204,6 +296,19 @@ export interface components {
             traceparent?: string;
             workflow: string;
         };
+        /**
+         * @description The state of an operation.
+         * @enum {string}
+         */
+        OperationStatus: "prepared" | "dispatching" | "unknown" | "succeeded" | "failed_final" | "cancelled";
+        /**
+         * @description Says what a tick does while the schedule's previous task is unfinished.
+         *     - `allow`: create the task
+         *     - `skip`: drop the tick
+         *     - `wait`: delay the tick until the previous task has finished
+         * @enum {string}
+         */
+        Overlap: "allow" | "skip" | "wait";
         /** @description The input of the workflow `plan`. Extend it to add data that steps refer to. */
         Plan: {
             steps: components["schemas"]["PlanStep"][];
@@ -246,6 +351,94 @@ export interface components {
          * @enum {string}
          */
         RunStatus: "pending" | "running" | "succeeded" | "failed" | "cancelled";
+        ScheduleUpdate: {
+            /** @description latest, all or none */
+            catch_up?: string;
+            /** @example 30 2 * * * */
+            cron?: string;
+            /**
+             * @description 0s removes it
+             * @example 10m
+             */
+            jitter?: string;
+            /** @description allow, skip or wait */
+            overlap?: string;
+            reason?: string;
+            /** @description Replaces the whole template. See create-schedule. */
+            task?: unknown;
+            /** @description IANA name */
+            time_zone?: string;
+        };
+        /** @description A stored schedule. See NewSchedule for the fields of its definition. */
+        ScheduleView: {
+            catch_up: components["schemas"]["CatchUp"];
+            concurrency_key?: string;
+            /** Format: int64 */
+            concurrency_limit?: number;
+            /** Format: date-time */
+            created_at: string;
+            cron: string;
+            /** Format: int64 */
+            deadline_ms?: number;
+            /** Format: int64 */
+            delay_ms?: number;
+            error?: string;
+            /**
+             * Format: int64
+             * @description `fired` counts the tasks that ticks have created.
+             */
+            fired: number;
+            /** @description `input` is absent from lists, and for a submitter if the template is beyond its limits. */
+            input?: unknown;
+            /** Format: int64 */
+            jitter_ms?: number;
+            labels?: {
+                [key: string]: string;
+            };
+            last_status?: components["schemas"]["RunStatus"];
+            /** @description `last_task_id` is the task of the last tick that fired. `last_status` is empty if it has been purged. */
+            last_task_id?: string;
+            /** Format: int64 */
+            max_attempts: number;
+            name: string;
+            /**
+             * Format: date-time
+             * @description `next_tick` is the oldest unhandled tick. It is nil while the schedule is paused.
+             */
+            next_tick?: string;
+            /**
+             * Format: int64
+             * @description `offset_ms` is how long after its time each tick creates its task, because of the jitter.
+             */
+            offset_ms?: number;
+            overlap: components["schemas"]["Overlap"];
+            /** @description `owner` is the submitter that has written the schedule, or else the last author of its template. */
+            owner?: string;
+            /** Format: int64 */
+            priority: number;
+            queue: string;
+            /**
+             * Format: int64
+             * @description `skipped` counts the ticks dropped by the overlap policy "skip", by a recovery from lost commits, or because their task id was taken.
+             */
+            skipped: number;
+            state: components["schemas"]["ScheduleViewState"];
+            tenant_id: string;
+            time_zone: string;
+            triggered_status?: components["schemas"]["RunStatus"];
+            /** @description `triggered_task_id` and `triggered_status` are the same for the last triggered task. */
+            triggered_task_id?: string;
+            /** @description `warning` is set if `cron` has another scheduler's syntax and may fire at unintended times. */
+            warning?: string;
+            /** @description `worker_warning` is set if no live worker serves the task. The API sets it for a single schedule. */
+            worker_warning?: string;
+            workflow: string;
+        };
+        /**
+         * @description `state` is active, paused or failing. `error` says why a schedule is failing.
+         * @enum {string}
+         */
+        ScheduleViewState: "active" | "paused" | "failing";
         /** @description The result of sending a signal. */
         SentSignal: {
             /** @description `duplicate` reports that a signal with this name, and this key or accepted_at, was already sent. */
@@ -256,6 +449,14 @@ export interface components {
             waits_for?: components["schemas"]["CauseKind"];
             /** @description `warning` is set for a signal named "message" that the workflow may never receive, or whose interrupt has no effect. Its wording may change. The API sets it. */
             warning?: string;
+        };
+        /** @description A recorded call or child. A child has only `step_id` and `task_id`. */
+        SkippedEffect: {
+            operation_id?: string;
+            status?: components["schemas"]["OperationStatus"];
+            step_id: string;
+            task_id?: string;
+            tool?: string;
         };
         /** @description What a task's stream says about a step. */
         StepState: {
@@ -369,6 +570,12 @@ export interface components {
             updated_at: string;
             workflow: string;
         };
+        /** @description The task of a triggered schedule. */
+        TriggeredTask: {
+            /** @description `existed` is set if an earlier call or attempt with the same key created the task. */
+            existed: boolean;
+            task_id: string;
+        };
         /** @description A call that a model requested. */
         TurnCallView: {
             /** @description `amended_arguments` are what an operator put in the place of `arguments`. */
@@ -431,23 +638,36 @@ export interface components {
 }
 export type Approval = components['schemas']['Approval'];
 export type Because = components['schemas']['Because'];
+export type BulkItem = components['schemas']['BulkItem'];
+export type BulkItemOutcome = components['schemas']['BulkItemOutcome'];
 export type CancelledTask = components['schemas']['CancelledTask'];
+export type CatchUp = components['schemas']['CatchUp'];
 export type CauseKind = components['schemas']['CauseKind'];
 export type CreatedTask = components['schemas']['CreatedTask'];
+export type Done = components['schemas']['Done'];
 export type ErrorDetail = components['schemas']['ErrorDetail'];
 export type ErrorModel = components['schemas']['ErrorModel'];
 export type ErrorModelType = components['schemas']['ErrorModelType'];
 export type FailureCode = components['schemas']['FailureCode'];
 export type Image = components['schemas']['Image'];
 export type MessageView = components['schemas']['MessageView'];
+export type Mismatch = components['schemas']['Mismatch'];
+export type MismatchDetail = components['schemas']['MismatchDetail'];
+export type NewSchedule = components['schemas']['NewSchedule'];
 export type NewSignal = components['schemas']['NewSignal'];
 export type NewTask = components['schemas']['NewTask'];
+export type OperationStatus = components['schemas']['OperationStatus'];
+export type Overlap = components['schemas']['Overlap'];
 export type Plan = components['schemas']['Plan'];
 export type PlanCompensation = components['schemas']['PlanCompensation'];
 export type PlanStep = components['schemas']['PlanStep'];
 export type PublishedValue = components['schemas']['PublishedValue'];
 export type RunStatus = components['schemas']['RunStatus'];
+export type ScheduleUpdate = components['schemas']['ScheduleUpdate'];
+export type ScheduleView = components['schemas']['ScheduleView'];
+export type ScheduleViewState = components['schemas']['ScheduleViewState'];
 export type SentSignal = components['schemas']['SentSignal'];
+export type SkippedEffect = components['schemas']['SkippedEffect'];
 export type StepState = components['schemas']['StepState'];
 export type StepStateKind = components['schemas']['StepStateKind'];
 export type StepStatus = components['schemas']['StepStatus'];
@@ -456,6 +676,7 @@ export type TaskEventType = components['schemas']['TaskEventType'];
 export type TaskResult = components['schemas']['TaskResult'];
 export type TaskValue = components['schemas']['TaskValue'];
 export type TaskView = components['schemas']['TaskView'];
+export type TriggeredTask = components['schemas']['TriggeredTask'];
 export type TurnCallView = components['schemas']['TurnCallView'];
 export type TurnView = components['schemas']['TurnView'];
 export type UserMessage = components['schemas']['UserMessage'];

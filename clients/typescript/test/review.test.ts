@@ -1,10 +1,10 @@
-// test/clients runs this after client.test.ts, with an operator's token.
+// test/clients runs this after client.test.ts, with an operator's token and a submitter's.
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Client, type Approval } from "leasehold";
 
-const { SERVER = "", LOSSY_SERVER = "", TOKEN = "" } = process.env;
+const { SERVER = "", LOSSY_SERVER = "", TOKEN = "", SUBMITTER_TOKEN = "" } = process.env;
 const client = new Client(SERVER, TOKEN);
 const lossy = new Client(LOSSY_SERVER, TOKEN);
 const limit = { timeoutMs: 60_000 };
@@ -40,6 +40,40 @@ await test("tasks are listed across pages", async () => {
   const listed = [];
   for await (const task of client.tasks({ labels })) listed.unshift(task.task_id);
   assert.deepEqual(listed, ids);
+});
+
+await test("a submitter manages only its own schedules", async () => {
+  const own = new Client(LOSSY_SERVER, SUBMITTER_TOKEN).schedules;
+  const definition = { cron: "@yearly", task: { workflow: "refund", queue: "idle" } };
+  await client.schedules.create({ name: "staff", ...definition });
+  await own.create({ name: "own", jitter: "1h", ...definition });
+  await assert.rejects(own.create({ name: "staff", ...definition }), { status: 409 });
+  await own.update("own", { overlap: "skip" });
+  await own.pause("own");
+  const listed = [];
+  for await (const s of own.list()) listed.push([s.name, s.state, s.overlap, s.jitter_ms]);
+  assert.deepEqual(listed, [["own", "paused", "skip", 3_600_000]]);
+  await own.resume("own");
+  assert.equal((await own.get("own")).state, "active");
+  assert.equal((await own.trigger("own", "k")).task_id, "schedule/own/trigger/k");
+  await assert.rejects(own.pause("staff"), { status: 404 });
+  assert.equal(await own.delete("staff"), false);
+  await own.delete("own");
+  await assert.rejects(client.schedules.get("own"), { status: 404 });
+  assert.equal(await client.schedules.delete("staff"), true);
+});
+
+await test("a submitter cancels its tasks across batches", async () => {
+  const own = new Client(SERVER, SUBMITTER_TOKEN);
+  const ids = Array.from({ length: 201 }, (_, n) => `own-${String(n)}`);
+  const task = { workflow: "refund", queue: "idle", labels: { batch: "b" } };
+  await client.submit({ task_id: "foreign", ...task });
+  for (const task_id of ids) await own.submit({ task_id, ...task });
+  await assert.rejects(own.cancelTasks({}, "all"), TypeError);
+  const items = await own.cancelTasks(task.labels, "withdrawn");
+  assert.deepEqual(items.map((item) => item.task_id).reverse(), ids);
+  for await (const { status } of own.tasks({ labels: task.labels })) assert.equal(status, "cancelled");
+  assert.equal((await client.status("foreign")).status, "pending");
 });
 
 await test("a request is handled once and gets its own reply", async () => {

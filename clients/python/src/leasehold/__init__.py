@@ -10,12 +10,14 @@ from ._async_client import AsyncClient
 from ._client import Client
 from ._errors import ApiError, LeaseholdError, TaskCancelledError, TaskFailedError, TimedOutError, UnavailableError
 from ._handle import AsyncTaskHandle, TaskHandle
+from ._schedules import AsyncSchedules, Schedules
 
 __all__ = [
     "AbsentError",
     "ApiError",
     "App",
     "AsyncClient",
+    "AsyncSchedules",
     "AsyncTaskHandle",
     "BusyError",
     "CallError",
@@ -32,6 +34,7 @@ __all__ = [
     "RepeatError",
     "Request",
     "Run",
+    "Schedules",
     "Step",
     "StepError",
     "StepTimeoutError",

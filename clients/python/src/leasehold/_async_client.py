@@ -14,6 +14,7 @@ from ._call import SILENCE, Call
 from ._errors import ApiError
 from ._handle import AsyncTaskHandle
 from ._methods import StartOptions, T
+from ._schedules import AsyncSchedules
 lazy from ._app.run import Run  # it needs the extra `app`
 
 # Only the blocking transport of httpx wraps a TLS error that follows the handshake.
@@ -259,10 +260,30 @@ class AsyncClient(BaseClient[httpx.AsyncClient]):
         """
         return await self._run(methods.cancel(task_id, reason), timeout)
 
+    async def cancel_tasks(
+        self, labels: Mapping[str, str], reason: str, *, timeout: float | None = None
+    ) -> list[api.BulkItem]:
+        """Cancel the unfinished tasks that have these labels. A submitter's token needs `cancel=own` and `list=own`.
+
+        Args:
+            labels: At least one. A task must have all of them. Its children end with it.
+            reason: Recorded in the audit log.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            Each task's `outcome`: cancelled or skipped. The tasks of an attempt whose response was lost are missing.
+        """
+        return await self._run(methods.cancel_tasks(labels, reason), timeout)
+
+    @property
+    def schedules(self) -> AsyncSchedules:
+        """The methods for schedules."""
+        return AsyncSchedules(self)
+
     def tasks(
         self, *, labels: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> AsyncGenerator[api.TaskView]:
-        """List tasks. The token needs the role viewer.
+        """List tasks. A submitter's token needs `list=own`, and gets only its own.
 
         Args:
             labels: Only tasks with all of these labels.

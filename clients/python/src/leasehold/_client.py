@@ -12,6 +12,7 @@ from ._call import Call
 from ._errors import ApiError
 from ._handle import TaskHandle
 from ._methods import StartOptions, T
+from ._schedules import Schedules
 lazy from ._app.run import Run  # it needs the extra `app`
 
 
@@ -281,10 +282,37 @@ class Client(BaseClient[httpx.Client]):
         """
         return self._run(methods.cancel(task_id, reason), timeout)
 
+    def cancel_tasks(
+        self, labels: Mapping[str, str], reason: str, *, timeout: float | None = None
+    ) -> list[api.BulkItem]:
+        """Cancel the unfinished tasks that have these labels. A submitter's token needs `cancel=own` and `list=own`.
+
+        Args:
+            labels: At least one. A task must have all of them. Its children end with it.
+            reason: Recorded in the audit log.
+            timeout: The limit of the whole call, in seconds.
+
+        Returns:
+            Each task's `outcome`: cancelled or skipped. The tasks of an attempt whose response was lost are missing.
+
+        Example:
+            client.cancel_tasks({"customer": "c_17"}, "the account was closed")
+        """
+        return self._run(methods.cancel_tasks(labels, reason), timeout)
+
+    @property
+    def schedules(self) -> Schedules:
+        """The methods for schedules.
+
+        Example:
+            client.schedules.pause("nightly")
+        """
+        return Schedules(self)
+
     def tasks(
         self, *, labels: Mapping[str, str] | None = None, timeout: float | None = None
     ) -> Generator[api.TaskView]:
-        """List tasks. The token needs the role viewer.
+        """List tasks. A submitter's token needs `list=own`, and gets only its own.
 
         Args:
             labels: Only tasks with all of these labels.

@@ -120,6 +120,58 @@ def cancel(task_id: str, reason: str) -> Method[api.CancelledTask]:
         return {"run_id": result["run_id"]}
 
 
+def cancel_tasks(labels: Mapping[str, str], reason: str) -> Method[list[api.BulkItem]]:
+    if not labels:
+        raise ValueError("labels must not be empty")
+    body = {"label": ",".join(_labels(labels)), "reason": reason}
+    items: list[api.BulkItem] = []
+    while True:
+        batch = cast(_Page[api.BulkItem], (yield Request("/bulk/cancel", _json.dumps(body))))
+        items += batch["items"]
+        body["cursor"] = batch.get("next", "")
+        if not body["cursor"]:
+            return items
+
+
+def _labels(labels: Mapping[str, str]) -> list[str]:
+    return [f"{key}={text}" for key, text in labels.items()]
+
+
+def create_schedule(schedule: api.NewSchedule) -> Method[api.Done]:
+    return cast(api.Done, (yield Request("/schedules", _json.dumps(schedule))))
+
+
+def get_schedule(name: str) -> Method[api.ScheduleView]:
+    return cast(api.ScheduleView, (yield Request(_schedule(name))))
+
+
+def update_schedule(name: str, update: api.ScheduleUpdate) -> Method[api.Done]:
+    return cast(api.Done, (yield Request(f"{_schedule(name)}/update", _json.dumps(update))))
+
+
+def trigger_schedule(name: str, key: str, reason: str) -> Method[api.TriggeredTask]:
+    body = _json.dumps({"key": key, "reason": reason})
+    return cast(api.TriggeredTask, (yield Request(f"{_schedule(name)}/trigger", body)))
+
+
+def change_schedule(verb: Literal["pause", "resume", "delete"], name: str, reason: str) -> Method[None]:
+    yield Request(f"{_schedule(name)}/{verb}", _json.dumps({"reason": reason}))
+
+
+def delete_schedule(name: str, reason: str) -> Method[bool]:
+    try:
+        yield from change_schedule("delete", name, reason)
+    except ApiError as error:
+        if error.type != "urn:leasehold:problem:not-found":
+            raise
+        return False
+    return True
+
+
+def schedules() -> Pages[api.ScheduleView]:
+    return Pages("/schedules", [])
+
+
 def decide(verb: Literal["approve", "deny"], operation_id: str, request_digest: str, reason: str) -> Method[None]:
     body = {"request_digest": request_digest, "reason": reason, "idempotent": True}
     if verb == "approve":
@@ -128,7 +180,7 @@ def decide(verb: Literal["approve", "deny"], operation_id: str, request_digest: 
 
 
 def tasks(labels: Mapping[str, str]) -> Pages[api.TaskView]:
-    return Pages("/tasks", [("label", f"{key}={text}") for key, text in labels.items()])
+    return Pages("/tasks", [("label", label) for label in _labels(labels)])
 
 
 def approvals(tool: str | None) -> Pages[api.Approval]:
@@ -194,6 +246,10 @@ class EventStream:
 
 def _route(task_id: str, rest: str) -> str:
     return f"/tasks/{_segment('task_id', task_id)}/{rest}"
+
+
+def _schedule(name: str) -> str:
+    return f"/schedules/{_segment('name', name)}"
 
 
 def _segment(field: str, text: str) -> str:

@@ -27,10 +27,23 @@ class Because(TypedDict):
     """Recorded in the audit log with your name."""
 
 
+BulkItemOutcome: TypeAlias = Literal["cancelled", "retried", "continued", "skipped", "matched"]
+"""`outcome` is cancelled, retried, continued, skipped or, in a dry run, matched."""
+
+
 class CancelledTask(TypedDict):
     """Names the run that was cancelled."""
 
     run_id: str
+
+
+CatchUp: TypeAlias = Literal["latest", "all", "none"]
+"""
+Says which ticks fire when a schedule is more than 10 seconds behind.
+- `latest`: the most recent tick
+- `all`: every tick, oldest first
+- `none`: the most recent tick, unless it is over a minute old
+"""
 
 
 CauseKind: TypeAlias = Literal[
@@ -70,6 +83,13 @@ A class of reasons why a run is stuck. Later releases may add kinds.
 - `no_progress`: a step, a remote job, a resumable call or a wait may never end
 - `overlap`: the run keeps its schedule from firing
 """
+
+
+class Done(TypedDict):
+    """The response of an action without a result."""
+
+    done: bool
+    warning: NotRequired[str]
 
 
 class ErrorDetail(TypedDict):
@@ -155,6 +175,33 @@ class MessageView(TypedDict):
     """`turn` is the number of the turn that answers it."""
 
 
+class Mismatch(TypedDict):
+    """Says why a run is blocked. Usually its workflow code no longer fits its journal. It holds no request data."""
+
+    reason: str
+    recorded: str
+    """`recorded` is the step in the journal, and `requested` the one that the code asked for. `recorded` is empty if the code is at fault regardless of any recorded step, for example if it has a bug. An operator cannot let such a run continue: it needs corrected code."""
+    requested: str
+
+
+class NewSchedule(TypedDict):
+    catch_up: NotRequired[str]
+    """latest (default), all or none"""
+    cron: str
+    jitter: NotRequired[str]
+    """Delays every tick by one offset below this duration, from a hash of the name. At most 24h."""
+    name: str
+    overlap: NotRequired[str]
+    """allow (default), skip or wait"""
+    reason: NotRequired[str]
+    replace: NotRequired[bool]
+    """Update an existing schedule to this definition."""
+    task: Any
+    """A task as for create-task. task_id is ignored; deadline and available_at are durations such as 10m."""
+    time_zone: NotRequired[str]
+    """IANA name; default: UTC"""
+
+
 class NewSignal(TypedDict):
     """A signal to send."""
 
@@ -200,6 +247,19 @@ class NewTask(TypedDict):
     workflow: str
 
 
+OperationStatus: TypeAlias = Literal["prepared", "dispatching", "unknown", "succeeded", "failed_final", "cancelled"]
+"""The state of an operation."""
+
+
+Overlap: TypeAlias = Literal["allow", "skip", "wait"]
+"""
+Says what a tick does while the schedule's previous task is unfinished.
+- `allow`: create the task
+- `skip`: drop the tick
+- `wait`: delay the tick until the previous task has finished
+"""
+
+
 class PlanCompensation(TypedDict):
     """The call that undoes a step."""
 
@@ -241,6 +301,25 @@ RunStatus: TypeAlias = Literal["pending", "running", "succeeded", "failed", "can
 """The state of a run."""
 
 
+class ScheduleUpdate(TypedDict):
+    catch_up: NotRequired[str]
+    """latest, all or none"""
+    cron: NotRequired[str]
+    jitter: NotRequired[str]
+    """0s removes it"""
+    overlap: NotRequired[str]
+    """allow, skip or wait"""
+    reason: NotRequired[str]
+    task: NotRequired[Any]
+    """Replaces the whole template. See create-schedule."""
+    time_zone: NotRequired[str]
+    """IANA name"""
+
+
+ScheduleViewState: TypeAlias = Literal["active", "paused", "failing"]
+"""`state` is active, paused or failing. `error` says why a schedule is failing."""
+
+
 class SentSignal(TypedDict):
     """The result of sending a signal."""
 
@@ -252,6 +331,16 @@ class SentSignal(TypedDict):
     waits_for: NotRequired[CauseKind]
     warning: NotRequired[str]
     """`warning` is set for a signal named "message" that the workflow may never receive, or whose interrupt has no effect. Its wording may change. The API sets it."""
+
+
+class SkippedEffect(TypedDict):
+    """A recorded call or child. A child has only `step_id` and `task_id`."""
+
+    operation_id: NotRequired[str]
+    status: NotRequired[OperationStatus]
+    step_id: str
+    task_id: NotRequired[str]
+    tool: NotRequired[str]
 
 
 StepStateKind: TypeAlias = Literal["do", "call", "sleep", "signal", "child", "select"]
@@ -331,6 +420,14 @@ class TaskView(TypedDict):
     workflow: str
 
 
+class TriggeredTask(TypedDict):
+    """The task of a triggered schedule."""
+
+    existed: bool
+    """`existed` is set if an earlier call or attempt with the same key created the task."""
+    task_id: str
+
+
 class TurnCallView(TypedDict):
     """A call that a model requested."""
 
@@ -397,10 +494,84 @@ class ErrorModel(TypedDict):
     type: NotRequired[ErrorModelType]
 
 
+class MismatchDetail(TypedDict):
+    """Says more about a Mismatch. An operator's permission to continue names only the mismatch."""
+
+    crashed: NotRequired[bool]
+    """`crashed` is set if the run has used up its attempts, and a worker died or stalled during them. Unless `retrying` is set, the run waits until an operator continues it."""
+    error: NotRequired[str]
+    """`error` and `traceback` describe a bug in the code, or the last error of a retrying run. They can quote values, so data rules apply to them."""
+    fields: NotRequired[list[str] | None]
+    """`fields` has the JSON Pointers at which a changed request differs from the recorded one, without their values."""
+    rejected: NotRequired[str]
+    """`rejected` is the step of a call whose request did not fit its tool's input type. The rejection is recorded, so a rollback does not free the run. The call is sent again only under a higher version."""
+    repeats: NotRequired[bool]
+    """`repeats` is set if the new call appears to be one of `skips`, with only the tool's name changed. Continuing would then cause that effect again, so an operator must allow it explicitly."""
+    retrying: NotRequired[bool]
+    """`retrying` is set if the run has used up its attempts, and is still retried because its failure could start an undo."""
+    returned: NotRequired[str]
+    """`returned` is set if the unreadable value is the result of a tool call. It names the tool and the kind of value, as in "tool pay returned null"."""
+    sends: NotRequired[str]
+    """`sends` describes the new call or child that the run would start if it continued."""
+    signal: NotRequired[str]
+    """`signal` is the name of a signal whose data does not fit its type. The run goes on when a signal of that name fits. A run that is continued drops the misfit."""
+    skips: NotRequired[list[SkippedEffect] | None]
+    """`skips` has the recorded calls and children that the code has not reached, and whose effect exists or still may."""
+    traceback: NotRequired[str]
+    unreadable: NotRequired[bool]
+    """`unreadable` is set if a stored value does not fit the code's type. A run that continues gets an error or an empty field for it."""
+
+
 class Plan(TypedDict):
     """The input of the workflow `plan`. Extend it to add data that steps refer to."""
 
     steps: list[PlanStep]
+
+
+class ScheduleView(TypedDict):
+    """A stored schedule. See NewSchedule for the fields of its definition."""
+
+    catch_up: CatchUp
+    concurrency_key: NotRequired[str]
+    concurrency_limit: NotRequired[int]
+    created_at: str
+    cron: str
+    deadline_ms: NotRequired[int]
+    delay_ms: NotRequired[int]
+    error: NotRequired[str]
+    fired: int
+    """`fired` counts the tasks that ticks have created."""
+    input: NotRequired[Any]
+    """`input` is absent from lists, and for a submitter if the template is beyond its limits."""
+    jitter_ms: NotRequired[int]
+    labels: NotRequired[dict[str, str]]
+    last_status: NotRequired[RunStatus]
+    last_task_id: NotRequired[str]
+    """`last_task_id` is the task of the last tick that fired. `last_status` is empty if it has been purged."""
+    max_attempts: int
+    name: str
+    next_tick: NotRequired[str]
+    """`next_tick` is the oldest unhandled tick. It is nil while the schedule is paused."""
+    offset_ms: NotRequired[int]
+    """`offset_ms` is how long after its time each tick creates its task, because of the jitter."""
+    overlap: Overlap
+    owner: NotRequired[str]
+    """`owner` is the submitter that has written the schedule, or else the last author of its template."""
+    priority: int
+    queue: str
+    skipped: int
+    """`skipped` counts the ticks dropped by the overlap policy "skip", by a recovery from lost commits, or because their task id was taken."""
+    state: ScheduleViewState
+    tenant_id: str
+    time_zone: str
+    triggered_status: NotRequired[RunStatus]
+    triggered_task_id: NotRequired[str]
+    """`triggered_task_id` and `triggered_status` are the same for the last triggered task."""
+    warning: NotRequired[str]
+    """`warning` is set if `cron` has another scheduler's syntax and may fire at unintended times."""
+    worker_warning: NotRequired[str]
+    """`worker_warning` is set if no live worker serves the task. The API sets it for a single schedule."""
+    workflow: str
 
 
 class StepState(TypedDict):
@@ -433,6 +604,24 @@ class TaskEvent(TypedDict):
     turn: NotRequired[TurnView]
     type: TaskEventType
     value: NotRequired[PublishedValue]
+
+
+class BulkItem(TypedDict):
+    """The result for one run."""
+
+    blocked: NotRequired[Mismatch]
+    blocked_detail: NotRequired[MismatchDetail]
+    created_at: str
+    error: NotRequired[str]
+    """`error` says why the run was skipped."""
+    new_run_id: NotRequired[str]
+    """`new_run_id` is the run that a retry started."""
+    outcome: BulkItemOutcome
+    run_id: str
+    task_id: str
+    undos: NotRequired[int]
+    """`undos` is how many undos a cancellation of the run starts, with those of its descendants."""
+    workflow: str
 
 
 class CreatedTask(TypedDict):

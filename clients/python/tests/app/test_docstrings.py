@@ -11,10 +11,12 @@ from leasehold._app.tool import AsyncTool, SyncTool
 
 # Users get these from the package, so the arguments of their constructors are private.
 NOT_CONSTRUCTED = (
+    leasehold.AsyncSchedules,
     leasehold.AsyncTaskHandle,
     leasehold.ConfiguredTool,
     leasehold.Future,
     leasehold.Run,
+    leasehold.Schedules,
     leasehold.Step,
     leasehold.TaskHandle,
     leasehold.Tool,

@@ -19,10 +19,12 @@ import (
 var routes = []string{
 	"post /tasks", "post /tasks/{id}/signals", "post /tasks/{id}/cancel",
 	"get /tasks/{id}/result", "get /tasks/{id}/stream", "get /tasks/{id}/values/{name}",
+	"post /schedules", "get /schedules/{name}", "post /schedules/{name}/update",
 }
 
-// listed are the items of the lists that the clients read. Their pages are no part of the clients' API.
-const listed = `["#/components/schemas/TaskView", "#/components/schemas/Approval"]`
+// listed are the types that the clients expose without the rest of their routes, such as the pages of a list.
+const listed = `["#/components/schemas/TaskView", "#/components/schemas/Approval", "#/components/schemas/BulkItem",
+  "#/components/schemas/TriggeredTask"]`
 
 var reference = regexp.MustCompile(`"#/components/schemas/([^"]+)"`)
 
