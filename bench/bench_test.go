@@ -29,7 +29,7 @@ func TestFiguresHaveUniqueNamesAndDescriptions(t *testing.T) {
 			if f.Unit == "" || f.What == "" {
 				t.Errorf("figure %s has no unit or no explanation", f.Name)
 			}
-			if f.Goal.of == "ratio" && f.Baseline == "" {
+			if (f.Goal.of == "ratio" || f.Goal.of == "excess") && f.Baseline == "" {
 				t.Errorf("figure %s has a goal on a ratio to nothing", f.Name)
 			}
 		}
@@ -50,6 +50,9 @@ func TestVerdictDependsOnTheRangeOfTheRepetitions(t *testing.T) {
 		{"only one repetition meets it", valueAtLeast(2), []float64{1, 3, 1}, nil, "borderline"},
 		{"both sides slow down together", ratioAtLeast(2), []float64{20, 4, 20}, []float64{10, 2, 10}, "met"},
 		{"one ratio misses it", ratioAtLeast(2), []float64{20, 20, 20}, []float64{10, 11, 9}, "borderline"},
+		{"a small excess", excessAtMost(5), []float64{64, 65}, []float64{60, 61}, "met"},
+		{"a large excess", excessAtMost(5), []float64{67, 68}, []float64{60, 61}, "**missed**"},
+		{"an excess over nothing", excessAtMost(5), []float64{1}, nil, "**missed**"},
 		{"not a number", valueAtMost(2), []float64{math.NaN()}, nil, "error: not measured"},
 		{"no repetition", valueAtMost(2), nil, nil, "error: not measured"},
 		{"no goal", goal{}, []float64{1}, nil, ""},
@@ -184,7 +187,7 @@ func TestDocsListEveryFigure(t *testing.T) {
 	if doc, err = os.ReadFile("RESULTS.md"); err != nil {
 		t.Fatal(err)
 	}
-	for _, mark := range []string{fleetBegin, fleetEnd, reportBegin, reportEnd, pythonBegin, pythonEnd} {
+	for _, mark := range []string{fleetBegin, fleetEnd, reportBegin, reportEnd, pythonBegin, pythonEnd, faultsBegin, faultsEnd} {
 		if strings.Count(string(doc), mark) != 1 {
 			t.Errorf("bench/RESULTS.md must have %q once", mark)
 		}

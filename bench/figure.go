@@ -21,10 +21,10 @@ type figure struct {
 	What string
 }
 
-// goal is a bound on a figure's value or on its ratio to the baseline. A figure with the zero goal
+// goal is a bound on a figure's value, or on its ratio to the baseline or its excess over that. A figure with the zero goal
 // is only reported.
 type goal struct {
-	of    string // "ratio" or "value"
+	of    string // "ratio", "value" or "excess"
 	op    string // ">=" or "<="
 	limit float64
 }
@@ -32,6 +32,7 @@ type goal struct {
 func ratioAtLeast(limit float64) goal { return goal{"ratio", ">=", limit} }
 func ratioAtMost(limit float64) goal  { return goal{"ratio", "<=", limit} }
 func valueAtMost(limit float64) goal  { return goal{"value", "<=", limit} }
+func excessAtMost(limit float64) goal { return goal{"excess", "<=", limit} }
 func valueAtLeast(limit float64) goal { return goal{"value", ">=", limit} }
 
 func (g goal) String() string {
@@ -54,8 +55,14 @@ func (g goal) judge(res *result) {
 		return
 	}
 	x, spread := res.Value, res.Range
-	if g.of == "ratio" {
+	switch g.of {
+	case "ratio":
 		x, spread = res.Ratio, res.RatioRange
+	case "excess":
+		x, spread = nil, nil
+		if res.Range != nil && res.BaselineRange != nil {
+			x, spread = new(*res.Value-*res.BaselineValue), &span{res.Range[0] - res.BaselineRange[1], res.Range[1] - res.BaselineRange[0]}
+		}
 	}
 	res.Met = new(x != nil && g.allows(*x))
 	res.Borderline = spread != nil && g.allows(spread[0]) != g.allows(spread[1])
@@ -92,7 +99,7 @@ func experiments() []experiment {
 		stepExperiment(), plainExperiment(), latencyExperiment(), childExperiment(),
 		takeoverExperiment(), claimExperiment(), commitExperiment(), renewalExperiment(), sustainedExperiment(),
 		networkExperiment(), longRunExperiment(), historyExperiment(), storageExperiment(), retentionExperiment(), soakExperiment(),
-		pythonExperiment(),
+		pythonExperiment(), faultExperiment(),
 	})
 }
 

@@ -38,6 +38,9 @@ tools:
 // moreSettings returns text that continues fleetSettings. It may use the CLI and the fleet's folder.
 type moreSettings func(context.Context, *fleet) (string, error)
 
+// shortVariable tells a program that the run is a smoke test.
+const shortVariable = "BENCH_SHORT=1"
+
 // fleetTokens is the number of API tokens. One cannot open all streams.
 const fleetTokens = 4
 
@@ -117,6 +120,9 @@ func (f *fleet) command(ctx context.Context, program, role string, args ...strin
 	cmd := exec.CommandContext(ctx, filepath.Join(f.bin, program), append(args, "--config", "fleet.yaml")...)
 	// The memory limit is that of the worker's manifest.
 	cmd.Dir, cmd.Env = f.dir, []string{"LEASEHOLD_DATABASE_DSN=" + f.dsn(role), "GOMEMLIMIT=512MiB"}
+	if f.opts.short {
+		cmd.Env = append(cmd.Env, shortVariable)
+	}
 	cmd.SysProcAttr = exitWithParent()
 	return cmd
 }

@@ -58,6 +58,9 @@ type bench struct {
 	// releaseSteps is the same for the previous release's benchmark.
 	releaseSteps    string
 	releaseStepsErr error
+	// faultPrograms is the same for the programs of the experiment on faults.
+	faultPrograms    string
+	faultProgramsErr error
 	// python is installed, unless that failed with pythonErr.
 	python    python
 	pythonErr error
@@ -149,6 +152,10 @@ func (b *bench) build(ctx context.Context, chosen []experiment) {
 	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.Programs }) {
 		b.note("building the programs, and those of %s", previousRelease)
 		b.releases, b.releasesErr = buildReleases(ctx, buildScript)
+	}
+	if slices.ContainsFunc(chosen, func(e experiment) bool { return e.Name == faultsName }) {
+		b.note("building the programs with function tools")
+		b.faultPrograms, b.faultProgramsErr = buildInRepository(ctx, buildFaultsScript)
 	}
 	ofRelease := []string{doReleaseFigure, callReleaseFigure, pythonDoReleaseFigure, pythonCallReleaseFigure}
 	if slices.ContainsFunc(chosen, func(e experiment) bool { return slices.ContainsFunc(ofRelease, e.has) }) {

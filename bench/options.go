@@ -94,7 +94,7 @@ func (o options) time(full, small time.Duration) time.Duration {
 }
 
 // selected returns the experiments to run, each with only its selected figures. The Temporal figures
-// need -all, -report or a pattern that contains "temporal", because of its long build.
+// need -all, -report or a pattern that contains "temporal" or "faults", because of its long build.
 func (o options) selected() ([]experiment, error) {
 	table := experiments()
 	names := []string{fleetName}
@@ -123,7 +123,7 @@ func (o options) selected() ([]experiment, error) {
 	matches := func(name string) bool {
 		return o.only == "" || slices.ContainsFunc(patterns, func(p *regexp.Regexp) bool { return p.MatchString(name) })
 	}
-	temporal := o.all || o.report != "" || strings.Contains(o.only, "temporal")
+	temporal := o.all || o.report != "" || strings.Contains(o.only, "temporal") || strings.Contains(o.only, faultsName)
 	for i, e := range table {
 		whole := matches(e.Name) || isFleetExperiment(e.Name) && matches(fleetName)
 		table[i].Figures = slices.DeleteFunc(e.Figures, func(f figure) bool {

@@ -17,6 +17,8 @@ func TestOptionsSelectFigures(t *testing.T) {
 		{"all", options{all: true}, temporalFigure, ""},
 		{"a report has every figure", options{report: "page.md"}, temporalFigure, ""},
 		{"Temporal by name", options{only: "temporal"}, temporalFigure, "do_steps_vs_dbos"},
+		{"faults", options{only: faultsName}, "kill_vs_temporal", temporalFigure},
+		{"no faults by default", options{}, "claim_wal", "kill_vs_temporal"},
 		{"figure", options{only: "plain_runs_vs_river"}, "plain_runs_vs_river", "plain_runs_wal"},
 		{"exact name", options{only: "steps"}, "do_steps_wal", "network_call_steps"},
 		{"group", options{only: "fleet"}, "task_polls", "fleet_takeover"},

@@ -54,12 +54,17 @@ func sourceOf(root, release string) string {
 
 // buildReleases runs a script after extractScript, and returns its folder $1.
 func buildReleases(ctx context.Context, script string) (string, error) {
+	return buildInRepository(ctx, extractScript+script)
+}
+
+// buildInRepository runs a script in the repository's root, and returns its folder $1.
+func buildInRepository(ctx context.Context, script string) (string, error) {
 	root, err := repositoryRoot(ctx)
 	if err != nil {
 		return "", err
 	}
 	dir := filepath.Join(root, releasesFolder)
-	build := exec.CommandContext(ctx, "bash", "-eo", "pipefail", "-c", extractScript+script, "build", dir, previousRelease)
+	build := exec.CommandContext(ctx, "bash", "-eo", "pipefail", "-c", script, "build", dir, previousRelease)
 	build.Dir, build.Env = root, append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("build the programs (in a shallow clone, run git fetch --unshallow): %w: %s", err, tail(out))

@@ -16,24 +16,28 @@ const (
 	fleetEnd    = "<!-- end of fleet results -->"
 	pythonBegin = "<!-- Python results: written by `make bench ONLY=python REPORT=1`, not by hand -->"
 	pythonEnd   = "<!-- end of Python results -->"
+	faultsBegin = "<!-- fault results: written by `make bench ONLY=faults REPORT=1`, not by hand -->"
+	faultsEnd   = "<!-- end of fault results -->"
 )
 
-// updateReport writes the results of this run to a Markdown file. The fleet and Python figures have blocks of their own, so
+// updateReport writes the results of this run to a Markdown file. The fleet, Python and fault figures have blocks of their own, so
 // that they can be measured alone.
 func updateReport(path string, h header, all []result) error {
-	var ofFleet, ofPython, others []result
+	var ofFleet, ofPython, ofFaults, others []result
 	for _, r := range all {
 		switch {
 		case isFleetExperiment(r.Experiment):
 			ofFleet = append(ofFleet, r)
 		case r.Experiment == pythonName:
 			ofPython = append(ofPython, r)
+		case r.Experiment == faultsName:
+			ofFaults = append(ofFaults, r)
 		default:
 			others = append(others, r)
 		}
 	}
 	return firstOf(replaceBlock(path, fleetBegin, fleetEnd, h, ofFleet), replaceBlock(path, reportBegin, reportEnd, h, others),
-		replaceBlock(path, pythonBegin, pythonEnd, h, ofPython))
+		replaceBlock(path, pythonBegin, pythonEnd, h, ofPython), replaceBlock(path, faultsBegin, faultsEnd, h, ofFaults))
 }
 
 // replaceBlock replaces the text between two marks, unless there are no results.
@@ -69,7 +73,7 @@ func reportBlock(h header, all []result) string {
 			titles[e.Name] = "Built programs with default settings"
 		}
 	}
-	titles[pythonName] = "Python workflows"
+	titles[pythonName], titles[faultsName] = "Python workflows", "The time that a fault costs"
 	for _, r := range all {
 		if title := titles[r.Experiment]; title != last {
 			last = title

@@ -5,11 +5,13 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 // parse reads what the program writes to standard output.
@@ -82,5 +84,26 @@ func TestShortRunPrintsEverySelectedFigure(t *testing.T) {
 	if s := string(written); !strings.HasPrefix(s, "before\n") || !strings.HasSuffix(s, "after\n") ||
 		strings.Contains(s, "\nold\n") || !strings.Contains(s, "`renewal_wal`") {
 		t.Errorf("report:\n%s", s)
+	}
+}
+
+// The other side is left out, because only `make bench` may build Temporal.
+func TestShortRunMeasuresEveryFault(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
+	defer cancel()
+	b := &bench{opts: options{short: true}, stderr: t.Output(), began: time.Now()}
+	b.faultPrograms, b.faultProgramsErr = buildInRepository(ctx, buildFaultsScript)
+	if err := b.startProfiled(ctx); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = b.server.stop() }()
+	got, err := b.leaseholdUnderFaults(faults()).run(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The keyed call must wait for its max_request of a second, and the killed one for its claim.
+	if got.Extra["keyed_503_vs_temporal"] < 1 || got.Extra["kill_vs_temporal"] < 1 || len(got.Extra) != len(faults()) {
+		t.Errorf("the faults cost %v", got.Extra)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -15,9 +16,13 @@ const (
 	guideFigure    = "guide_calls_vs_temporal"
 )
 
-func isTemporalFigure(name string) bool { return name == temporalFigure || name == guideFigure }
+func isTemporalFigure(name string) bool {
+	return name == temporalFigure || name == guideFigure || isFaultFigure(name)
+}
 
-func (e experiment) needsTemporal() bool { return e.has(temporalFigure) || e.has(guideFigure) }
+func (e experiment) needsTemporal() bool {
+	return slices.ContainsFunc(e.Figures, func(f figure) bool { return isTemporalFigure(f.Name) })
+}
 
 // buildTemporal builds the program in bench/temporal into the repository's bin folder, and returns
 // its path.

@@ -5,6 +5,8 @@
 // repeats. An activity posts a request to an HTTP service.
 // The program prints the number of activities and the elapsed nanoseconds.
 //
+// With -role, it is instead one process of the benchmark of faults: the server, a worker or a client.
+//
 // It is a separate module because the server has over a thousand packages. CI does not build it.
 package main
 
@@ -26,6 +28,7 @@ import (
 	"go.temporal.io/sdk/log"
 	"go.temporal.io/sdk/worker"
 	"go.temporal.io/sdk/workflow"
+	"go.temporal.io/server/common/dynamicconfig"
 	"golang.org/x/sync/errgroup"
 	"google.golang.org/protobuf/types/known/durationpb"
 )
@@ -42,33 +45,58 @@ func main() {
 	length := flag.Duration("length", 6*time.Second, "how long the clients start workflows")
 	url := flag.String("url", "", "address of the HTTP service")
 	request := flag.String("request", "{}", "body of each request")
+	var r role
+	flag.StringVar(&r.name, "role", "", "server, worker or client")
+	flag.StringVar(&r.frontend, "frontend", "", "the server's address, for a worker or a client")
+	flag.StringVar(&r.queue, "queue", "", "their task queue")
+	flag.StringVar(&r.workflow, "workflow", "", "what the client runs")
 	flag.Parse()
+	r.url = *url
 	s := service{url: *url, request: *request, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: *clients}}}
 	// The server is not stopped, because its database is dropped afterwards.
-	if err := run(s, *shards, *clients, *length); err != nil {
+	var err error
+	if r.name != "" {
+		err = r.run(context.Background())
+	} else {
+		err = run(s, *shards, *clients, *length)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "temporal:", err)
 		os.Exit(1)
 	}
 }
 
-func run(s service, shards, clients int, length time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
-	defer cancel()
-	frontend, err := startServer(ctx, os.Getenv("BENCH_DSN"), shards)
-	if err != nil {
-		return fmt.Errorf("start the server: %w", err)
-	}
-	c, err := client.DialContext(ctx, client.Options{
+func dial(ctx context.Context, frontend string) (client.Client, error) {
+	return client.DialContext(ctx, client.Options{
 		HostPort: frontend, Namespace: namespace, Logger: log.NewStructuredLogger(slog.New(slog.DiscardHandler)),
 	})
+}
+
+// open starts a server with a namespace, and returns a client and the frontend's address.
+func open(ctx context.Context, shards int, settings dynamicconfig.StaticClient) (client.Client, string, error) {
+	frontend, err := startServer(ctx, os.Getenv("BENCH_DSN"), shards, settings)
 	if err != nil {
-		return fmt.Errorf("connect: %w", err)
+		return nil, "", fmt.Errorf("start the server: %w", err)
+	}
+	c, err := dial(ctx, frontend)
+	if err != nil {
+		return nil, "", fmt.Errorf("connect: %w", err)
 	}
 	_, err = c.WorkflowService().RegisterNamespace(ctx, &workflowservice.RegisterNamespaceRequest{
 		Namespace: namespace, WorkflowExecutionRetentionPeriod: durationpb.New(24 * time.Hour),
 	})
 	if err != nil {
-		return fmt.Errorf("register the namespace: %w", err)
+		return nil, "", fmt.Errorf("register the namespace: %w", err)
+	}
+	return c, frontend, nil
+}
+
+func run(s service, shards, clients int, length time.Duration) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
+	defer cancel()
+	c, _, err := open(ctx, shards, throughputSettings())
+	if err != nil {
+		return err
 	}
 	pollers := worker.NewPollerBehaviorAutoscaling(worker.PollerBehaviorAutoscalingOptions{InitialNumberOfPollers: 16})
 	w := worker.New(c, taskQueue, worker.Options{WorkflowTaskPollerBehavior: pollers, ActivityTaskPollerBehavior: pollers})

@@ -25,10 +25,8 @@ import (
 // unlimited is a rate limit that the benchmark cannot reach.
 const unlimited = 1_000_000
 
-func dynamicConfig() dynamicconfig.StaticClient {
+func throughputSettings() dynamicconfig.StaticClient {
 	return dynamicconfig.StaticClient{
-		// The version check would contact temporal.io.
-		dynamicconfig.EnableServerVersionCheck.Key():     false,
 		dynamicconfig.EnableActivityEagerExecution.Key(): true,
 		// Partitions spread a task queue over hosts. On one host they only add forwarding.
 		dynamicconfig.MatchingNumTaskqueueReadPartitions.Key():  1,
@@ -45,7 +43,9 @@ func dynamicConfig() dynamicconfig.StaticClient {
 }
 
 // startServer creates the schema, starts all services on loopback and returns the frontend's address.
-func startServer(ctx context.Context, dsn string, shards int) (string, error) {
+func startServer(ctx context.Context, dsn string, shards int, settings dynamicconfig.StaticClient) (string, error) {
+	// The version check would contact temporal.io.
+	settings[dynamicconfig.EnableServerVersionCheck.Key()] = false
 	db, err := pgx.ParseConfig(dsn)
 	if err != nil {
 		return "", err
@@ -88,7 +88,7 @@ func startServer(ctx context.Context, dsn string, shards int) (string, error) {
 		}),
 		temporal.ForServices(temporal.DefaultServices),
 		temporal.WithStaticHosts(hosts),
-		temporal.WithDynamicConfigClient(dynamicConfig()),
+		temporal.WithDynamicConfigClient(settings),
 		temporal.WithCustomMetricsHandler(metrics.NoopMetricsHandler),
 		temporal.WithLogger(log.NewZapLogger(log.BuildZapLogger(log.Config{Level: "error"}))),
 	)
