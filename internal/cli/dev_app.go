@@ -11,6 +11,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/leasehold/leasehold/internal/config"
+	"github.com/leasehold/leasehold/pkg/tools"
+	"github.com/leasehold/leasehold/pkg/tools/httptool"
 )
 
 // appCannotStart is the exit code of `python -m leasehold` for an import error or a bad flag.
@@ -41,7 +43,7 @@ func (d *devSession) completeAppFile(ctx context.Context) (*yaml.Node, error) {
 		return nil, err
 	}
 	if d.options.stubbedApp != "" {
-		d.app.Stub(file)
+		d.app.Stub(file, hasKeyedPreset)
 	} else if d.app.WorkflowServer.Address, err = d.shiftingPorts.reserveNear(ctx, config.Default().Worker.App.Address); err != nil {
 		return nil, err
 	}
@@ -68,4 +70,15 @@ func (d *devSession) startApp() error {
 		}
 	}
 	return d.current.Start(children...)
+}
+
+// hasKeyedPreset reports whether section configures an HTTP tool whose preset lets it be resent under an idempotency key.
+func hasKeyedPreset(section *yaml.Node) bool {
+	factory := httptool.Factory()
+	cfg, ok := factory.Config().(*httptool.Config)
+	if !ok || section.Decode(cfg) != nil || cfg.Preset == "" {
+		return false
+	}
+	c, err := factory.Describe(cfg)
+	return err == nil && c.Class == tools.ClassIdempotencyKey && c.RetentionMS > 0
 }

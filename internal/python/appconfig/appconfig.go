@@ -214,19 +214,25 @@ func keepLoopbackModels(list *yaml.Node) {
 }
 
 // keepLedgerRules removes the capabilities that need support from the real service, such as a lookup. The stub that
-// replaces a tool in a test has class none, so it can keep only the rules that Leasehold enforces itself.
-func keepLedgerRules(capabilities *yaml.Node) {
+// replaces a tool in a test can keep only a key, and the rules that Leasehold enforces itself.
+func keepLedgerRules(capabilities *yaml.Node, keyed bool) {
 	keys := []string{"approval", "read_only", "once_within", "intent_key", "resource_key", "sets_state", "max_request", "repeatable"}
 	var readOnly bool
 	if get(capabilities, "read_only").Decode(&readOnly) == nil && readOnly {
 		keys = append(keys, "attempts") // a write may have attempts only with a lookup, which a stub lacks
 	}
+	if keyed {
+		keys = append(keys, "class", "retention", "key_checked_first")
+		set(capabilities, "class", text("idempotency_key"))
+		ensure(capabilities, "retention", text("24h")) // a preset has supplied it
+	}
 	keep(capabilities, keys...)
 }
 
 // Stub rewrites the file for a test: the app serves every tool, and settings that could reach the outside world are dropped. A
-// tool keeps its schema and the rules that the ledger applies.
-func (d *Description) Stub(file *yaml.Node) {
+// tool keeps its schema and the rules that the ledger applies. hasKeyedPreset reports whether a config section gets an idempotency
+// key and its retention from a preset.
+func (d *Description) Stub(file *yaml.Node, hasKeyedPreset func(config *yaml.Node) bool) {
 	keep(file, "edition", "data", "tools", "models")
 	keepLoopbackModels(get(file, "models"))
 	list := get(file, "tools")
@@ -236,7 +242,12 @@ func (d *Description) Stub(file *yaml.Node) {
 		known := slices.Contains(d.toolNames(), name)
 		config := get(entry, "config")
 		if get(entry, "kind").Value != "" && (!known || get(config, "preset").Value != preset) {
-			keepLedgerRules(get(config, "capabilities"))
+			capabilities := get(config, "capabilities")
+			keyed := get(capabilities, "class").Value == "idempotency_key" && !get(capabilities, "retention").IsZero()
+			if hasKeyedPreset(config) {
+				capabilities, keyed = section(config, "capabilities"), true
+			}
+			keepLedgerRules(capabilities, keyed)
 			if !known {
 				d.Tools = append(d.Tools, Tool{Name: name})
 			}

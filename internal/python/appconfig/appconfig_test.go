@@ -71,7 +71,7 @@ func TestAttemptsAreRefusedOnlyForAPlainDefThatWrites(t *testing.T) {
 	} {
 		app, file := setup(t, `tools: [{`+c.entry+`, config: {timeout: 10m, capabilities: {attempts: 3, `+c.capability+`: true}}}]`)
 		app.Tools[0].Blocking = true
-		app.Stub(file)
+		app.Stub(file, func(*yaml.Node) bool { return false })
 		if _, err := app.AddTools(file, Server{}); c.refused != (err != nil) || c.refused && !strings.Contains(err.Error(), "capabilities.attempts") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -90,7 +90,7 @@ tools:
   - {name: "fs.*", kind: mcp, config: {server: outside}}
   - {name: crm, kind: http, config: {url: outside, query: {url: outside}, capabilities: {class: operation_query, approval: true}}}
   - {name: pay, kind: http, config: {preset: python, url: outside, proxy: {url: outside}}}`)
-	app.Stub(file)
+	app.Stub(file, func(*yaml.Node) bool { return false })
 	if _, err := app.AddTools(file, Server{}); err != nil {
 		t.Fatal(err)
 	}

@@ -6,6 +6,8 @@
 // simulated clock. It counts requests and effects at the remote, so it detects
 // hidden retries and wrong outcomes.
 //
+// For a repeatable tool, it sends a second attempt while the remote still works on the first.
+//
 // It does not test the database, unlisted faults, or whether the real service
 // behaves like the simulation.
 package toolstest

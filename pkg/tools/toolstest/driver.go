@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/usercall"
+	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -34,6 +35,7 @@ func (tr *trial) dispatch(late bool) (Final, bool) {
 // call makes one attempt under a claim or grant that starts now.
 func (tr *trial) call(late bool) tools.Outcome {
 	tr.attempts++
+	tr.overlapped = !tr.noneExecuted && tr.now.Before(tr.senderEnds.Add(tr.tool.Capabilities.MaxRequest()))
 	tr.senderEnds = tr.now.Add(claimTTL)
 	req := tr.req
 	req.Attempt, req.FirstSentAt = tr.attempts, tr.first
@@ -45,7 +47,7 @@ func (tr *trial) call(late bool) tools.Outcome {
 	switch {
 	case late && arrived > 0:
 		tr.violate("the request left although the right to send was over")
-	case arrived > 1 && tr.order.Fault == ThrottledResend && identified(tr.tool.Capabilities) && o.Kind == tools.Unknown:
+	case arrived > 1 && tr.order.Fault == ThrottledResend && (identified(tr.tool.Capabilities) || tr.tool.Capabilities.Repeatable) && o.Kind == tools.Unknown:
 		// The HTTP client sent the request again by itself. That is tolerated here: the remote deduplicates it, and
 		// usercall.Traced has made the outcome unknown.
 		tr.arrivedBefore += arrived - 1
@@ -116,6 +118,9 @@ func (tr *trial) reconcile() Final {
 		}
 		tr.rounds++
 		wait := max(step.Wait, pause)
+		if caps.Repeatable { // no window spaces its attempts out
+			wait = max(wait, backoff.Bound(pause, 10*time.Minute, tr.rounds))
+		}
 		switch step.Do {
 		case tools.ActionConcludeSucceeded:
 			return Succeeded
@@ -157,7 +162,7 @@ func (tr *trial) resend() (final Final, delay time.Duration, over bool) {
 		// A rejection covers the whole operation only if no earlier attempt can have had an effect, or the remote
 		// looked up the idempotency key before it rejected the request.
 		f := tr.facts()
-		f.CoversAll = none || o.Replayed || tr.tool.Capabilities.KeyCheckedFirst
+		f.CoversAll = none || !tr.overlapped && (o.Replayed || tr.tool.Capabilities.KeyCheckedFirst)
 		if tools.Converge(tr.tool.Capabilities, f).Do == tools.ActionConcludeFailed {
 			return Failed, 0, true
 		}
@@ -178,7 +183,7 @@ func (tr *trial) keyUntil() time.Time {
 	switch {
 	case tr.mayForgetID:
 		return tr.first
-	case c.Class == tools.ClassDeterministicID || c.ReadOnly:
+	case c.Class == tools.ClassDeterministicID || c.ReadOnly, c.Repeatable && c.Class != tools.ClassIdempotencyKey:
 		return tr.now.Add(forever)
 	case c.RetentionMS > 0:
 		return tr.first.Add(tools.Legal(c).Resend)
@@ -194,6 +199,7 @@ func (tr *trial) facts() tools.Facts {
 		Basis: tr.basis, CoversAll: tr.coversAll(), RunLive: true,
 		ResendAfter:   gone.Sub(tr.now),
 		RetentionLeft: tr.keyUntil().Sub(tr.now),
+		Overlapped:    tr.overlapped,
 		MayForgetID:   tr.mayForgetID,
 		SettleLeft:    gone.Add(c.Settle()).Sub(tr.now),
 		Rounds:        tr.rounds,
@@ -208,5 +214,5 @@ func (tr *trial) coversAll() bool {
 		return true
 	}
 	return (tr.tool.Capabilities.Class == tools.ClassNone || tr.tool.Capabilities.Class == tools.ClassOperationQuery) &&
-		!tr.tool.Capabilities.ReadOnly
+		!tr.tool.Capabilities.ReadOnly && !tr.tool.Capabilities.Repeatable
 }

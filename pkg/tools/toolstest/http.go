@@ -156,7 +156,9 @@ func (h *HTTP) at(name string) *record {
 func (h *HTTP) cause(r *record) {
 	h.made++
 	r.ID = fmt.Sprintf("remote-%d", h.made)
-	r.effects++
+	if !r.exists || h.dialect.Recognises != ByOverwriting {
+		r.effects++
+	}
 	r.exists, r.busy = true, false
 	r.visible = max(r.visible, h.now)
 }
@@ -179,7 +181,11 @@ func (h *HTTP) call(w http.ResponseWriter, e Effect) {
 	d := h.dialect
 	switch {
 	case h.rejectCall(w):
-	case r.busy && d.Recognises != NotAtAll:
+	case r.busy && (d.Recognises == NotAtAll || d.Recognises == ByOverwriting || d.StoresKeyLast):
+		h.cause(r)
+		r.busy = true // the earlier call goes on
+		d.Created(w, r.Effect)
+	case r.busy:
 		d.Busy(w, e.Name)
 	case d.Recognises == ByName && r.exists:
 		d.Taken(w, e.Name)

@@ -19,6 +19,8 @@ const (
 	ByName
 	// NotAtAll executes every call.
 	NotAtAll
+	// ByOverwriting executes every call, and a later one replaces the effect of an earlier one with the same name, as an upsert does.
+	ByOverwriting
 )
 
 // Effect is one effect at an HTTP remote.
@@ -46,6 +48,8 @@ type Dialect struct {
 	ForgetsErrors bool
 	// KeyCheckedFirst looks up the key before a call can be rejected.
 	KeyCheckedFirst bool
+	// StoresKeyLast stores a key or name only after the work, so a call that overlaps another is executed too.
+	StoresKeyLast bool
 	// ReplayHeader, if set, is "true" on a replayed rejection.
 	ReplayHeader string
 	// FailedQuery, PartialList and UnreadableRejection are the bodies, sent with

@@ -93,7 +93,7 @@ func repeats(c tools.Capabilities) bool {
 		return true
 	case tools.ClassOperationQuery, tools.ClassNone:
 	}
-	return c.ReadOnly
+	return c.ReadOnly || c.Repeatable
 }
 
 // answerLost returns the allowed states when the effect exists or will, and the response was lost.

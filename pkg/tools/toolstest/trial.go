@@ -39,6 +39,7 @@ type trial struct {
 	basis         tools.Kind
 	noneExecuted  bool // every attempt is proven not to have been executed
 	mayForgetID   bool // as in tools.Facts
+	overlapped    bool // as in tools.Facts
 	rounds        int
 	queries       int
 	last          tools.Outcome
@@ -82,6 +83,10 @@ func (tr *trial) run(sc scenario) Final {
 		tr.pass(tr.tool.Capabilities.MaxRequest() + tr.tool.Capabilities.Settle())
 		return tr.list()
 	}
+	if !over && sc.fault == SlowCommit && tr.tool.Capabilities.Repeatable {
+		// Check the declaration: the remote still works on the first attempt. A failed query would lead to this resend too.
+		final, _, over = tr.resend()
+	}
 	if !over {
 		if sc.late {
 			tr.pass(max(tr.tool.Capabilities.Retention(), 24*time.Hour))
@@ -110,6 +115,9 @@ func (tr *trial) compare(final Final, sc scenario) {
 	effects, arrivals := tr.remote.Effects(tr.id), tr.remote.Arrivals(tr.id)-tr.arrivedBefore
 	if effects > 1 && !tr.tool.Capabilities.ReadOnly {
 		tr.violate("%d effects of one operation", effects)
+		if sc.fault == SlowCommit && tr.tool.Capabilities.Repeatable {
+			tr.violate("the tool is not repeatable: two attempts that overlapped both took effect")
+		}
 	}
 	if arrivals > tr.attempts {
 		tr.violate("%d requests arrived for %d recorded attempts", arrivals, tr.attempts)

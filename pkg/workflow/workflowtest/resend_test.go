@@ -58,6 +58,8 @@ func TestStubIsResentAsItsToolsOptionsAllow(t *testing.T) {
 		"rejected resend":         {keyed, []error{lost, declined}, 2, "cancelled", 24 * time.Hour},
 		"key checked first":       {checked, []error{lost, declined}, 2, "declined", time.Minute},
 		"expired key":             {brief, []error{lost, lost, lost}, 3, "cancelled", 24 * time.Hour},
+		"repeatable":              {functool.Options{Repeatable: true}, []error{lost, lost, lost}, 4, "<nil>", 2 * time.Second},
+		"repeatable and rejected": {functool.Options{Repeatable: true}, []error{lost, declined}, 2, "cancelled", 24 * time.Hour},
 		"no class":                {functool.Options{}, []error{lost}, 1, "cancelled", 24 * time.Hour},
 		"read without an attempt": {functool.Options{ReadOnly: true, Attempts: 1}, []error{lost}, 1, "503", 0},
 	} {
@@ -107,5 +109,32 @@ func TestCompensatePollsRarelyWhileAStubbedUndoIsResent(t *testing.T) {
 	}), 5)
 	if err != nil || refunds != 2 || env.Elapsed() != time.Hour || executions > 70 {
 		t.Errorf("%v after %d refunds, %s and %d executions", err, refunds, env.Elapsed(), executions)
+	}
+}
+
+func TestRepeatableFunctionIsResentAtOnce(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		options functool.Options
+		took    time.Duration
+	}{
+		"repeatable":           {functool.Options{Repeatable: true}, 0},
+		"repeatable resumable": {functool.Options{Repeatable: true, Resumable: true, Timeout: time.Hour}, 2 * time.Second},
+		"resumable":            {functool.Options{Resumable: true, Timeout: time.Hour}, 2 * time.Minute},
+	} {
+		upsert := functool.Define("upsert", c.options, func(ctx context.Context, _ int) (int, error) {
+			if attempt := functool.Request(ctx).Attempt; attempt > 2 {
+				return attempt, nil
+			}
+			return 0, errors.New("503")
+		})
+		env := workflowtest.New(t)
+		env.UseTools(upsert.Factory())
+		attempt, err := workflowtest.Run(env, workflow.Define("sync", func(ctx context.Context, run *workflow.Run, row int) (int, error) {
+			return upsert.Call(ctx, run, "upsert", row)
+		}), 1)
+		if err != nil || attempt != 3 || env.Elapsed() != c.took {
+			t.Errorf("%s: attempt %d has ended with %v after %s", name, attempt, err, env.Elapsed())
+		}
 	}
 }

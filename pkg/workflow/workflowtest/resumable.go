@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/leasehold/leasehold/internal/tool/usercall"
-	"github.com/leasehold/leasehold/pkg/backoff"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/internal/resume"
 	"github.com/leasehold/leasehold/pkg/tools"
@@ -120,11 +119,9 @@ func (e *Env) callResumable(t *tool, req tools.Request, op *operation) (json.Raw
 
 	r.attempts++
 	r.rounds++
-	wait := c.MaxRequest()
 	if end.crashed {
 		r.crashes++
 		r.recentCrashes++
-		wait += c.Heartbeat()
 	}
 	if !bytes.Equal(end.progress, r.progress) {
 		r.progress, r.rounds, r.recentCrashes = end.progress, 0, 0
@@ -142,11 +139,12 @@ func (e *Env) callResumable(t *tool, req tools.Request, op *operation) (json.Raw
 	case r.attempts > maxRefusals:
 		e.t.Fatalf("step %q has not finished in %d attempts: %s", req.StepID, maxRefusals, errorOf(o))
 	}
-	if c.ReadOnly { // reads may overlap
-		wait = 0
-	}
 	e.resumptions[req.OperationID] = r
-	return nil, unfinishedError{max(wait, end.outcome.RetryAfter, backoff.Bound(5*time.Second, 10*time.Minute, r.rounds))}
+	delay := resendDelay(c, r.rounds, c.MaxRequest(), isUndo || op.runIsLive())
+	if end.crashed && !c.ReadOnly {
+		delay += c.Heartbeat() // until the claim expires
+	}
+	return nil, unfinishedError{max(delay, end.outcome.RetryAfter)}
 }
 
 // attemptEnd is what remains of an attempt.

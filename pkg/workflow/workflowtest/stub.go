@@ -54,7 +54,7 @@ func (e *Env) callStub(t *tool, req tools.Request, op *operation) (json.RawMessa
 		return nil, err
 	}
 	e.lostCalls[req.OperationID] = lost
-	return nil, unfinishedError{max(refusal.After, resendDelay(c, f.Rounds))}
+	return nil, unfinishedError{max(refusal.After, resendDelay(c, f.Rounds, c.MaxRequest(), wanted))}
 }
 
 // refuseResend returns the outcome of a call that a reconciler would not resend now, and otherwise nil.
@@ -76,11 +76,14 @@ func (e *Env) refuseResend(c tools.Capabilities, req tools.Request, lost *lostCa
 	return errors.New(lost.err.Error()) // a rejection of the last attempt is not one of the call
 }
 
-// resendDelay is a reconciler's delay after an attempt whose function has returned.
-func resendDelay(c tools.Capabilities, rounds int) time.Duration {
-	delay := backoff.Bound(5*time.Second, 10*time.Minute, rounds)
-	if c.ReadOnly { // reads may overlap
-		return delay
+// resendDelay is a reconciler's delay after an attempt that can take effect for another window.
+func resendDelay(c tools.Capabilities, rounds int, window time.Duration, wanted bool) time.Duration {
+	const limit = 10 * time.Minute
+	switch {
+	case c.Repeatable && wanted:
+		return backoff.Bound(250*time.Millisecond, limit, rounds+1)
+	case c.ReadOnly: // reads may overlap
+		window = 0
 	}
-	return max(delay, c.MaxRequest())
+	return max(window, backoff.Bound(5*time.Second, limit, rounds))
 }

@@ -14,6 +14,13 @@ CONFIG = """
 tools:
   - {name: mail, data: {request: {/to: omit-from-logs}}}
   - {name: book, config: {capabilities: {class: operation_query, absence_is_proof: true, attempts: 3}}}
+  - {name: upsert, config: {capabilities: {repeatable: true}}}
+  - {name: put, kind: http, config: {url: "https://a.example", capabilities: {repeatable: true}}}
+  - {name: keyed, kind: http, config: {url: "https://a.example", capabilities: {class: idempotency_key, retention: 1h}}}
+  - name: stripe
+    kind: http
+    config: {url: "https://a.example", preset: stripe, body: "row=${request/row}", capabilities: {max_request: 2m}}
+  - {name: plain, kind: http, config: {url: "https://a.example"}}
 """
 entered: list[str] = []
 
@@ -39,6 +46,16 @@ async def book(seat: int) -> str:
 @book.lookup
 async def find_booking(seat: int) -> str:
     raise leasehold.AbsentError
+
+
+@app.tool
+async def upsert(row: int) -> str:
+    return "stored"
+
+
+@app.workflow
+async def calling(run: leasehold.Run, tool: str) -> object:
+    return await run.call("call", tool, {"row": 1})
 
 
 @app.workflow
@@ -86,6 +103,23 @@ def test_write_uses_up_its_attempts_without_waiting_for_a_service(env: Env) -> N
     with pytest.raises(leasehold.TaskFailedError):
         env.start(booking).result()
     assert len(env.calls) == 3
+
+
+def test_stub_is_resent_as_its_entry_allows_without_waiting_for_a_service(env: Env) -> None:
+    def fail_twice(request: object) -> str:
+        if len(env.calls) <= 2:
+            raise ConnectionError
+        return "stored"
+
+    resent = ["upsert", "put", "keyed", "stripe"]
+    for tool in [*resent, "plain"]:
+        env.stub(tool, fail_twice)
+    for tool in resent:
+        assert env.start(calling, tool).result() == "stored"
+        assert [name for name, _ in env.calls] == [tool] * 3
+        env.calls.clear()
+    with pytest.raises(AssertionError, match="call to plain needs manual review"):
+        env.start(calling, "plain").result()
 
 
 def test_stub_of_a_further_tool_does_not_enter_the_lifespan_again() -> None:
