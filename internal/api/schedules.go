@@ -14,6 +14,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/store"
 )
 
+// newSchedule defines a schedule.
 type newSchedule struct {
 	Name     string          `json:"name"`
 	Cron     string          `json:"cron" example:"30 2 * * *"`
@@ -26,6 +27,7 @@ type newSchedule struct {
 	Reason   string          `json:"reason,omitempty" maxLength:"2000"`
 }
 
+// scheduleUpdate changes a schedule. Absent fields keep their values.
 type scheduleUpdate struct {
 	Cron     string          `json:"cron,omitempty" example:"30 2 * * *"`
 	TimeZone string          `json:"time_zone,omitempty" doc:"IANA name"`

@@ -218,6 +218,7 @@ export interface components {
             /** @description `unreadable` is set if a stored value does not fit the code's type. A run that continues gets an error or an empty field for it. */
             unreadable?: boolean;
         };
+        /** @description Defines a schedule. */
         NewSchedule: {
             /** @description latest (default), all or none */
             catch_up?: string;
@@ -351,6 +352,7 @@ export interface components {
          * @enum {string}
          */
         RunStatus: "pending" | "running" | "succeeded" | "failed" | "cancelled";
+        /** @description Changes a schedule. Absent fields keep their values. */
         ScheduleUpdate: {
             /** @description latest, all or none */
             catch_up?: string;

@@ -185,6 +185,8 @@ class Mismatch(TypedDict):
 
 
 class NewSchedule(TypedDict):
+    """Defines a schedule."""
+
     catch_up: NotRequired[str]
     """latest (default), all or none"""
     cron: str
@@ -302,6 +304,8 @@ RunStatus: TypeAlias = Literal["pending", "running", "succeeded", "failed", "can
 
 
 class ScheduleUpdate(TypedDict):
+    """Changes a schedule. Absent fields keep their values."""
+
     catch_up: NotRequired[str]
     """latest, all or none"""
     cron: NotRequired[str]
