@@ -181,6 +181,16 @@ func (a *API) decisionRoutes() {
 		return doneResponse(a.Control.AuthorizeResend(ctx, in.id(), in.Body.revision(), in.Body.AcceptDuplicate, by(ctx, in.Body.Reason)))
 	})
 	register(a, access.Operator, huma.Operation{
+		OperationID: "stop-operation", Method: http.MethodPost, Path: "/operations/{id}/stop", Tags: tags, Errors: errs,
+		Summary: "Stop a resumable call, and keep its work",
+	}, func(ctx context.Context, in *struct {
+		OperationID
+		Body Because
+	},
+	) (*body[done], error) {
+		return doneResponse(a.Control.StopOperation(ctx, in.id(), by(ctx, in.Body.Reason)))
+	})
+	register(a, access.Operator, huma.Operation{
 		OperationID: "settle-operation", Method: http.MethodPost, Path: "/operations/{id}/settle", Tags: tags, Errors: errs,
 		Summary: "Mark an effect as undone, or give up its undo",
 	}, func(ctx context.Context, in *struct {

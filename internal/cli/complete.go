@@ -40,7 +40,8 @@ func completeAll(e *env, root *cobra.Command) {
 		"operation approve": operations(store.OperationFilter{NeedsApproval: true}), "operation deny": operations(store.OperationFilter{NeedsApproval: true}),
 		"operation assign": operations(store.OperationFilter{NeedsPerson: true}), "operation snooze": operations(store.OperationFilter{NeedsPerson: true}),
 		"operation query": unknownOperations, "operation resend": unknownOperations, "operation resolve": unknownOperations, "operation settle": unknownOperations,
-		"queue pause": queues, "queue resume": pausedQueues, "tool pause": toolNames, "tool resume": toolNames,
+		"operation stop": operations(store.OperationFilter{}),
+		"queue pause":    queues, "queue resume": pausedQueues, "tool pause": toolNames, "tool resume": toolNames,
 		"process": words("worker", "dispatcher", "reconciler"),
 	}
 	flags := map[string]source{"workflow": workflows, "task": tasks, "run": runs(""), "tool": toolNames, "queue": queues}

@@ -260,7 +260,7 @@ var unmeasured = map[string]string{
 		schedule create, schedule pause, schedule resume, schedule delete, schedule update, schedule trigger,
 		POST /api/v1/schedules/{name}/update, POST /api/v1/schedules/{name}/trigger, POST /schedules/{name}/update, POST /schedules/{name}/trigger,
 		operation amend, POST /api/v1/operations/{id}/amend, operation acknowledge,
-		operation settle, operation allow-repeat, operation assign, operation snooze,
+		operation settle, operation allow-repeat, operation assign, operation snooze, operation stop, POST /api/v1/operations/{id}/stop,
 		POST /api/v1/tasks, POST /api/v1/task-batches, POST /api/v1/tasks/{id}/retry, POST /api/v1/tasks/{id}/cancel,
 		POST /api/v1/tasks/{id}/cancel-keeping-effects, POST /runs/{id}/cancel-keeping-effects,
 		POST /api/v1/tasks/{id}/signals, POST /api/v1/runs/{id}/signals, POST /api/v1/runs/{id}/cancel, POST /api/v1/runs/{id}/continue,

@@ -60,6 +60,7 @@ type ledger interface {
 	Choices(ctx context.Context, id protocol.OperationID) ([]tools.Choice, error)
 	DecideOperation(ctx context.Context, d store.Decision) (protocol.Revision, error)
 	AuthorizeResend(ctx context.Context, id protocol.OperationID, seen protocol.Revision, acceptDuplicate bool, by store.Actor) error
+	StopOperation(ctx context.Context, id protocol.OperationID, by store.Actor) error
 	SettleOperation(ctx context.Context, s store.Settlement) error
 	ApproveOperation(ctx context.Context, a store.Approval) error
 	DenyOperation(ctx context.Context, a store.Approval) error

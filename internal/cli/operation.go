@@ -23,7 +23,7 @@ func (e *env) operationCommand() *cobra.Command {
 	c := group("operation", "Inspect, approve and resolve operations",
 		e.operationList(), e.operationShow(), e.operationResolve(), e.operationApprove(), e.operationDeny(),
 		e.operationAmend(), e.operationAcknowledge(), e.operationResend(), e.operationSettle(), e.operationQuery(),
-		e.operationAllowRepeat(),
+		e.operationAllowRepeat(), e.operationStop(),
 		e.operationAssign(), e.operationSnooze())
 	c.Aliases = []string{"op"}
 	return c

@@ -51,6 +51,27 @@ first if it can.`,
 	})
 }
 
+func (e *env) operationStop() *cobra.Command {
+	return &cobra.Command{
+		Use:   "stop OPERATION --reason TEXT",
+		Short: "Stop a resumable call, and keep its work",
+		Long: `End the context of a resumable call's function, within about ten seconds. The
+call then enters the inbox, and gets no further attempt, even if its run is
+cancelled. operation show says when it can no longer write. operation resend
+lets it go on from its progress.`,
+		Example: `  leasehold operation stop default/0190…/copy/1 --reason "it overloads the source"`,
+		Args:    exactArgs("OPERATION"),
+		RunE: e.withReason(func(ctx context.Context, st ledger, args []string) error {
+			id := protocol.OperationID(args[0])
+			if err := st.StopOperation(ctx, id, e.by()); err != nil {
+				return err
+			}
+			return e.print(map[string]any{"operation_id": id, "stop_requested": true}, nil,
+				[][]string{{args[0], "stop requested; operation show says when it has stopped"}})
+		}),
+	}
+}
+
 func (e *env) operationSettle() *cobra.Command {
 	var (
 		q        store.Settlement

@@ -87,7 +87,7 @@ func (s *installation) exec(ctx context.Context, args []string) (err error) {
 var worksWithoutApp = regexp.MustCompile(`^(doctor|top|version|size|(queue|migrate|rollout|archive|console) .*|` +
 	`tool (pause|resume|dismiss)|task (cancel|list|retry|show)|schedule (delete|list|pause|resume|show|trigger)|` +
 	`run (blocked|cancel|continue|list|questions|show|signal|watch)|failover (close|durability|open|questions|status)|` +
-	`operation (acknowledge|allow-repeat|approve|assign|deny|list|query|resend|resolve|settle|show|snooze))$`)
+	`operation (acknowledge|allow-repeat|approve|assign|deny|list|query|resend|resolve|settle|show|snooze|stop))$`)
 
 // optionalImportTimeout ends an import that hangs, as one that connects to a service that is down.
 const optionalImportTimeout = 20 * time.Second

@@ -46,6 +46,8 @@ func (c *Console) decide(q *request) (string, error) {
 			return "", err
 		}
 		return back + "sent", c.Control.AuthorizeResend(ctx, id, rev, q.PostFormValue("accept_duplicate") != "", by)
+	case tools.DecideStop:
+		return back + "halted", c.Control.StopOperation(ctx, id, by)
 	case tools.DecideSettle:
 		rev, err := q.revision()
 		if err != nil {

@@ -159,6 +159,8 @@ var eventWords = map[string]string{
 	vocab.OperationHold:          "held",
 	vocab.OperationApproval:      "approved by an operator",
 	vocab.OperationAuthorize:     "resend authorized by an operator",
+	vocab.OperationUnwant:        "cancelled by the workflow",
+	vocab.OperationStop:          "stopped by an operator",
 	vocab.OperationSettle:        "settled by an operator",
 	vocab.OperationAssign:        "assigned",
 	vocab.OperationSnooze:        "snoozed",

@@ -125,7 +125,8 @@ func (c *Console) operation(q *request) error {
 			p.Running = "running for " + span(r.Elapsed) + "; its sender waits at most " + span(r.Limit)
 		}
 		if o.Resumable != nil && o.Resumable.InProgress {
-			review.Choices = nil // it needs no decision
+			// It needs no decision.
+			review.Choices = slices.DeleteFunc(review.Choices, func(ch tools.Choice) bool { return ch.Decision != tools.DecideStop })
 		}
 		for _, ch := range review.Choices {
 			p.Choices = append(p.Choices, verdictOf(ch, o))
@@ -233,6 +234,9 @@ func verdictOf(ch tools.Choice, o store.OperationView) verdict {
 		if ch.AcceptDuplicate {
 			v.Command = "leasehold operation resend " + id + " --accept-duplicate" + seen
 		}
+	case tools.DecideStop:
+		v.Title, v.Means = "Stop", "End the call's function, and keep its work. A resend goes on from its progress."
+		v.Command = "leasehold operation stop " + id + " --reason …"
 	case tools.DecideSettle:
 		v.Title, v.Means = "Mark compensated", "Another operation or a manual action undid any effect."
 		v.Command = "leasehold operation settle " + id + " --external …" + seen

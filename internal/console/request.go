@@ -233,6 +233,7 @@ var done = map[string]string{
 	"duplicate": "A signal with this name and key was already sent. Nothing changed.",
 	"retried":   "The task has a new run.",
 	"decided":   "Decision recorded.",
+	"halted":    "Stop requested. The call ends within about ten seconds.",
 	"sent":      "Resend authorized. It starts after earlier attempts have timed out.",
 	"settled":   "Settled. The operation keeps its status.",
 	"asked":     "Query scheduled.",

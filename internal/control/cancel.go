@@ -81,7 +81,7 @@ func (s *Service) reportCancelled(ctx context.Context, id protocol.RunID, err er
 	}
 }
 
-// HasLiveAncestor reports whether the plan's task has a live ancestor. CancelKeepingEffects refuses such a task.
+// HasLiveAncestor reports whether the plan's task has a live ancestor that may fail because of it. CancelKeepingEffects refuses such a task.
 func HasLiveAncestor(plan store.CancelPlan) bool {
 	return slices.ContainsFunc(plan.Actions, func(a store.CancelAction) bool { return a.Action == "parent_may_fail" })
 }
@@ -98,6 +98,8 @@ func DescribeCancelAction(a store.CancelAction) string {
 		return "keep, and give up " + a.UndoTool
 	case "may_be_sent":
 		return "may still be sent"
+	case "stop":
+		return "stop, and keep its work"
 	case "cancel_job":
 		return "cancel at the service"
 	case "parent_may_fail":

@@ -113,6 +113,15 @@ func (s *Service) AuthorizeResend(ctx context.Context, id protocol.OperationID, 
 	return s.logInput(ctx, s.store.AuthorizeResend(ctx, id, seen, acceptDuplicate, by), "resend", by, operationAttr(id))
 }
 
+// StopOperation stops a resumable call, and keeps its work.
+func (s *Service) StopOperation(ctx context.Context, id protocol.OperationID, by store.Actor) error {
+	ctx, err := s.admitOperation(ctx, id)
+	if err = cmp.Or(err, CheckReason(by)); err != nil {
+		return err
+	}
+	return s.logInput(ctx, s.store.StopOperation(ctx, id, by), "stop", by, operationAttr(id))
+}
+
 // SettleOperation marks an effect as undone, or gives up its undo.
 func (s *Service) SettleOperation(ctx context.Context, q store.Settlement) error {
 	ctx, err := s.admitOperation(ctx, q.OperationID)

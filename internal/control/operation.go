@@ -180,6 +180,9 @@ func (s *Service) Review(ctx context.Context, id protocol.OperationID) (Review, 
 	if caps.HeartbeatMS > 0 && d.Status == protocol.OperationUnknown {
 		explainResumableChoices(r.Choices)
 	}
+	if caps.HeartbeatMS > 0 && (d.Status == protocol.OperationUnknown || d.Status == protocol.OperationDispatching) {
+		r.Choices = append(r.Choices, stopChoice(limits.Stopped))
+	}
 	if d.Status == protocol.OperationDispatching || d.InHand > 0 {
 		if r.Running, err = dbquery.ReadRunningAttempt(ctx, s.store, id); err != nil {
 			return Review{}, err

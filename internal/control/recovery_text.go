@@ -160,7 +160,7 @@ func adviceFor(s dbquery.Subject, p dbquery.Progress) string {
 		return findingAdvice[s.Finding]
 	}
 	return fmt.Sprintf("The database has lost what it was told between %s and %s. "+
-		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements and pauses that it had accepted. "+
+		"Repeat the signals, messages, approvals, denials, amendments, cancellations, task retries, settlements, stops and pauses that it had accepted. "+
 		"A cancellation starts undos, so repeat one that kept the effects with --keep-effects. "+
 		"To list those that came through the console, the API or /mcp, and the tasks that are lost, give the console's log to `leasehold failover inputs`. "+
 		"Do not repeat a resend or an allow-repeat, which could cause its effect again. "+

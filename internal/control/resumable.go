@@ -17,7 +17,7 @@ import (
 func (s *Service) resumableView(r dbquery.ResumableCall, family familyMask) *store.ResumableView {
 	return &store.ResumableView{
 		Running: r.Running, InProgress: r.InProgress, Progress: s.maskProgress(r, family), ProgressAt: r.ProgressAt,
-		ResumesAt: r.ResumesAt, Failures: r.Failures, Stopping: r.Stopping, UndoWaits: r.UndoWaits,
+		ResumesAt: r.ResumesAt, Failures: r.Failures, Stopping: r.Stopping, UndoWaits: r.UndoWaits, Stopped: r.Stopped, InFlightUntil: r.InFlightUntil,
 	}
 }
 
@@ -43,6 +43,10 @@ func DescribeResumable(r *store.ResumableView) string {
 	}
 	var parts []string
 	switch wait := time.Until(r.ResumesAt).Round(time.Second); {
+	case r.Stopped && r.InFlightUntil.IsZero():
+		parts = append(parts, "stopped")
+	case r.Stopped:
+		parts = append(parts, "stopping, and may write for up to "+max(time.Until(r.InFlightUntil).Round(time.Second), time.Second).String())
 	case r.Running:
 		parts = append(parts, "running")
 	case r.ResumesAt.IsZero():
@@ -91,4 +95,12 @@ func explainResumableChoices(choices []tools.Choice) {
 			choices[i].Why = "choose this only if its work is complete"
 		}
 	}
+}
+
+// stopChoice returns the choice to stop a resumable call that has been sent.
+func stopChoice(stopped bool) tools.Choice {
+	if stopped {
+		return tools.Choice{Decision: tools.DecideStop, Why: "the call is already stopped"}
+	}
+	return tools.Choice{Decision: tools.DecideStop, Allowed: true}
 }

@@ -41,6 +41,8 @@ const (
 	OperationHold          = "hold"          // why the operation has got a hold
 	OperationApproval      = "approval"      // an operator has approved or released it
 	OperationAuthorize     = "authorize"     // an operator allows a resend
+	OperationUnwant        = "unwant"        // the workflow has cancelled a resumable call that was sent
+	OperationStop          = "stop"          // an operator has stopped a resumable call
 	OperationSettle        = "settle"        // an operator has undone its effect, or given up the undo
 	OperationAssign        = "assign"        // its assignee has changed
 	OperationSnooze        = "snooze"        // it is hidden from the inbox for a time

@@ -37,6 +37,11 @@ func (c *Client) AuthorizeResend(
 	return c.act(ctx, map[string]any{"reason": by.Reason, "revision": seen, "accept_duplicate": acceptDuplicate}, "operations", string(id), "resend")
 }
 
+// StopOperation stops a resumable call, and keeps its work. See [store.Store.StopOperation].
+func (c *Client) StopOperation(ctx context.Context, id protocol.OperationID, by store.Actor) error {
+	return c.act(ctx, map[string]any{"reason": by.Reason}, "operations", string(id), "stop")
+}
+
 // SettleOperation marks an effect as undone, or gives up its undo. See [store.Store.SettleOperation].
 func (c *Client) SettleOperation(ctx context.Context, s store.Settlement) error {
 	return c.act(ctx, map[string]any{

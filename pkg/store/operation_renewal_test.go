@@ -56,8 +56,8 @@ func TestRenewalStoresProgressAndSaysWhetherTheCallIsWanted(t *testing.T) {
 
 	h, c, _ = b.claimed(resumable, ttl)
 	b.asSuperuser(`SELECT leasehold.cancel_keeping_effects(leasehold.run_task($1), gen_random_uuid(), 'ann', 'it is in use')`, h.lease.RunID.String())
-	if !b.renewClaim(c.Claim, "").Wanted {
-		t.Error("a call whose effect is kept is unwanted")
+	if r := b.renewClaim(c.Claim, ""); !r.Wanted || !r.Stopped {
+		t.Errorf("a call whose effect is kept: %+v", r)
 	}
 	b.requireHealthy()
 }

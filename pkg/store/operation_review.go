@@ -25,6 +25,14 @@ func (s *Store) AuthorizeResend(
 		string(id), int64(revision), acceptDuplicate, by.Name, by.Reason)
 }
 
+const stopOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.stop_operation($1, $2, $3)`
+
+// StopOperation stops a resumable call that has been sent. Its function's context ends at the next renewal. Its work stays, and it
+// gets no further attempt until [Store.AuthorizeResend]. The error wraps ErrNotFound, ErrTerminal, ErrNotAllowed or ErrInvalid.
+func (s *Store) StopOperation(ctx context.Context, id protocol.OperationID, by Actor) error {
+	return s.operatorAction(ctx, fmt.Sprintf("stop operation %s", id), stopOperationSQL, string(id), by.Name, by.Reason)
+}
+
 const settleOperationSQL = `SELECT outcome, status, revision, why FROM leasehold.settle_operation($1, $2, $3, $4, $5, $6, $7)`
 
 // SettleOperation records that an effect has been undone in another way, or that it will not be undone. The operation

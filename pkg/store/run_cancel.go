@@ -58,7 +58,7 @@ func (s *Store) cancel(ctx context.Context, verb, sql, id string, by Actor) (pro
 	case "compensation":
 		return protocol.RunID{}, fmt.Errorf("%s: %w: its undos have started; to stop them, cancel it plainly, and give up each remaining undo", verb, protocol.ErrNotAllowed)
 	default:
-		const parentLive = "an ancestor is live, and could then fail and undo its other effects; keep the effects of the topmost live task instead"
+		const parentLive = "an ancestor is live, and could then fail and undo its other effects; keep the effects of the topmost ancestor that --dry-run lists instead"
 		return protocol.RunID{}, actionRow{Outcome: got.Outcome, Status: got.Status}.err(verb, parentLive)
 	}
 }

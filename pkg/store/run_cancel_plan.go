@@ -16,9 +16,9 @@ type CancelPlan struct {
 // CancelAction is one consequence of a cancellation, besides the end of the task and its live descendants.
 type CancelAction struct {
 	// Action is undo if UndoTool will undo the call's effect, or keep if that undo is given up. It is may_be_sent for an open call
-	// that may still be resent, and cancel_job for one that its tool is asked to cancel. It is parent_may_fail if TaskID is
-	// a live ancestor, which may fail because of the cancellation, and then undo its own effects.
-	Action string          `enum:"undo,keep,may_be_sent,cancel_job,parent_may_fail" json:"action"`
+	// that may still be resent, and cancel_job for one that its tool is asked to cancel. It is stop for a resumable call that
+	// is stopped. It is parent_may_fail if TaskID is a live ancestor, which may fail because of the cancellation, and then undo its own effects.
+	Action string          `enum:"undo,keep,may_be_sent,cancel_job,stop,parent_may_fail" json:"action"`
 	TaskID protocol.TaskID `json:"task_id"`
 	// OperationID, StepID, Tool and Status describe the call. A call that is still open is undone only if it takes effect.
 	OperationID protocol.OperationID     `json:"operation_id,omitempty"`

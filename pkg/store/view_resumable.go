@@ -23,6 +23,10 @@ type ResumableView struct {
 	Failures int `json:"failures,omitempty"`
 	// Stopping is set if the run no longer wants the call, which has yet to stop and clean up.
 	Stopping bool `json:"stopping,omitempty"`
+	// Stopped is set if an operator has stopped the call. It gets no further attempt unless an operator resends it.
+	Stopped bool `json:"stopped,omitempty"`
+	// InFlightUntil is set while the last attempt of a stopped call may still write, until then at the latest.
+	InFlightUntil time.Time `json:"in_flight_until,omitzero"`
 	// UndoWaits is set if the undos of the run wait for this call.
 	UndoWaits bool `json:"undo_waits,omitempty"`
 }

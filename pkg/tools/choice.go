@@ -15,6 +15,8 @@ const (
 	DecideQuery Decision = "query"
 	// DecideResend authorizes one resend with the same operation ID.
 	DecideResend Decision = "resend"
+	// DecideStop stops a resumable call, and keeps its work.
+	DecideStop Decision = "stop"
 	// DecideSettle marks any effect of the operation as compensated.
 	DecideSettle Decision = "settle"
 	// DecideApprove releases an operation that needs approval.

@@ -158,19 +158,24 @@ func (f Future[T]) Get(ctx context.Context) (T, error) {
 	return decodeResult[T](f.run, f.kind, f.id, f.value)
 }
 
-// Cancel cancels a child, or a call that is still unsent. Get then reports how it ended. Cancel has
-// no effect on a signal or a timer.
+// Cancel cancels a child, or a call that is still unsent. If a resumable call has been sent, Cancel ends the context of its
+// functool.WhileWanted, even after Get has timed out. Get then waits for the function, and reports how the call ended. For a
+// child, Get also waits for the resumable calls of its family. Cancel has no effect on a signal or a timer.
 func (f Future[T]) Cancel(ctx context.Context) error {
 	r := f.run
 	if err := r.enter(ctx); err != nil {
 		return err
 	}
 	defer r.leave()
-	r.reach(r.journal.cancels[f.id].position)
+	r.reach(max(r.journal.cancels[f.id].position, r.journal.unwanted[f.id]))
+	var err error
 	if c, ok := f.source.(canceller); ok && !f.done {
-		if err := c.cancel(ctx); err != nil {
-			return err
-		}
+		err = c.cancel(ctx)
+	} else if step := r.toUnwant(ctx, f.id); step != "" { // the call has outlasted its timeout
+		err = r.saveCancel(ctx, f.id, cancelRecord{Unwanted: step})
+	}
+	if err != nil {
+		return err
 	}
 	if r.journal.cancels[f.id].explicit {
 		r.noteCancelled(f.id)

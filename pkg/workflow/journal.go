@@ -69,6 +69,8 @@ type journal struct {
 	// cancels has the last cancellation of each step. The execution updates it.
 	// Invariant: no restart of the step follows it.
 	cancels map[protocol.StepID]cancellation
+	// unwanted has the position at which Future.Cancel has last marked each step's call as unwanted. The execution updates it.
+	unwanted map[protocol.StepID]int
 	// undos has the steps that have started the compensation of a child. The execution adds to it.
 	// Invariant: no retry removes one.
 	undos map[protocol.StepID]bool
@@ -408,6 +410,9 @@ func (j *journal) addChild(e Entry, c childRecord, position int) {
 func (j *journal) addCancel(by protocol.StepID, c cancelRecord, position int) {
 	for _, id := range c.Steps {
 		put(&j.cancels, id, cancellation{position, c.TimedOut, by == id && !c.TimedOut})
+	}
+	if c.Unwanted != "" {
+		put(&j.unwanted, c.Unwanted, position)
 	}
 }
 

@@ -92,6 +92,8 @@ type cancelRecord struct {
 	Steps    []protocol.StepID `json:"steps,omitempty"`
 	Child    protocol.TaskID   `json:"child,omitempty"`
 	TimedOut bool              `json:"timed_out,omitempty"`
+	// Unwanted is a step whose call may have been sent. If that call is resumable, its function is told to end.
+	Unwanted protocol.StepID `json:"unwanted,omitempty"`
 	// Undo compensates a Child that has succeeded. There are no Steps then.
 	Undo bool `json:"undo,omitempty"`
 }

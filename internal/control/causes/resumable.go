@@ -17,6 +17,8 @@ const (
 	crashingAdvice = "Check the exit and memory of the processes that ran it. It is not resent until you decide. " +
 		"After the fix, run leasehold operation resend, which goes on from the last progress. " +
 		"To give up, remove its work and run leasehold operation resolve --did-not-happen."
+	stoppedAdvice = "To go on from its last progress, run leasehold operation resend. To give up, remove its work and run " +
+		"leasehold operation resolve --did-not-happen. To keep its work and end the task, run leasehold run cancel --keep-effects."
 	failingAdvice = "Fix the cause of its error. It is still resent, and leaves the inbox when it saves new progress or ends. " +
 		"To give up, remove its work and run leasehold operation resolve --did-not-happen."
 )
@@ -25,6 +27,8 @@ const (
 func ResumableAdvice(r *dbquery.ResumableState) string {
 	switch {
 	case r == nil:
+	case r.Stopped:
+		return stoppedAdvice
 	case r.Crashing:
 		return crashingAdvice
 	case r.Running || !r.ResumesAt.IsZero():

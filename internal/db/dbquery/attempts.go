@@ -93,11 +93,13 @@ type DecisionLimits struct {
 	SkipsOnceWithin bool
 	// AcceptedDuplicate is set if an operator has accepted a duplicate for the next resend.
 	AcceptedDuplicate bool
+	// Stopped is set if an operator has stopped the resumable call.
+	Stopped bool
 }
 
-const readDecisionLimitsSQL = `SELECT effect_may_change, skips_once_within, accepted_duplicate FROM leasehold.read_decision_limits($1)`
+const readDecisionLimitsSQL = `SELECT effect_may_change, skips_once_within, accepted_duplicate, stopped FROM leasehold.read_decision_limits($1)`
 
-// ReadDecisionLimits returns the zero value for an operation that is not unknown.
+// ReadDecisionLimits returns the zero value for an operation that is neither unknown nor a running resumable call.
 func ReadDecisionLimits(ctx context.Context, db Database, id protocol.OperationID) (DecisionLimits, error) {
 	rows, err := dbcall.Query(ctx, db.Pool(), dbcall.Retried("read the limits of a decision", readDecisionLimitsSQL, string(id)), pgx.RowToStructByPos[DecisionLimits])
 	if len(rows) == 0 {

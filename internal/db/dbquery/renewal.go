@@ -11,7 +11,7 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 )
 
-const renewClaimSQL = `SELECT wanted, coalesce(progress, '') FROM leasehold.renew_claim($1, $2, $3, $4, nullif($5, ''))`
+const renewClaimSQL = `SELECT wanted, coalesce(progress, ''), stopped FROM leasehold.renew_claim($1, $2, $3, $4, nullif($5, ''))`
 
 // Renewal is the database's reply to the renewal of a claim.
 type Renewal struct {
@@ -19,6 +19,8 @@ type Renewal struct {
 	Wanted bool
 	// Progress is the stored JSON, or empty.
 	Progress string
+	// Stopped is set if an operator has stopped the call. The claim was then not extended.
+	Stopped bool
 }
 
 // RenewClaim extends a live claim or resend grant to ttl from now, and stores progress unless that is empty. It returns

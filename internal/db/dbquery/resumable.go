@@ -31,6 +31,9 @@ type ResumableState struct {
 	Crashing bool `json:"crashing"`
 	// Stopping is set if its run no longer wants the call.
 	Stopping bool `json:"stopping"`
+	// Stopped is set if an operator has stopped the call. InFlightUntil is then zero once no attempt can act any more.
+	Stopped       bool      `json:"stopped"`
+	InFlightUntil time.Time `json:"in_flight_until"`
 }
 
 // ResumableCall is a ResumableState with the unmasked progress.

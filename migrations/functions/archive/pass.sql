@@ -164,8 +164,9 @@ BEGIN
     WHEN EXISTS (SELECT FROM tool_operations o
                  WHERE o.run_id = ANY (p_runs) AND o.status NOT IN ('succeeded','failed_final','cancelled')
                    -- An unknown operation that an operator has settled counts as open only while it may be in flight or a
-                   -- reconciler has reserved it.
-                   AND (o.settled_at IS NULL OR in_flight_until(o) > now() OR o.reconcile_until > p_at))
+                   -- reconciler has reserved it. So does a terminated one, unless repeats wait for an operator to resolve it.
+                   AND ((o.settled_at IS NULL AND (NOT is_terminated(o) OR o.capabilities ? 'once_within_ms'))
+                        OR in_flight_until(o) > now() OR o.reconcile_until > p_at))
       THEN 'one of its operations is open or unknown'
     WHEN EXISTS (SELECT FROM tool_operations o WHERE o.run_id = ANY (p_runs) AND evidence_ends_at(o) > p_at)
       THEN 'a tool may still respond, or still retains an idempotency key'

@@ -10,10 +10,7 @@ LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp SET j
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off AS $$
 BEGIN
   PERFORM withdraw_possible_sends(p_runs, NULL, p_at);
-  UPDATE tool_operations u SET next_attempt_at = p_at WHERE u.operation_id = ANY (ARRAY(
-    SELECT o.operation_id FROM tool_operations o WHERE o.run_id = ANY (p_runs)
-      AND CASE WHEN o.status = 'unknown' AND o.reconcile_owner IS NULL AND o.next_attempt_at > p_at THEN is_resumable(o.capabilities) END
-    FOR NO KEY UPDATE SKIP LOCKED));
+  PERFORM hasten_resumable(p_runs, NULL, p_at);
   RETURN cancel_unsent(ARRAY(SELECT o.operation_id FROM tool_operations o WHERE o.run_id = ANY (p_runs) AND o.status = 'prepared'), NULL, p_at);
 END $$;
 

@@ -18,12 +18,13 @@ BEGIN
 END $$;
 
 -- renew_claim extends a live claim or resend grant, and stores p_progress unless that is null. It returns the stored progress, and
--- whether the run still wants the call. It returns no row if the claim has ended.
+-- the call's marks (stop.sql). It returns no row if the claim has ended. The claim of a stopped call is not extended, so it expires
+-- even if the function ignores its context.
 --
 -- A renewal is no new attempt and no evidence. So it is not journaled, and keeps the revision under which the sender will store
 -- its result. It lets the function go on sending, so it enters the gate as a send does.
 CREATE OR REPLACE FUNCTION leasehold.renew_claim(p_id text, p_owner text, p_revision bigint, p_ttl_ms bigint, p_progress text)
-RETURNS TABLE (wanted boolean, progress text)
+RETURNS TABLE (wanted boolean, progress text, stopped boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET lock_timeout = '2s' AS $$
 #variable_conflict use_column
@@ -36,6 +37,11 @@ BEGIN
   PERFORM require_field('progress', coalesce(octet_length(p_progress), 0) <= 1024, 'must have at most 1024 bytes');
   -- An expired claim is never revived, because a reconciler or an operator may already rely on its end.
   IF (v_op.revision = p_revision AND sender_of(v_op, v_at) = p_owner) IS NOT TRUE THEN
+    RETURN;
+  END IF;
+  IF stop_of(p_id) IS NOT NULL THEN
+    UPDATE tool_operations o SET progress = p_progress, progress_at = v_at WHERE o.operation_id = p_id AND v_advanced;
+    RETURN QUERY SELECT true, coalesce(p_progress, v_op.progress), true;
     RETURN;
   END IF;
   IF v_advanced THEN
@@ -56,7 +62,7 @@ BEGIN
   SET last_send_until = v_until, dispatch_until = v_op.dispatch_until, reconcile_until = v_op.reconcile_until, next_attempt_at = v_op.next_attempt_at,
       progress = v_op.progress, progress_at = v_op.progress_at, rounds = v_op.rounds, attention = v_op.attention
   WHERE o.operation_id = p_id;
-  RETURN QUERY SELECT run_wants(r, v_op) OR keeps_effect(p_id), v_op.progress FROM agent_runs r WHERE r.run_id = v_op.run_id;
+  RETURN QUERY SELECT is_wanted(v_op), v_op.progress, false;
 END $$;
 GRANT EXECUTE ON FUNCTION leasehold.renew_claim TO leasehold_dispatcher, leasehold_reconciler;
 

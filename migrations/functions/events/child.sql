@@ -66,14 +66,14 @@ END $$;
 
 -- holds_back reports whether the update that tells a parent of its child's failure or compensation must wait, because a
 -- descendant of that child has yet to be cancelled. Otherwise the effects that the parent reads would depend on which of the
--- two updates was applied first.
+-- two updates was applied first. That cancellation may have been applied since update_is_deferred has let this update through.
 CREATE OR REPLACE FUNCTION leasehold.holds_back(p_kind text, p_task text, p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
   IF p_kind = 'cancel' OR (p_kind = 'ended' AND (SELECT r.status FROM agent_runs r WHERE r.run_id = p_run) = 'succeeded') THEN
     RETURN false;
   END IF;
-  RETURN cancel_pending(p_task);
+  RETURN cancel_pending(p_task) OR child_is_stopping(p_task);
 END $$;
 
 -- relay_child_updates applies up to 100 updates after p_after. It skips an update whose target is locked, or for
@@ -91,7 +91,7 @@ DECLARE
   v_compensated text[];
   v_late        integer;
 BEGIN
-  v_ids := ARRAY(SELECT u.update_id FROM child_updates u WHERE u.update_id > p_after AND NOT cancel_is_deferred(u.kind, u.task_id)
+  v_ids := ARRAY(SELECT u.update_id FROM child_updates u WHERE u.update_id > p_after AND NOT update_is_deferred(u.kind, u.task_id)
                    AND in_batch((SELECT t.tenant_id FROM agent_tasks t WHERE t.task_id = u.task_id))
                  ORDER BY u.update_id LIMIT batch_size(100) FOR UPDATE SKIP LOCKED);
   IF v_ids = '{}' THEN

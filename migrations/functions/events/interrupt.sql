@@ -44,18 +44,20 @@ BEGIN
                WHERE o.status IN ('dispatching','unknown'));
 END $$;
 
--- cancel_is_deferred reports whether a child update would cancel an interrupted sub-agent that has sent calls without
--- an outcome. The cancellation must wait: resending those calls needs a live run, and the parent's model needs their outcomes.
-CREATE OR REPLACE FUNCTION leasehold.cancel_is_deferred(p_kind text, p_task text) RETURNS boolean
+-- update_is_deferred reports whether a child update must wait for calls, which may take long. There are two cases:
+--   - It would cancel an interrupted sub-agent that has sent calls without an outcome. Resending those calls needs a live run, and
+--     the parent's model needs their outcomes.
+--   - It would report the end of a child whose resumable call still works. The parent might remove what that call then writes again.
+CREATE OR REPLACE FUNCTION leasehold.update_is_deferred(p_kind text, p_task text) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
   IF p_kind <> 'cancel' THEN
-    RETURN false;
+    RETURN child_is_stopping(p_task);
   END IF;
   RETURN CASE WHEN has_interrupt((SELECT l.run_id FROM worker_leases l WHERE l.run_id = (SELECT c.parent_run_id FROM child_tasks c WHERE c.task_id = p_task)))
               THEN sent_calls(p_task) <> '{}' ELSE false END;
 END $$;
-GRANT EXECUTE ON FUNCTION leasehold.cancel_is_deferred TO leasehold_operator, leasehold_auditor;
+GRANT EXECUTE ON FUNCTION leasehold.update_is_deferred TO leasehold_operator, leasehold_auditor;
 
 -- hasten_interrupted ends the backoff of the interrupted calls in the family of p_run, so that a reconciler fails them at once.
 CREATE OR REPLACE FUNCTION leasehold.hasten_interrupted(p_run uuid, p_at timestamptz) RETURNS void

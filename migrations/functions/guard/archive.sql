@@ -12,7 +12,7 @@ END $$;
 
 -- refuse_unarchived allows a delete only in a purge, or if this transaction has archived an identical row. A copy from an earlier
 -- transaction may be stale, and a partial copy would lose data. A run can be deleted only if it has ended, and an operation only
--- if it is final or settled. TG_ARGV[0] is the error message.
+-- if it is final, settled or terminated. TG_ARGV[0] is the error message.
 CREATE OR REPLACE FUNCTION leasehold.refuse_unarchived() RETURNS trigger
 LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off
 SET enable_seqscan = off AS $$
@@ -28,7 +28,9 @@ BEGIN
     v_copied := EXISTS (
       SELECT FROM archived_runs a WHERE a.run_id = OLD.run_id AND a.xmin = v_me AND record_image_eq(a, OLD));
   ELSIF TG_TABLE_NAME = 'tool_operations' THEN
-    v_final := OLD.status IN ('succeeded','failed_final','cancelled') OR OLD.settled_at IS NOT NULL;
+    v_final := OLD.status IN ('succeeded','failed_final','cancelled') OR OLD.settled_at IS NOT NULL
+      -- A purge may already have deleted the journal that shows the stop.
+      OR (OLD.status = 'unknown' AND is_resumable(OLD.capabilities) AND (is_purging() OR is_terminated(OLD)));
     v_copied := EXISTS (
       SELECT FROM archived_operations a
       WHERE a.operation_id = OLD.operation_id AND a.xmin = v_me AND record_image_eq(a, OLD));

@@ -23,7 +23,7 @@ CREATE OR REPLACE FUNCTION leasehold.operation_journal_arc() RETURNS trigger LAN
 BEGIN
   IF EXISTS (SELECT FROM added a
              WHERE a.kind NOT IN ('claim','result','expire','resend','ask_cancel','resolve','decide','cancel','evidence','query',
-                                  'contradiction','hold','approval','authorize','settle','assign','snooze','propose')
+                                  'contradiction','hold','approval','authorize','settle','assign','snooze','propose','unwant','stop')
                OR (a.entry = 0 AND leasehold.operation_may_become(a.from_status, a.to_status) IS NOT TRUE)) THEN
     PERFORM leasehold.refuse(TG_OP, TG_TABLE_NAME, 'a journaled transition follows the transition table');
   END IF;

@@ -5,8 +5,10 @@
 --   undo             the effect of operation_id is undone by undo_tool, unless the call ends without an effect
 --   keep             that undo is given up
 --   may_be_sent      the open call may still be resent
+--   stop             the resumable call is stopped, and its work stays
 --   cancel_job       the tool is asked to cancel the open call
---   parent_may_fail  task_id is a live ancestor, which may fail because of the cancellation, and then undo its own effects
+--   parent_may_fail  task_id is a live ancestor, which may fail because of the cancellation, and then undo its own effects. No
+--                    failure passes through an ancestor that has succeeded.
 CREATE OR REPLACE FUNCTION leasehold.cancel_actions(p_task text, p_keep boolean)
 RETURNS TABLE (action text, task_id text, operation_id text, undo_tool text)
 LANGUAGE plpgsql STABLE ROWS 10 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -31,11 +33,18 @@ BEGIN
       WHERE (c.op).status = 'prepared' AND has_hold((c.op).operation_id, 'failover') AND d.operation_id = (c.op).operation_id AND d.call IS NOT NULL) u
     UNION ALL
     SELECT a.action, c.task_id, (c.op).operation_id, NULL FROM open_call c, LATERAL (
-      SELECT CASE WHEN outlives_run(c.op) THEN 'may_be_sent'
+      SELECT CASE WHEN is_resumable((c.op).capabilities) AND (p_keep OR stop_of((c.op).operation_id) IS NOT NULL) THEN NULL
+                  WHEN outlives_run(c.op) THEN 'may_be_sent'
                   WHEN (c.op).capabilities @> '{"on_cancel":"cancel"}' AND NOT p_keep THEN 'cancel_job' END) a(action)
     WHERE (c.op).status <> 'prepared' AND a.action IS NOT NULL
     UNION ALL
-    SELECT 'parent_may_fail', e.parent, NULL, NULL FROM parent_edges(p_task) e WHERE task_is_live(p_task) AND task_is_live(e.parent);
+    SELECT 'stop', run_task(o.run_id), o.operation_id, NULL FROM kept_calls(p_task) o WHERE p_keep AND task_is_live(p_task)
+    UNION ALL
+    SELECT 'parent_may_fail', a.parent, NULL, NULL FROM (
+      SELECT e.parent, bool_or((SELECT r.status = 'succeeded' FROM agent_tasks t, stored_runs(ARRAY[t.active_run_id]) r WHERE t.task_id = e.parent))
+                         OVER (ORDER BY e.ordinality) AS detached
+      FROM parent_edges(p_task) WITH ORDINALITY e) a
+    WHERE task_is_live(p_task) AND task_is_live(a.parent) AND a.detached IS NOT TRUE;
 END $$;
 
 -- plan_cancel returns the fields of store.CancelPlan, with at most p_limit actions, or no row if there is no such task. If there
@@ -58,7 +67,7 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.plan_cancel TO leasehold_operator, leasehold_auditor;
 
 -- cancel_keeping_effects is cancel_task without the undos, which are given up (undo/keep.sql). It refuses a task with a live
--- ancestor, which could fail because of the cancellation and undo its other effects. It also refuses a compensation task,
+-- ancestor that could fail because of the cancellation and undo its other effects. It also refuses a compensation task,
 -- whose undos have started.
 --
 -- If the tool of a kept effect has second_person, only the oldest such call holds the proposal. With a proposal on each call, a

@@ -13,7 +13,8 @@ CREATE OR REPLACE FUNCTION leasehold.resumable_state(p leasehold.tool_operations
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 DECLARE
   v_running     boolean := sender_of(p, now()) IS NOT NULL;
-  v_stopped     timestamptz := least(p.last_send_until, now());
+  v_stop        jsonb := stop_of(p.operation_id);
+  v_halted      timestamptz := least(p.last_send_until, now());
   v_due         timestamptz := coalesce(p.dispatch_until, greatest(p.next_attempt_at, p.reconcile_until));
   v_started     timestamptz;
   v_unsound     timestamptz[];  -- the ends of the attempts since the last sound one, oldest first
@@ -29,7 +30,7 @@ BEGIN
     FROM operation_journal j WHERE j.operation_id = p.operation_id
   ), attempt AS (
     SELECT a.revision, a.created_at AS started, r.failed, r.repeated,
-           coalesce(r.at, lead(a.created_at) OVER (ORDER BY a.revision), v_stopped) AS ended
+           coalesce(r.at, lead(a.created_at) OVER (ORDER BY a.revision), v_halted) AS ended
     FROM entry a LEFT JOIN (
       SELECT e.claim_revision, e.owner, min(e.created_at) AS at, bool_or(e.failed) AS failed, bool_or(e.repeated) AS repeated
       FROM entry e WHERE e.kind IN ('result','query') GROUP BY 1, 2) r ON (r.claim_revision, r.owner) = (a.revision, a.owner)
@@ -40,21 +41,21 @@ BEGIN
   INTO v_started, v_unsound FROM attempt a;
   v_failures := greatest(cardinality(v_unsound) - v_running::integer, 0);
 
-  v_queued := v_overdue IS TRUE AND EXISTS (
+  v_queued := v_overdue IS TRUE AND v_stop IS NULL AND EXISTS (
     SELECT FROM tool_operations o
     WHERE o.tool_name = p.tool_name AND o.status = 'unknown' AND o.next_attempt_at > now() AND sender_of(o, now()) IS NOT NULL);
   v_in_progress := p.attention IS NULL AND p.settled_at IS NULL AND v_failures < 3 AND (v_running OR v_queued OR (
     -- The 15 minutes are for a resend that keeps being refused.
-    NOT v_overdue AND in_flight_until(p) > now() - interval '15 minutes'
+    v_stop IS NULL AND NOT v_overdue AND in_flight_until(p) > now() - interval '15 minutes'
     AND last_basis(p.operation_id) NOT IN ('not_sent','not_executed') AND NOT has_hold(p.operation_id, 'failover'))) IS TRUE;
   RETURN jsonb_build_object(
     'running', v_running, 'queued', v_queued, 'in_progress', v_in_progress, 'failures', v_failures, 'progress_at', p.progress_at,
     'since', CASE WHEN v_in_progress AND v_running THEN greatest(v_started, p.progress_at)
-                  ELSE greatest(p.unknown_since, coalesce(v_unsound[1], v_stopped)) END,
-    'resumes_at', CASE WHEN NOT v_running AND v_due IS NOT NULL AND p.settled_at IS NULL AND awaited_decision(p) IS NULL
+                  ELSE greatest(p.unknown_since, coalesce(v_unsound[1], v_halted)) END,
+    'resumes_at', CASE WHEN NOT v_running AND v_due IS NOT NULL AND p.settled_at IS NULL AND v_stop IS NULL AND awaited_decision(p) IS NULL
                        THEN greatest(v_due, resend_from(p)) END,
-    'crashing', p.attention IS NOT NULL AND keeps_crashing(p),
+    'crashing', p.attention IS NOT NULL AND keeps_crashing(p), 'stopped', v_stop IS NOT NULL,
+    'in_flight_until', CASE WHEN v_stop IS NOT NULL AND in_flight_until(p) > now() THEN in_flight_until(p) END,
     -- A withdrawn call gets no further attempt, so nothing will clean up.
-    'stopping', NOT (SELECT run_wants(r, p) OR keeps_effect(p.operation_id) OR has_hold(p.operation_id, 'withdrawn')
-                     FROM agent_runs r WHERE r.run_id = p.run_id));
+    'stopping', v_stop IS NULL AND NOT is_wanted(p) AND NOT has_hold(p.operation_id, 'withdrawn'));
 END $$;

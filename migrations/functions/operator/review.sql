@@ -3,7 +3,7 @@
 
 -- authorize_resend allows one more send of an unknown operation under its own id, even if its run has ended or its tool
 -- cannot deduplicate. If the resend could repeat the effect, the operator must accept that with p_accept_duplicate. A
--- reconciler resends the operation under a grant, once no earlier request can be in flight.
+-- reconciler resends the operation under a grant, once no earlier request can be in flight. This ends a stop (core/stop.sql).
 -- outcome: ok | missing | terminal | conflict | not_allowed (see why) | proposed | same_person.
 CREATE OR REPLACE FUNCTION leasehold.authorize_resend(
   p_id text, p_revision bigint, p_accept_duplicate boolean, p_actor text, p_reason text
@@ -45,6 +45,7 @@ BEGIN
     WHEN NOT p_accept_duplicate AND sender_differs(p_id) THEN 'it was sent with other settings: the risk of a duplicate must be accepted'
     WHEN NOT p_accept_duplicate AND EXISTS (SELECT FROM operation_holds h WHERE h.operation_id = p_id AND h.starts_at <= v_at)
       THEN 'a failover may have lost the record of a send: the risk of a duplicate must be accepted'
+    WHEN stop_of(p_id) IS NOT NULL THEN taken_key(v_op)
   END;
   IF v_why IS NOT NULL THEN
     RETURN QUERY SELECT 'not_allowed', v_op.status, v_op.revision, v_why;
@@ -56,6 +57,7 @@ BEGIN
     RETURN QUERY SELECT v_second, v_op.status, v_op.revision, NULL::text;
     RETURN;
   END IF;
+  PERFORM retake_keys(v_op, v_at) WHERE stop_of(p_id) IS NOT NULL;
   PERFORM annotate_operation(v_op, 'authorize',
     jsonb_build_object('actor', p_actor, 'reason', p_reason, 'accept_duplicate', p_accept_duplicate), v_at);
   -- If the operator has accepted a duplicate, the hold 'failover' must not stop the send. Postpone the hold forever
@@ -152,10 +154,11 @@ GRANT EXECUTE ON FUNCTION leasehold.read_desk TO leasehold_operator, leasehold_a
 
 -- read_decision_limits returns a dbquery.DecisionLimits.
 CREATE OR REPLACE FUNCTION leasehold.read_decision_limits(p_id text)
-RETURNS TABLE (effect_may_change boolean, skips_once_within boolean, accepted_duplicate boolean)
+RETURNS TABLE (effect_may_change boolean, skips_once_within boolean, accepted_duplicate boolean, stopped boolean)
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
-  SELECT effect_may_change(o, clock_timestamp()), skips_once_within(o, required_of(o.tool_name)), resend_authorized(p_id, o.revision) IS TRUE
-  FROM tool_operations o WHERE o.operation_id = p_id AND o.status = 'unknown'
+  SELECT effect_may_change(o, clock_timestamp()), skips_once_within(o, required_of(o.tool_name)), resend_authorized(p_id, o.revision) IS TRUE,
+         stop_of(p_id) IS NOT NULL
+  FROM tool_operations o WHERE o.operation_id = p_id AND (o.status = 'unknown' OR (o.status = 'dispatching' AND is_resumable(o.capabilities)))
 $$;
 GRANT EXECUTE ON FUNCTION leasehold.read_decision_limits TO leasehold_operator, leasehold_auditor;
 

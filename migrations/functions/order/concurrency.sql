@@ -1,5 +1,5 @@
 -- Concurrency keys. A run of a task with a key gets a row in run_slots instead of run_queue. It enters the queue when
--- it is admitted, and holds its slot until it ends, or longer for an undo (keeps_slot).
+-- it is admitted, and holds its slot until it ends, or longer for an undo or a write (keeps_slot).
 --
 -- Creating or ending a run only inserts rows, so neither waits for another run of the key. The changes are queued in
 -- slot_updates. Only admit_runs changes existing slots, under the key's advisory lock.
@@ -35,11 +35,13 @@ BEGIN
   SELECT r.run_id, r.tenant_id, r.workflow, r.queue, r.priority, p_at, true FROM agent_runs r WHERE r.run_id = p_run;
 END $$;
 
--- keeps_slot reports whether a run that has ended still needs its slot for an undo. A failed undo frees it.
+-- keeps_slot reports whether a run that has ended still needs its slot, for a write (late_write.sql) or an undo. A failed undo
+-- does not keep it. A child that is about to be cancelled may have such a write.
 CREATE OR REPLACE FUNCTION leasehold.keeps_slot(p_run uuid) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET enable_sort = on AS $$
 BEGIN
-  RETURN undoes_in_order(p_run) AND (undo_is_unfinished(p_run) OR children_are_undoing(p_run)) AND failed_undo_below(run_task(p_run)) IS NULL;
+  RETURN has_late_writes(p_run, false) OR cancel_pending(run_task(p_run))
+    OR (undoes_in_order(p_run) AND (undo_is_unfinished(p_run) OR children_are_undoing(p_run)) AND failed_undo_below(run_task(p_run)) IS NULL);
 END $$;
 
 -- admit_runs applies the due rows of slot_updates for up to 100 keys, and queues the runs that fit their key's limit.
@@ -84,7 +86,7 @@ BEGIN
   IF v_ended IS NOT NULL THEN
     DELETE FROM slot_updates u WHERE u.run_id = ANY (v_ended);  -- remove any delayed slot requests of these runs
     DELETE FROM run_slots s WHERE s.run_id = ANY (v_ended) AND (s.state <> 'admitted' OR NOT keeps_slot(s.run_id));
-    -- A run that keeps its slot for an undo is checked again after a tenth of the time since it ended.
+    -- A run that keeps its slot is checked again after a tenth of the time since it ended.
     INSERT INTO slot_updates (run_id, ended, concurrency_key, due_at)
     SELECT s.run_id, true, s.concurrency_key,
            now() + least(greatest((SELECT now() - r.finished_at FROM agent_runs r WHERE r.run_id = s.run_id) / 10, '250 ms'), '1 minute')

@@ -73,7 +73,7 @@ BEGIN
     UNION SELECT 'behind' FROM call c WHERE c.lag IN ('found','undone')
     UNION SELECT run_state(r, r.run_id IN (SELECT c.run_id FROM call c)) FROM agent_runs r
           WHERE r.task_id = ANY (p_tasks) AND r.status NOT IN ('succeeded','failed','cancelled')
-    UNION SELECT 'moving' FROM child_updates u WHERE u.task_id = ANY (p_tasks) AND NOT cancel_is_deferred(u.kind, u.task_id)
+    UNION SELECT 'moving' FROM child_updates u WHERE u.task_id = ANY (p_tasks) AND NOT update_is_deferred(u.kind, u.task_id)
     UNION SELECT CASE WHEN signal_must_wait(s.task_id, s.from_submitter, s.created_at) THEN 'behind' ELSE 'moving' END
           FROM pending_signals s WHERE s.task_id = ANY (p_tasks));
 END $$;

@@ -180,7 +180,7 @@ BEGIN
       UNION ALL
       -- The end or cancellation of a child, or a signal within the family, has yet to be relayed.
       SELECT r.root, 'runnable', NULL, true FROM run r WHERE r.root IN (
-        SELECT family_root(u.task_id) FROM child_updates u WHERE NOT cancel_is_deferred(u.kind, u.task_id)
+        SELECT family_root(u.task_id) FROM child_updates u WHERE NOT update_is_deferred(u.kind, u.task_id)
         UNION ALL SELECT family_root(s.task_id) FROM pending_signals s WHERE s.sender_run IS NOT NULL)
       UNION ALL
       -- The last audit did not cover this held call, so the operator has not been shown it. The release must not let it

@@ -212,13 +212,14 @@ BEGIN
 END $$;
 
 -- tool_operations_rules refuses illegal changes of an operation's capabilities, resource_key and intent_key. Only
--- bind_prepared, apply_repeat_rules and withdraw_possible_sends change them. It is STABLE, so that it sees the same rules as
--- the UPDATE.
+-- bind_prepared, apply_repeat_rules, withdraw_possible_sends, shelve_stopped and retake_keys change them. It is STABLE, so that it
+-- sees the same rules as the UPDATE.
 CREATE OR REPLACE FUNCTION leasehold.tool_operations_rules() RETURNS trigger
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
 BEGIN
-  IF OLD.status = 'prepared' AND NEW.resource_key IS NULL AND has_hold(OLD.operation_id, 'withdrawn')
-     AND (NEW.capabilities, NEW.intent_key) IS NOT DISTINCT FROM (OLD.capabilities, OLD.intent_key) THEN
+  IF (NEW.capabilities, NEW.intent_key) IS NOT DISTINCT FROM (OLD.capabilities, OLD.intent_key) AND (
+       (OLD.status = 'prepared' AND NEW.resource_key IS NULL AND has_hold(OLD.operation_id, 'withdrawn'))
+       OR (OLD.status = 'unknown' AND is_terminated(OLD) AND (NEW.resource_key = resource_of(OLD.capabilities, OLD.request_body)) IS NOT FALSE)) THEN
     RETURN NEW;
   ELSIF OLD.status <> 'prepared' OR NEW.capabilities = OLD.capabilities
      OR NEW.capabilities <> relaxed_capabilities(OLD) AND NEW.capabilities <> with_rules(OLD.capabilities, (

@@ -70,14 +70,14 @@ END $$;
 GRANT EXECUTE ON FUNCTION leasehold.uncompensated_effects TO leasehold_operator, leasehold_auditor;
 
 -- child_compensated reports whether the event p_name, 'compensated/<child>', has happened for p_run. It has once that
--- child of p_run has ended, no cancellation of its descendants is pending, and the compensations of the child and its
--- descendants have finished.
+-- child of p_run has ended, no cancellation of its descendants is pending, and the resumable calls and the compensations of the child
+-- and its descendants have finished.
 CREATE OR REPLACE FUNCTION leasehold.child_compensated(p_run uuid, p_name text) RETURNS boolean
 LANGUAGE plpgsql STABLE STRICT SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET plan_cache_mode = force_generic_plan AS $$
 DECLARE
   v_task text := substr(p_name, length('compensated/') + 1);
 BEGIN
-  RETURN is_child_of(v_task, p_run) AND NOT task_is_live(v_task) AND NOT cancel_pending(v_task)
+  RETURN is_child_of(v_task, p_run) AND NOT task_is_live(v_task) AND NOT cancel_pending(v_task) AND NOT child_is_stopping(v_task)
      AND NOT EXISTS (SELECT FROM family_runs(v_task) f WHERE undo_is_unfinished(f.run_id));
 END $$;
 

@@ -31,7 +31,7 @@ BEGIN
 END $$;
 
 -- keep_effects gives up the undos of the ended run p_run, and returns true, if a cancellation keeps its effects. That includes
--- the undos of calls that are still open. The caller holds the lock of p_run or of its parent's task.
+-- the undos of calls that are still open. It also stops the family's resumable calls. The caller holds the lock of p_run or of its parent's task.
 CREATE OR REPLACE FUNCTION leasehold.keep_effects(p_run uuid, p_at timestamptz) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 DECLARE
@@ -45,8 +45,29 @@ BEGIN
   FOR v_op IN SELECT o.* FROM due_undos(p_run, 'all') u, find_operation(u.operation_id) o LOOP
     PERFORM write_settlement(v_op, '{"give_up":true}', v_cancel.actor, v_cancel.reason, p_at);
   END LOOP;
+  -- A descendant that has ended earlier may have undos that wait for its call. That call then needs a decision.
+  PERFORM write_stop(o, v_cancel.actor, v_cancel.reason,
+                     CASE WHEN EXISTS (SELECT FROM compensation_of(o.run_id)) THEN '{}'::jsonb ELSE '{"keep_effects":true}' END, p_at)
+  FROM kept_calls(run_task(p_run)) o
+  WHERE NOT is_terminated(o) AND (stop_of(o.operation_id) IS NULL OR NOT EXISTS (SELECT FROM compensation_of(o.run_id)));
   PERFORM forget_own_undos(run_task(p_run));
   RETURN true;
+END $$;
+
+-- kept_calls lists the sent, open, resumable calls that a cancellation of p_task with its effects kept stops. Like keeping_cancel,
+-- it does not reach past a descendant that has succeeded.
+CREATE OR REPLACE FUNCTION leasehold.kept_calls(p_task text) RETURNS SETOF leasehold.tool_operations
+LANGUAGE plpgsql STABLE ROWS 1 SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN QUERY
+    WITH RECURSIVE reached AS (
+      SELECT r.run_id FROM task_runs(p_task) r WHERE r.task_status <> 'succeeded'
+      UNION ALL
+      SELECT r.run_id FROM reached f CROSS JOIN LATERAL (SELECT x.task_id FROM child_tasks x WHERE x.parent_run_id = f.run_id OFFSET 0) c
+      CROSS JOIN LATERAL task_runs(c.task_id) r WHERE r.task_status <> 'succeeded'
+    )
+    SELECT o.* FROM reached f CROSS JOIN LATERAL (SELECT * FROM tool_operations x WHERE x.run_id = f.run_id OFFSET 0) o
+    WHERE o.status IN ('dispatching','unknown') AND is_resumable(o.capabilities);
 END $$;
 
 -- keeps_effect reports whether a cancellation has kept the effects of an operation's run. A reconciler then lets the remote job

@@ -82,7 +82,7 @@ SET statement_timeout = '5s' AS $$
     SELECT 'unresolved', CASE WHEN r.is_job THEN least(o.next_attempt_at, now()) ELSE r.since END WHERE NOT r.resuming) part(status, since)
   WHERE o.status = 'unknown' AND (o.settled_at IS NULL OR EXISTS (
       SELECT FROM run_waits w WHERE w.run_id = o.run_id AND o.operation_id = ANY (w.operations)))
-    AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
+    AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL) AND CASE WHEN is_resumable(o.capabilities) THEN NOT is_terminated(o) ELSE true END
   GROUP BY 1, 2
   UNION ALL
   -- Runs that a worker may take now, outside paused queues. The age is that of the oldest counted run. Each half of the

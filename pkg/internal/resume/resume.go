@@ -11,6 +11,9 @@ import (
 // ErrUnwanted is the cause of a context from [Attempt.WhileWanted] once the call's run no longer wants it.
 var ErrUnwanted = errors.New("the run no longer wants the call")
 
+// ErrStopped is the cause of an attempt's own context once an operator has stopped the call.
+var ErrStopped = errors.New("an operator has stopped the call")
+
 // Attempt is the state of one running attempt. It is safe for concurrent use.
 type Attempt struct {
 	// Protected is set if the tool has a data policy, which cannot be applied to progress.

@@ -44,8 +44,8 @@ type Renewer struct {
 	Running func()
 }
 
-// Call is like the function [Call]. The call's context ends when a renewal is refused, or a margin before the last confirmed renewal
-// runs out. d is the deadline of the claim before any renewal.
+// Call is like the function [Call]. The call's context ends when a renewal is refused or says that the call is stopped, or a margin
+// before the last confirmed renewal runs out. d is the deadline of the claim before any renewal.
 func (r Renewer) Call(ctx context.Context, log *slog.Logger, tool tools.Tool, req tools.Request, d Deadline) Verdict {
 	work, end := context.WithCancelCause(ctx)
 	defer end(nil)
@@ -145,12 +145,16 @@ func (n *renewal) renew(ctx context.Context) bool {
 		}
 		return false
 	}
-	next.elapsed = requested.Elapsed
-	n.trust.Store(&next)
 	n.failures = 0
 	if reply.Progress != "" {
 		n.stored = json.RawMessage(reply.Progress)
 	}
+	if reply.Stopped {
+		n.end(resume.ErrStopped)
+		return true
+	}
+	next.elapsed = requested.Elapsed
+	n.trust.Store(&next)
 	if !reply.Wanted {
 		n.attempt.Unwant()
 	}

@@ -224,3 +224,24 @@ func TestHungFunctionLosesItsClaimAtItsTimeout(t *testing.T) {
 		}
 	})
 }
+
+func TestStopEndsTheCallsOwnContextAndKeepsItsProgress(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(t *testing.T, r *renewals) {
+		time.AfterFunc(time.Minute, func() { r.change(func() { r.reply.Stopped = true }) })
+		began := time.Now()
+		v := r.call(t.Context(), t, 1, func(ctx context.Context) error {
+			wanted := functool.WhileWanted(ctx)
+			if <-ctx.Done(); errors.Is(context.Cause(wanted), functool.ErrUnwanted) {
+				t.Error("the function was told to remove its work")
+			}
+			return errors.Join(functool.SaveProgress(ctx, 9), ctx.Err())
+		})
+		if took := time.Since(began); v.Status.Final() || !v.Local || r.reply.Progress != "9" || took > time.Minute+12*time.Second {
+			t.Errorf("after %s: %+v with the progress %q", took, v, r.reply.Progress)
+		}
+		if v = r.call(t.Context(), t, 2, func(context.Context) error { return nil }); v.Kind != tools.NotSent {
+			t.Errorf("an attempt that has raced with the stop: %+v", v)
+		}
+	})
+}

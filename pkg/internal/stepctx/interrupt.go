@@ -43,3 +43,13 @@ func InterruptPointOf(ctx context.Context) (point InterruptPoint, ok bool) {
 	point, ok = ctx.Value(interruptKey{}).(InterruptPoint)
 	return point, ok
 }
+
+type onlyUnsentKey struct{}
+
+// WithOnlyUnsent returns a context with which Future.Cancel lets a resumable call that has been sent finish its work.
+func WithOnlyUnsent(ctx context.Context) context.Context {
+	return context.WithValue(ctx, onlyUnsentKey{}, true)
+}
+
+// CancelsOnlyUnsent reports whether ctx comes from [WithOnlyUnsent].
+func CancelsOnlyUnsent(ctx context.Context) bool { return ctx.Value(onlyUnsentKey{}) != nil }

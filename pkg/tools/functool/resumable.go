@@ -42,11 +42,11 @@ func (o Options) withResumption(hasQuery bool) (Options, error) {
 	return o, nil
 }
 
-// WhileWanted returns a copy of a resumable call's context that also ends when the call's run has been cancelled or has failed.
-// Its cause is then [ErrUnwanted]. The function learns that within about ten seconds. It should remove its work, using ctx, and
-// return [Reject]. If it finishes the work instead, the call succeeds and its undo is made.
+// WhileWanted returns a copy of a resumable call's context that also ends when the workflow has cancelled the call, or its run has
+// been cancelled or has failed. Its cause is then [ErrUnwanted]. The function learns that within about ten seconds. It should remove
+// its work, using ctx, and return [Reject]. If it returns a result instead, such as the position of endless work, the call succeeds.
 //
-// A cancellation that keeps the run's effects does not end the context. Outside a resumable call, WhileWanted returns ctx.
+// An operator's stop ends ctx itself, with another cause, and the work should stay. Outside a resumable call, WhileWanted returns ctx.
 func WhileWanted(ctx context.Context) context.Context {
 	if a := resume.From(ctx); a != nil {
 		return a.WhileWanted(ctx)

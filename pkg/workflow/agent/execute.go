@@ -114,7 +114,7 @@ func (a *agent) withdraw(ctx context.Context, calls []*runningCall, why string) 
 		}
 		if c.future == nil || c.Kind == CallQuestion {
 			c.Problem = why
-		} else if err := c.future.Cancel(ctx); err != nil {
+		} else if err := c.future.Cancel(stepctx.WithOnlyUnsent(ctx)); err != nil {
 			return err
 		}
 	}

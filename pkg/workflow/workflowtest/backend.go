@@ -95,6 +95,8 @@ func (b backend) apply(written workflow.Record) error {
 			Steps []protocol.StepID
 			Child protocol.TaskID
 			Undo  bool
+
+			Unwanted protocol.StepID
 		}
 		Do   json.RawMessage
 		Send struct {
@@ -114,6 +116,9 @@ func (b backend) apply(written workflow.Record) error {
 			call = rec.Calls[i]
 		}
 		l.register(in, call)
+	}
+	if rec.Cancel.Unwanted != "" {
+		l.unwant(rec.Cancel.Unwanted)
 	}
 	switch {
 	case rec.Received.ID != 0:

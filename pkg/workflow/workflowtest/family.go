@@ -53,7 +53,7 @@ func (e *Env) isUndone(op *operation) bool {
 
 // compensated reports whether t has ended, and no compensation in its family is unfinished.
 func (t *task) compensated() bool {
-	return t.status.Terminal() && !slices.ContainsFunc(t.family(), (*task).isUndoing)
+	return t.status.Terminal() && !t.isStopping() && !slices.ContainsFunc(t.family(), (*task).isUndoing)
 }
 
 // isUndoing reports whether t has yet to be cancelled or compensated.

@@ -26,6 +26,8 @@ type operation struct {
 	// undoes is the step whose compensation the workflow runs with this operation.
 	undoes protocol.StepID
 	held   bool
+	// unwanted is set if the workflow has cancelled it after it was sent.
+	unwanted bool
 	// intent and follows are for a tool with once_within. undone is set by a compensation run.
 	intent  string
 	follows protocol.OperationID
@@ -226,6 +228,7 @@ func (e *Env) finish(op *operation, result json.RawMessage, err error) {
 		}
 	}
 	op.line.task.wake()
+	op.line.wakeAncestors()
 	e.compensate()
 }
 

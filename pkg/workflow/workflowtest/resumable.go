@@ -12,6 +12,7 @@ import (
 	"github.com/leasehold/leasehold/internal/tool/usercall"
 	"github.com/leasehold/leasehold/pkg/internal/rejection"
 	"github.com/leasehold/leasehold/pkg/internal/resume"
+	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
 
@@ -101,11 +102,11 @@ func (e *Env) callResumable(t *tool, req tools.Request, op *operation) (json.Raw
 	c, r := t.linked.Capabilities, e.resumptions[req.OperationID]
 	delete(e.resumptions, req.OperationID)
 	isUndo := req.OperationID != op.ID
-	wanted := isUndo || op.runIsLive()
+	wanted := isUndo || op.runIsLive() && !op.unwanted
 	switch {
 	case r == nil:
 		r = new(resumption)
-	case c.ReadOnly && !wanted:
+	case c.ReadOnly && !isUndo && !op.runIsLive():
 		return nil, rejection.Error("the tool is read-only and its run no longer wants the result")
 	}
 	req.Attempt, req.NoneExecuted = req.Attempt+r.attempts, req.NoneExecuted && r.attempts == 0
@@ -134,6 +135,7 @@ func (e *Env) callResumable(t *tool, req tools.Request, op *operation) (json.Raw
 	case o.Kind == tools.Rejected, e.isExhaustedRead(c, o, r.attempts):
 		return nil, rejection.Error(errorOf(o))
 	case r.rounds > tools.RoundsBeforePerson, r.keepsCrashing():
+		e.at(e.now, op.line.wakeAncestors)
 		e.t.Logf("step %q needs an operator after %d attempts: %s", req.StepID, r.attempts, errorOf(o))
 		return nil, errors.New(errorOf(o))
 	case r.attempts > maxRefusals:
@@ -145,6 +147,30 @@ func (e *Env) callResumable(t *tool, req tools.Request, op *operation) (json.Raw
 		delay += c.Heartbeat() // until the claim expires
 	}
 	return nil, unfinishedError{max(delay, end.outcome.RetryAfter)}
+}
+
+// unwant mirrors the SQL function unwant_call.
+func (l *line) unwant(step protocol.StepID) {
+	for _, op := range l.operations {
+		op.unwanted = op.unwanted || op.Step == step && op.inFlight()
+	}
+}
+
+// wakeAncestors is called when a call of l has ended, for which the news of a child's end may have waited.
+func (l *line) wakeAncestors() {
+	for above := l.task.parent; above != nil; above = above.task.parent {
+		above.task.wake()
+	}
+}
+
+// isStopping mirrors the SQL function child_is_stopping.
+func (t *task) isStopping() bool {
+	return t.err != nil && slices.ContainsFunc(t.family(), func(member *task) bool {
+		return member.status.Terminal() && slices.ContainsFunc(member.line().operations, func(op *operation) bool {
+			c := t.env.tool(op.Tool).linked.Capabilities
+			return c.HeartbeatMS > 0 && !c.ReadOnly && (op.Status == protocol.OperationDispatching || op.inFlight() && t.env.resumptions[op.ID] != nil)
+		})
+	})
 }
 
 // attemptEnd is what remains of an attempt.

@@ -260,6 +260,9 @@ func (t *task) nextEvent(name string) (protocol.Event, bool) {
 	event := t.mailbox[i]
 	if event.Status == protocol.RunFailed || event.Status == protocol.RunCancelled {
 		child := t.child(protocol.TaskID(name))
+		if child.isStopping() {
+			return protocol.Event{}, false
+		}
 		event.Effects = child.effects()
 		event.Data = child.withAgentReport(event.Data)
 	}

@@ -45,7 +45,19 @@ func resuming() []mutant {
 		{"resume: gate", "a call works on while dispatch is stopped", sql("renew_claim", "(p_id, true)", "(p_id, false)"), holder},
 		{
 			"resume: kept", "a call removes work that an operator has kept",
-			sql("renew_claim", " OR keeps_effect(p_id)", ""), store("TestRenewalStoresProgressAndSaysWhetherTheCallIsWanted"),
+			sql("is_wanted", " OR keeps_effect(p.operation_id)", ""), store("TestTerminatedCallFreesItsKeysAndGetsThemBackByAResend"),
+		},
+		{
+			"resume: stop", "a stopped call works on",
+			sql("renew_claim", "stop_of(p_id) IS NOT NULL", "false"), store("TestStopOutranksACancelUntilAResend"),
+		},
+		{
+			"resume: concurrency key", "the next task starts while a cancelled one still writes",
+			sql("keeps_slot", "has_late_writes(p_run, false)", "false"), store("TestConcurrencyKeyIsKeptForALateWrite"),
+		},
+		{
+			"resume: child's end", "a parent removes what its child's call then writes again",
+			sql("child_is_stopping", "has_late_writes(r.run_id, true)", "false"), store("TestParentLearnsOfAChildsEndAfterItsResumableCalls"),
 		},
 		{"resume: crashes", "a call ends every reconciler in turn", sql("send_fence", "leasehold.keeps_crashing(p)", "false"), crashing},
 		{"resume: crashes with progress", "it does so for ever if its progress changes", sql("keeps_crashing", " OR count(*) >= 20", ""), crashing},

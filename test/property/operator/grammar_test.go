@@ -66,6 +66,7 @@ var changes = []change{
 	{"operation assign", "AssignOperation", onlyInbox},
 	{"operation snooze", "SnoozeOperation", onlyInbox},
 	{"operation acknowledge", "AcknowledgeContradiction", onlyInbox},
+	{"operation stop", "StopOperation", "it needs a resumable call; test/property/mirror generates it"},
 	{"", "RevealQuestion", "it writes only an audit entry"},
 	{"task say", "", "it sends a signal, as run signal does"},
 	{"", "ContinueRunWithRepeat", "it follows a change of the code, which make deploys generates"},

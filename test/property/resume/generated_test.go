@@ -107,9 +107,8 @@ func (x *trial) act(r *rand.Rand) string {
 		}
 		x.Exec(`SELECT leasehold.`+function+`(leasehold.run_task(run_id), gen_random_uuid(), 'test', 'generated')
 			FROM leasehold.tool_operations WHERE operation_id = $1`, string(j.id))
-	case "resend": // the database refuses it in most states
-		revision, _ := strconv.ParseInt(x.Column(j.id, "revision"), 10, 64)
-		_ = x.Operator.AuthorizeResend(ctx, j.id, protocol.Revision(revision), true, operator)
+	case "resend":
+		x.resend(j)
 	case "switchover":
 		seen, _ := strconv.ParseInt(x.Text(`SELECT leasehold.database_incarnation()::text`), 10, 64)
 		err := x.Operator.SetGate(ctx, "closed", operator)
@@ -120,6 +119,12 @@ func (x *trial) act(r *rand.Rand) string {
 		}
 	}
 	return action
+}
+
+// resend tries to authorize a resend, which the database refuses in most states.
+func (x *trial) resend(j *job) {
+	revision, _ := strconv.ParseInt(x.Column(j.id, "revision"), 10, 64)
+	_ = x.Operator.AuthorizeResend(x.t.Context(), j.id, protocol.Revision(revision), true, operator)
 }
 
 func TestGeneratedInterruptions(t *testing.T) {
@@ -153,6 +158,9 @@ func (x *trial) judge() {
 	defer stop()
 	for _, j := range x.jobs {
 		for !x.Status(j.id).Final() && loops.Sleep(ctx, pageTime) {
+			if x.Text(`SELECT (leasehold.stop_of($1) IS NOT NULL)::text`, string(j.id)) == "true" {
+				x.resend(j) // keeping the effects has stopped it, and its work must have stayed
+			}
 			if reason := x.Column(j.id, "attention"); reason != "null" {
 				x.t.Fatalf("%s needs an operator: %s", j.id, reason)
 			}

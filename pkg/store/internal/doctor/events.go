@@ -25,7 +25,7 @@ const childUpdateLostSQL = `
 
 const childUpdateOverdueSQL = `
   SELECT u.task_id, u.kind || ' since ' || u.created_at FROM leasehold.child_updates u WHERE u.created_at < now() - $2
-    AND NOT leasehold.cancel_is_deferred(u.kind, u.task_id)`
+    AND NOT leasehold.update_is_deferred(u.kind, u.task_id)`
 
 const signalUnreceivedSQL = `
   SELECT e.run_id::text, 'is ' || coalesce(r.status, 'archived') || ', and did not receive ' || count(*) || ' signal(s) named ' || e.name

@@ -13,7 +13,8 @@ const unknownTooLongSQL = `
   WHERE o.status = 'unknown' AND o.settled_at IS NULL AND o.unknown_since < now() - $3
     AND (o.next_attempt_at IS NOT NULL OR o.attention IS NOT NULL)
     AND CASE WHEN o.capabilities ? 'heartbeat_ms' THEN (
-      SELECT r.state @> '{"in_progress":false}' AND (r.state ->> 'since')::timestamptz < now() - $3
+      SELECT r.state @> '{"in_progress":false}' AND (o.attention IS NOT NULL OR r.state @> '{"stopped":false}')
+        AND (r.state ->> 'since')::timestamptz < now() - $3
       FROM leasehold.resumable_call(o.operation_id) r(state)) ELSE true END`
 
 const needsReviewSQL = `

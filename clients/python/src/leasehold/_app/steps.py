@@ -154,6 +154,8 @@ class Future[T]:
     def cancel(self) -> Step[None]:
         """Cancel a child, or a call that is still unsent. Await the future to learn how it ended.
 
+        A resumable call that is running is told to end, and the future then waits for its function.
+
         Example:
             shipment = await run.start(ship.options(approval=True)(order))
             await shipment.cancel()
