@@ -248,6 +248,7 @@ func TestClientCoversEveryDocumentedOperation(t *testing.T) {
 	once := s.Plan("payout", tools.Capabilities{Class: tools.ClassNone, MaxRequestMS: 1, OnceWithinMS: 3_600_000}, `{}`)[0]
 	s.Succeed("payout")
 	must("allow a repeat", olga.AllowRepeat(ctx, once, why))
+	must("stop", olga.StopOperation(ctx, s.Doubt("copy", tools.Capabilities{Class: tools.ClassDeterministicID, HeartbeatMS: 60_000}, `{}`), why))
 	third := s.Doubt("mail", mail, `{"to":"cid"}`)
 	o, _ = s.Operator.GetOperation(ctx, third)
 	must("resend", olga.AuthorizeResend(ctx, third, o.Revision, true, why))

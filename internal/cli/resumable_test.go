@@ -4,12 +4,14 @@ package cli_test
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"encoding/json"
 	"errors"
 	"io"
 	"log/slog"
+	"net/url"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -295,6 +297,32 @@ func TestResumableCallThatKeepsCrashingNeedsOnlyAResend(t *testing.T) {
 	x.expect("cli", "operation resend "+x.id+" --reason fixed", 200)
 	x.newReconciler()
 	x.order("1")
+}
+
+func TestResumableCallIsStoppedThroughEachInterface(t *testing.T) {
+	t.Parallel()
+	x := startExport(t)
+	x.newReconciler()
+	for _, via := range []string{"cli", "remote-cli", "api", "console"} {
+		x.order("7")
+		x.expect("console", "/operations/"+x.id, 200, "leasehold operation stop", "!already stopped")
+		x.expect(via, cmp.Or(map[string]string{
+			"api":     "/operations/" + url.PathEscape(x.id) + `/stop {"reason":"load"}`,
+			"console": "/decide act=stop&reason=load&operation=" + x.id,
+		}[via], "operation stop --reason load "+x.id), 200)
+		x.await(`attention IS NOT NULL AND next_attempt_at IS NULL AND leasehold.in_flight_until(o) < now()`)
+		x.expect("cli", "operation show -o table "+x.id, 200, "stopped; progress 7", "an operator has stopped it", "--keep-effects")
+		x.expect("console", "/inbox", 200, "an operator has stopped it")
+		x.expect("cli", "operation resend --reason over "+x.id, 200)
+	}
+	x.order("8")
+	x.expect("cli", "run cancel report --keep-effects --reason done", 200, "stop")
+	x.await(`next_attempt_at > now() + interval '1 hour'`)
+	x.expect("cli", "operation list --status unknown", 200, x.id)
+	x.expect("console", "/inbox", 200, "!an operator has stopped it")
+	x.expectAlerts(0, "")
+	x.age("2 days")
+	x.expectDoctor("recent")
 }
 
 func TestProgressIsOnlyAnIntegerUnderALaterDataPolicy(t *testing.T) {

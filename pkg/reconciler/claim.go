@@ -3,6 +3,7 @@ package reconciler
 import (
 	"context"
 	"fmt"
+	"time"
 
 	"github.com/leasehold/leasehold/pkg/internal/sending"
 	"github.com/leasehold/leasehold/pkg/protocol"
@@ -27,7 +28,7 @@ func (r *Reconciler) intake(calls *sending.CallGroup) sending.Intake {
 				return nil, nil // Reconciler.watch has found no due operation
 			}
 			return sending.ClaimGroups(ctx, r.tools, offer, r.toolsWithWork, func(ctx context.Context, offer map[string]int) (map[string]int, error) {
-				return r.claim(ctx, offer, calls)
+				return r.claim(ctx, r.store.TakeDoubts, r.slots, offer, calls)
 			})
 		},
 		Beat:   func() { r.hooks.Beat("take doubts") },
@@ -46,17 +47,22 @@ func (r *Reconciler) toolsWithWork(ctx context.Context) ([]string, error) {
 	return names, err
 }
 
+// takeFunc is a store method that claims unknown operations.
+type takeFunc = func(context.Context, protocol.Owner, map[string]int, time.Duration) ([]store.Doubt, error)
+
 // claim claims unknown operations and starts a round for each. Its database call continues even if ctx ends. An
 // interrupted call could still commit the claim, which would block the operations until the claim expires.
-func (r *Reconciler) claim(ctx context.Context, offer map[string]int, calls *sending.CallGroup) (map[string]int, error) {
+func (r *Reconciler) claim(
+	ctx context.Context, take takeFunc, slots *sending.Slots, offer map[string]int, calls *sending.CallGroup,
+) (map[string]int, error) {
 	owner := protocol.NewOwner()
 	before := protocol.Now()
 	call, stop := context.WithTimeout(context.WithoutCancel(ctx), r.cfg.StoreTimeout)
-	ops, err := r.store.TakeDoubts(call, owner, offer, r.cfg.ClaimTTL)
+	ops, err := take(call, owner, offer, r.cfg.ClaimTTL)
 	stop()
 	after := protocol.Now()
 	r.hooks.Taken(len(ops), before.Elapsed(), err)
-	if err != nil || len(ops) > 0 || r.slots.Truncated() {
+	if err != nil || len(ops) > 0 || slots.Truncated() {
 		r.unknownDue.set() // there may be more
 	}
 	if err != nil {
@@ -65,9 +71,9 @@ func (r *Reconciler) claim(ctx context.Context, offer map[string]int, calls *sen
 	got := make(map[string]int, len(offer))
 	for _, d := range ops {
 		got[d.Tool]++
-		r.slots.Take(d.Tool)
+		slots.Take(d.Tool)
 		calls.Go(func(ctx context.Context) {
-			defer r.slots.Free(d.Tool)
+			defer slots.Free(d.Tool)
 			ctx, span := r.cfg.Tracer.Doubt(ctx, spanOf(d.ClaimedOperation))
 			c, ok := r.runRound(ctx, r.newRound(d, before, after, calls))
 			if !ok {

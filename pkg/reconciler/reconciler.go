@@ -100,6 +100,7 @@ func (r *Reconciler) Run(ctx context.Context) error {
 
 	var claiming sync.WaitGroup
 	claiming.Go(func() { r.recovery.intake(calls).Run(ctx) })
+	claiming.Go(func() { r.claimEnding(ctx, calls) })
 	helpers.Go(func() { r.recovery.advance(ctx) })
 	r.intake(calls).Run(ctx)
 	claiming.Wait()

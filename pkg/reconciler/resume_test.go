@@ -3,6 +3,7 @@ package reconciler_test
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -49,6 +50,42 @@ func TestDrainInterruptsAResumableCallWhichGoesOnElsewhere(t *testing.T) {
 	b.awaitStatus(id, protocol.OperationFailedFinal)
 	if cleanedFrom.Load() != 2 {
 		t.Errorf("the attempt that cleaned up had the progress %d", cleanedFrom.Load())
+	}
+}
+
+func TestUnwantedCallEndsWhileEndlessCallsFillTheSlots(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	var resumed atomic.Int32
+	export := resumableTool(t, func(ctx context.Context, _ order) (string, error) {
+		wanted := functool.WhileWanted(ctx)
+		switch {
+		case functool.Request(ctx).Attempt == 1:
+			return "", errors.New("the source is down")
+		case wanted.Err() != nil:
+			return "", functool.Reject("cancelled")
+		}
+		resumed.Add(1)
+		<-ctx.Done()
+		return "", ctx.Err()
+	})
+	export.Slots = 1
+	var ids []protocol.OperationID
+	for range 3 {
+		ids = append(ids, b.Plan("export", export.Capabilities, `{}`)[0])
+	}
+	b.startSenders(t, export)
+	var waiting []protocol.OperationID
+	b.Until("two calls wait for the slot", func() bool {
+		waiting = slices.DeleteFunc(slices.Clone(ids), func(id protocol.OperationID) bool {
+			return b.Status(id) != protocol.OperationUnknown || b.Column(id, "attempts") != "1"
+		})
+		return resumed.Load() == 1 && len(waiting) == 2
+	})
+	b.Cancel(waiting[0])
+	b.awaitStatus(waiting[0], protocol.OperationFailedFinal)
+	if n := b.Column(waiting[1], "attempts"); n != "1" {
+		t.Errorf("the wanted call has had %s attempts without a slot", n)
 	}
 }
 

@@ -20,6 +20,8 @@ type Store interface {
 	// TakeDoubts claims due unknown operations for ttl. If the response is lost, they are due again
 	// after ttl.
 	TakeDoubts(ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration) ([]store.Doubt, error)
+	// TakeEndingDoubts is TakeDoubts for only the resumable calls that are stopped or unwanted.
+	TakeEndingDoubts(ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration) ([]store.Doubt, error)
 	// GrantResend journals a resend and returns the claim under which to resolve it. It returns
 	// ErrNotAllowed if the protocol forbids a resend now.
 	GrantResend(ctx context.Context, c protocol.Claim, call protocol.CallID, ttl time.Duration) (protocol.Claim, error)

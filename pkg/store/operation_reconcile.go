@@ -39,7 +39,7 @@ const takeDoubtsSQL = `SELECT operation_id, revision, run_id, step_id, effect_ve
     attempts AS attempt, first_send_at, coalesce(remote_id, '') AS remote_id, rounds, unknown_ms, resend_after_ms, retention_left_ms, settle_left_ms,
     run_live, coalesce(last_basis, '') AS last_basis, none_executed, taken_at, since_send_ms, cancelling, authorized,
     registered_incarnation, registered_epoch, ended, overlapped, succeed_after_ms
-  FROM leasehold.take_doubts($1, $2, $3, $4, $5::text::jsonb)`
+  FROM leasehold.take_doubts($1, $2, $3, $4, $5::text::jsonb, $6)`
 
 const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_status, late_remote_id, late_result,
     coalesce(late_called_back, false)
@@ -51,6 +51,15 @@ const readDoubtsSQL = `SELECT operation_id, request_body, capabilities, late_sta
 func (s *Store) TakeDoubts(
 	ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration,
 ) ([]Doubt, error) {
+	return s.takeDoubts(ctx, owner, slots, ttl, false)
+}
+
+// TakeEndingDoubts is [Store.TakeDoubts] for only the resumable calls that are stopped, or that their run no longer wants.
+func (s *Store) TakeEndingDoubts(ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration) ([]Doubt, error) {
+	return s.takeDoubts(ctx, owner, slots, ttl, true)
+}
+
+func (s *Store) takeDoubts(ctx context.Context, owner protocol.Owner, slots map[string]int, ttl time.Duration, onlyEnding bool) ([]Doubt, error) {
 	var (
 		tools []string
 		rooms []int32
@@ -64,7 +73,7 @@ func (s *Store) TakeDoubts(
 		return nil, nil
 	}
 	// After a lost reply, the claims simply expire after ttl.
-	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds(), (*s.senders)(ctx, tools)),
+	list, err := query(ctx, s, once("claim unknown operations", takeDoubtsSQL, owner.String(), tools, rooms, ttl.Milliseconds(), (*s.senders)(ctx, tools), onlyEnding),
 		func(row pgx.CollectableRow) (Doubt, error) { return scanUnknown(row, owner) })
 	if err != nil || len(list) == 0 {
 		return nil, err

@@ -249,6 +249,22 @@ func TestConcurrencyKeyIsKeptForALateWrite(t *testing.T) {
 	}
 }
 
+func TestConcurrencyKeyIsKeptAfterASuccessWhileAnEarlierAttemptCanAct(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	first, second := b.task(withKey("k", 0, 0)), b.task(withKey("k", 0, 0))
+	h := b.starts(first)[0]
+	c := h.startCall("charge", `{"class":"idempotency_key","retention_ms":86400000,"max_request_ms":60000,"repeatable":true}`)
+	b.crash(c.Claim.OperationID)
+	d := b.take(c.Tool)
+	b.resolve(d, b.grantResend(d, ttl), protocol.OperationSucceeded, "retry", "succeeded")
+	h.must(store.WriteComplete, nil)
+	b.starts()
+	b.asSuperuser(`BEGIN; SET LOCAL session_replication_role = replica;
+		UPDATE leasehold.operation_journal SET evidence = jsonb_build_object('earlier_until', now()) WHERE kind = 'resend'; COMMIT`)
+	b.startsAfterRecheck(second)
+}
+
 func TestParentLearnsOfAChildsEndAfterItsResumableCalls(t *testing.T) {
 	t.Parallel()
 	b := setup(t)

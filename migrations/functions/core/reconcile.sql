@@ -2,9 +2,10 @@
 -- same id (resend.sql) or an operator (operator/review.sql).
 
 -- take_doubts reserves due unknown operations for a reconciler, for p_ttl_ms. A reservation adds no evidence, so it does not
--- change the operation's revision. p_senders describes the caller's tools (rules/sender.sql).
+-- change the operation's revision. p_senders describes the caller's tools (rules/sender.sql). With p_ending, it takes only
+-- the calls that need no slot for long (is_ending). A stopped call is shelved instead of reserved.
 CREATE OR REPLACE FUNCTION leasehold.take_doubts(
-  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb
+  p_owner text, p_tools text[], p_slots integer[], p_ttl_ms bigint, p_senders jsonb, p_ending boolean DEFAULT false
 ) RETURNS TABLE (
   operation_id text, revision bigint, run_id uuid, step_id text, effect_version integer, tool_name text,
   request_digest text, attempts integer, first_send_at timestamptz, remote_id text, rounds integer,
@@ -29,7 +30,7 @@ BEGIN
     EXIT WHEN cardinality(v_found) >= 100;
     v_found := v_found || ARRAY(
       SELECT o.operation_id FROM tool_operations o
-      WHERE o.status = 'unknown' AND o.tool_name = p_tools[i] AND o.next_attempt_at <= now()
+      WHERE o.status = 'unknown' AND o.tool_name = p_tools[i] AND o.next_attempt_at <= now() AND CASE WHEN p_ending THEN is_ending(o) ELSE true END
       ORDER BY o.next_attempt_at
       LIMIT least(p_slots[i], 100 - cardinality(v_found)) FOR NO KEY UPDATE SKIP LOCKED);
   END LOOP;
@@ -38,6 +39,7 @@ BEGIN
   END IF;
   PERFORM enter_gate(false);
   v_at := clock_timestamp();
+  v_found := ARRAY(SELECT unnest(v_found) EXCEPT SELECT unnest(shelve_stopped(v_found, v_at)));
   PERFORM compare_senders(v_found, p_senders);
   RETURN QUERY
     WITH taken AS (
@@ -248,5 +250,6 @@ BEGIN
         -- attention puts the operation in the inbox. If there is also a delay, reconciliation continues during the manual review.
         WHEN r.attention IS NULL OR r.next_ms > 0 THEN p_at + greatest(r.next_ms, 1) * interval '1 millisecond' END
   FROM unnest(p_results) r WHERE o.operation_id = ANY (ARRAY[r.operation_id]);
+  PERFORM shelve_stopped(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status = 'unknown'), p_at);
   PERFORM wake_waiters(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status <> 'unknown'));
 END $$;

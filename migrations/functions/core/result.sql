@@ -181,6 +181,9 @@ BEGIN
         -- attention puts the operation in the inbox. If there is also a delay, reconciliation continues during the manual review.
         WHEN r.attention IS NULL OR r.next_ms > 0 THEN p_at + coalesce(r.next_ms, 0) * interval '1 millisecond' END
   FROM unnest(p_results) r WHERE o.operation_id = ANY (ARRAY[r.operation_id]);
+  IF v_unknown <> '{}' THEN
+    PERFORM shelve_stopped(v_unknown, p_at);
+  END IF;
   RETURN wake_waiters(ARRAY(SELECT r.operation_id FROM unnest(p_results) r WHERE r.status <> 'unknown'));
 END $$;
 

@@ -25,6 +25,7 @@ LANGUAGE sql STABLE AS $$
     WHEN leasehold.resend_from(p) > p_at AND NOT p.capabilities @> '{"read_only":true}' THEN 'an earlier sender may still be alive'
     WHEN leasehold.called_back(p.operation_id, 'succeeded') THEN 'a callback has reported its success'
     WHEN leasehold.is_resumable(p.capabilities) AND leasehold.seen_succeeded(p.operation_id) THEN 'another attempt could spoil its finished work'
+    WHEN leasehold.is_resumable(p.capabilities) AND leasehold.stop_of(p.operation_id) IS NOT NULL THEN 'an operator has stopped it'
     WHEN leasehold.is_paused(p, p_at) THEN 'the tool is paused'
     WHEN p.settled_at IS NOT NULL THEN 'an operator has settled it'
     WHEN leasehold.missed_guard(p, p_required) IS NOT NULL THEN 'it would skip a rule that is newer than the call'
@@ -85,22 +86,26 @@ CREATE OR REPLACE FUNCTION leasehold.outlives_run(p leasehold.tool_operations) R
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS
 $$ SELECT p.capabilities @> '{"on_cancel":"complete"}' OR resend_authorized(p.operation_id, p.revision) IS NOT NULL $$;
 
--- run_wants reports whether p_run is live and still needs its operation p. An agent no longer needs a call that an
--- interrupt has stopped (events/interrupt.sql). PostgreSQL inlines this function.
+-- run_wants reports whether p_run is live and still needs its operation p. It does not need a resumable call that it has
+-- cancelled (stop.sql), nor an agent's call that an interrupt has stopped (events/interrupt.sql). PostgreSQL inlines this function.
 CREATE OR REPLACE FUNCTION leasehold.run_wants(p_run leasehold.agent_runs, p leasehold.tool_operations) RETURNS boolean
 LANGUAGE sql STABLE AS
-$$ SELECT p_run.status IN ('pending','running') AND CASE p_run.workflow WHEN 'agent' THEN NOT leasehold.is_interrupted(p) ELSE true END $$;
+$$ SELECT p_run.status IN ('pending','running') AND CASE
+     WHEN p_run.workflow = 'agent' THEN NOT leasehold.is_interrupted(p)
+     WHEN leasehold.is_resumable(p.capabilities) THEN NOT leasehold.is_unwanted(p.operation_id)
+     ELSE true END $$;
 
 -- resend_authorized returns null unless an operator has authorised a resend at this revision. Otherwise it returns whether the
--- operator accepted a duplicate effect. Three things end an authorisation:
+-- operator accepted a duplicate effect. Four things end an authorisation:
 --   - a grant, which increments the revision;
 --   - a hold that is journaled later, because the lost history may already have made that resend;
+--   - a later stop of the call;
 --   - a later cancellation of the run.
 CREATE OR REPLACE FUNCTION leasehold.resend_authorized(p_id text, p_revision bigint) RETURNS boolean
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
   SELECT (a.evidence ->> 'accept_duplicate')::boolean FROM (
     SELECT j.evidence, j.created_at FROM operation_journal j
-    WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry > 0 AND j.kind IN ('authorize','hold')
+    WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry > 0 AND j.kind IN ('authorize','hold','stop')
     ORDER BY j.entry DESC LIMIT 1) a
   WHERE (SELECT r.status = 'cancelled' AND r.finished_at > a.created_at
          FROM agent_runs r WHERE r.run_id = (SELECT o.run_id FROM tool_operations o WHERE o.operation_id = p_id)) IS NOT TRUE

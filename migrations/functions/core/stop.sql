@@ -6,6 +6,13 @@
 --
 -- A mark needs no lock on its operation. If it races with a grant, that attempt reads it in the renewal before its function starts.
 
+-- is_unwanted reports whether the workflow has cancelled a resumable call after it was sent.
+CREATE OR REPLACE FUNCTION leasehold.is_unwanted(p_id text) RETURNS boolean
+LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p_id AND j.kind = 'unwant');
+END $$;
+
 -- stop_of returns the evidence of the stop that is in force for an operation, or null.
 CREATE OR REPLACE FUNCTION leasehold.stop_of(p_id text) RETURNS jsonb
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
@@ -95,7 +102,5 @@ END $$;
 CREATE OR REPLACE FUNCTION leasehold.is_wanted(p leasehold.tool_operations) RETURNS boolean
 LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp SET jit = off SET enable_seqscan = off AS $$
 BEGIN
-  RETURN (SELECT (run_wants(r, p) AND NOT EXISTS (SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.kind = 'unwant'))
-                 OR keeps_effect(p.operation_id)
-          FROM agent_runs r WHERE r.run_id = p.run_id);
+  RETURN (SELECT run_wants(r, p) OR keeps_effect(p.operation_id) FROM agent_runs r WHERE r.run_id = p.run_id);
 END $$;

@@ -6,13 +6,13 @@ LANGUAGE plpgsql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
 BEGIN
   RETURN CASE
     WHEN p.capabilities @> '{"read_only":true}' THEN false
-    WHEN p.status NOT IN ('dispatching','unknown') THEN false
+    WHEN p.status NOT IN ('dispatching','unknown') THEN in_flight_until(p) > p_at  -- an attempt that a later one has overlapped
     -- A reconciler that has reserved the operation may be getting a grant, for which it has read that the run is live.
     WHEN p.status = 'dispatching' OR p.reconcile_until > p_at OR in_flight_until(p) > p_at THEN true
     WHEN p.next_attempt_at IS NULL OR p.settled_at IS NOT NULL OR stop_of(p.operation_id) IS NOT NULL THEN false
     WHEN last_basis(p.operation_id) = 'in_progress' AND p.attention IS NULL THEN true  -- a job at the service
     WHEN NOT outlives_run(p) OR awaited_decision(p) IS NOT NULL OR holds_of(p.operation_id) <> '{}' THEN false
-    ELSE none_executed(p.operation_id) OR deduplicates_at(p, p_at) OR resend_authorized(p.operation_id, p.revision)
+    ELSE none_executed(p.operation_id) OR deduplicates_at(p, p_at) OR repeats_without_key(p) OR resend_authorized(p.operation_id, p.revision)
       OR delivered_attempts(p.operation_id) < (p.capabilities ->> 'attempts')::integer
   END IS TRUE;
 END $$;

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/leasehold/leasehold/internal/tool/toolcall"
 	"github.com/leasehold/leasehold/pkg/store"
 	"github.com/leasehold/leasehold/pkg/tools"
 )
@@ -56,10 +57,26 @@ type deferral struct {
 // NewSlots returns the slots of the registry's tools. total limits the calls across all tools; 0
 // means no such limit.
 func NewSlots(reg *tools.Registry, total int) *Slots {
+	return newSlots(reg, reg.Groups(), total, func(tool tools.Tool) int { return max(1, tool.Slots) })
+}
+
+// NewResumableSlots returns n slots for each resumable tool of the registry, or nil if it has none.
+func NewResumableSlots(reg *tools.Registry, n int) *Slots {
+	names := slices.DeleteFunc(reg.Names(), func(name string) bool {
+		tool, _ := reg.Get(name)
+		return !toolcall.IsResumable(tool)
+	})
+	if len(names) == 0 {
+		return nil
+	}
+	return newSlots(reg, names, 0, func(tools.Tool) int { return n })
+}
+
+func newSlots(reg *tools.Registry, names []string, total int, size func(tools.Tool) int) *Slots {
 	s := &Slots{
 		freed: make(chan struct{}, 1),
 		group: reg.Group,
-		names: reg.Groups(),
+		names: names,
 		free:  make(map[string]int),
 		size:  make(map[string]int),
 
@@ -71,7 +88,7 @@ func NewSlots(reg *tools.Registry, total int) *Slots {
 	sum := 0
 	for _, name := range s.names {
 		tool, _ := reg.Get(name)
-		n := max(1, tool.Slots)
+		n := size(tool)
 		s.free[name], s.size[name] = n, n
 		s.active[name] = true
 		sum += n
@@ -248,6 +265,14 @@ func (s *Slots) halfFree(batch int) bool {
 		}
 	}
 	return false
+}
+
+// Full reports whether a tool has no free slot.
+func (s *Slots) Full(tool string) bool {
+	tool = s.group(tool)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.free[tool] <= 0 || s.total <= 0
 }
 
 // Take uses one slot of a tool. The count may become negative, because an operation that was

@@ -106,7 +106,7 @@ func (e *Env) callResumable(t *tool, req tools.Request, op *operation) (json.Raw
 	switch {
 	case r == nil:
 		r = new(resumption)
-	case c.ReadOnly && !isUndo && !op.runIsLive():
+	case c.ReadOnly && !wanted:
 		return nil, rejection.Error("the tool is read-only and its run no longer wants the result")
 	}
 	req.Attempt, req.NoneExecuted = req.Attempt+r.attempts, req.NoneExecuted && r.attempts == 0

@@ -71,6 +71,14 @@ func modelled() []mutant {
 			sql("store_evidence", "is_resumable(o.capabilities) AND", "false AND"), replay,
 		},
 		{
+			"model: resend after a stop", "a stopped call gets another attempt",
+			replace("test/property/spec/fence.go", "case r.stopped:", "case false:"), model,
+		},
+		{
+			"model: resend after a stop in SQL", "the database grants that attempt",
+			sql("send_fence", "leasehold.stop_of(p.operation_id) IS NOT NULL", "false"), replay,
+		},
+		{
 			"model: resend after a late success", "the database grants an attempt that spoils finished work",
 			sql("send_fence", "leasehold.seen_succeeded(p.operation_id)", "false"), replay,
 		},

@@ -13,7 +13,7 @@ type situation struct {
 	fence                                           string
 	consent                                         consent
 	inFlight, mayChange, skipsRule                  bool
-	overlaps, succeedsLater                         bool
+	overlaps, succeedsLater, stopped                bool
 	claimed, proven, covered, cancelling, withGrant bool
 }
 
@@ -27,6 +27,7 @@ func (s *scenario) situationOf(w *world, by step) (situation, bool) {
 	by.call = 0
 	x := situation{step: by, status: c.status, inFlight: s.inFlightUntil(&c.row) > 0}
 	x.overlaps, x.succeedsLater = s.earlierUntil(&c.row) > 0 || c.lateLeft > 0, s.successFrom(&c.row) > 0
+	x.stopped = c.stopped
 	switch by.name {
 	case "store":
 		p.result.inInbox, p.result.parks = false, p.result.parks && c.status == dispatching

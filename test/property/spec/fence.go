@@ -28,6 +28,8 @@ func (s *scenario) resendRefusal(r *row, ruleInForce bool) string {
 		return "an earlier request may be in flight"
 	case s.renews() && r.lateSuccess:
 		return "another attempt would spoil its finished work"
+	case r.stopped:
+		return "an operator has stopped it"
 	case r.settled:
 		return "it is settled"
 	case s.missedGuard(r, ruleInForce):

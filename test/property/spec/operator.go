@@ -16,6 +16,7 @@ func (s *steps) ofOperator(c *call) {
 	})
 	matters := c.status != unplanned && !c.status.isFinal() || c.status == succeeded && s.hasUndo
 	s.fault("cancel the run", matters && !c.runEnded, s.cancelRun)
+	s.fault("stop", s.renews() && (c.status == dispatching || c.status == unknown) && !c.stopped, s.stopOperation)
 	if c.status != unknown {
 		return
 	}
@@ -53,6 +54,7 @@ func (s *steps) authorizeResend(c *call, given consent) string {
 		return notAllowed
 	}
 	c.consent, c.inInbox, c.due = given, false, s.resendFrom(&c.row)
+	c.stopped = false
 	if s.rule == approvalRule {
 		c.everAuthorized, c.permission = true, never
 	}

@@ -9,6 +9,8 @@ type history struct {
 	// permission is how long an operator's consent to the call lasts. unpermitted is set if it was sent without one.
 	permission  timer
 	unpermitted bool
+	// sentWhileStopped is set if a request was allowed after an operator's stop.
+	sentWhileStopped bool
 	// recentEffect runs for the window of once_within after an effect.
 	recentEffect timer
 	// For a read: whether the service has answered it, and whether the service or an operator has given it a reason to fail.
@@ -46,6 +48,8 @@ func (s *scenario) violationOf(c *call) string {
 		return "an effect after its undo"
 	case s.mayOverwriteNextStep(c):
 		return "a late attempt can overwrite the next step"
+	case c.sentWhileStopped:
+		return "sent after an operator has stopped it"
 	case c.unpermitted:
 		return "sent without approval"
 	case s.ReadOnly && c.status == failed && c.resolvedBy != byOperator && !c.mayFail:
@@ -70,6 +74,7 @@ func (s *scenario) mayRest(w world) bool {
 
 // noteSend updates the history when the ledger allows a request.
 func (s *scenario) noteSend(c *call, ruleInForce bool) {
+	c.sentWhileStopped = c.sentWhileStopped || c.stopped
 	if c.consent == despiteDuplicate {
 		c.duplicates++
 	}

@@ -40,12 +40,31 @@ func (s *steps) renewClaim(c *call) string {
 		p.renewal = renewal{}
 		return claimLost
 	}
+	if c.stopped { // the claim is not extended, and the function may ignore its context
+		p.renewal = renewal{}
+		return ok
+	}
 	if c.due >= c.claimLeft { // a late response may have made the call due earlier
 		c.due = s.claim
 	}
 	c.claimLeft, p.renewal.committed = s.claim, true
 	c.windowLeft = s.claim + s.maxRequest + s.settle
 	return ok
+}
+
+func (s *scenario) stopOperation(c *call) string {
+	c.stopped, c.consent = true, noConsent
+	s.shelveStopped(&c.row)
+	return ok
+}
+
+// shelveStopped moves a stopped call to the inbox, unless a sender has it or a reconciler can end it. It reports whether it did.
+func (s *scenario) shelveStopped(r *row) bool {
+	if !r.stopped || r.status != unknown || r.claimLeft > 0 || r.basis == confirmed || r.basis == rejected || s.lateVerdict(r) != unplanned {
+		return false
+	}
+	r.inInbox, r.due = true, never
+	return true
 }
 
 // ofWork is the service of a resumable tool. It deduplicates nothing: each attempt may start again. Unless the tool is

@@ -47,6 +47,8 @@ type row struct {
 	// consent is an operator's authorization of the next resend.
 	consent        consent
 	everAuthorized bool
+	// stopped is set if an operator has stopped a resumable call, and has not authorized a resend since.
+	stopped bool
 	// An effect is settled if an operator has removed it, and undone if its compensation has.
 	settled, undone bool
 

@@ -49,6 +49,9 @@ func (s *steps) ofPollers(c *call) {
 		return ok
 	})
 	s.healthy("take_doubts", c.status == unknown && c.due == 0, func(c *call) string {
+		if s.shelveStopped(&c.row) {
+			return notAllowed
+		}
 		c.displaceOwner()
 		c.claimLeft, c.due, c.hasAbsenceProof = 1, 1, false
 		return s.beginRound(c, &c.senders[owner])

@@ -46,6 +46,7 @@ var statements = map[string]func(*trial) error{
 	"resolve --did-not-happen":  func(x *trial) error { return x.decide(protocol.OperationFailedFinal) },
 	"resend":                    func(x *trial) error { return x.authorize(false) },
 	"resend --accept-duplicate": func(x *trial) error { return x.authorize(true) },
+	"stop":                      func(x *trial) error { return x.operator.StopOperation(x.ctx, x.op().id, person) },
 	"settle":                    (*trial).settle,
 }
 
@@ -226,11 +227,11 @@ func (x *trial) expire() error {
 }
 
 func (x *trial) take() error {
-	x.displaceOwner()
 	taken := must(x.reconciler.TakeDoubts(x.ctx, protocol.NewOwner(), map[string]int{x.tool: 1}, tick))
 	if len(taken) == 0 {
 		return protocol.ErrNotAllowed
 	}
+	x.displaceOwner()
 	d := taken[0]
 	*x.holder() = holder{d.Claim, d.TakenAt}
 	got := reservation{

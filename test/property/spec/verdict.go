@@ -109,6 +109,7 @@ func (s *scenario) leaveUnknown(r *row, number int8, c conclusion, ruleInForce b
 	}
 	r.status = unknown
 	r.claimLeft, r.hasAbsenceProof, r.unread = 0, false, false
+	s.shelveStopped(r)
 }
 
 // storeEvidence keeps the conclusion of a sender that has lost the row. It is trusted only if that sender had a grant.
