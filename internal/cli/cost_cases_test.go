@@ -253,7 +253,7 @@ var unmeasured = map[string]string{
 		GET /api/v1/me, GET /{$}, GET /, GET /static/, GET /live`,
 	"replays every live run":                    `run check`,
 	"starts a process":                          `dev, process, serve exec`,
-	"reads the catalogue or changes the schema": `migrate up, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback, serve drop-logins, serve setup`,
+	"reads the catalogue or changes the schema": `migrate up, migrate down, migrate status, migrate roles, rollout inventory, rollout enforce, rollout rollback, serve drop-logins, serve setup`,
 	"processes the whole history, in batches":   `archive run, archive check, archive export, archive verify`,
 	"reads the whole audit log, after a loss":   `failover inputs`,
 	"changes rows that it finds by key; TestActionsDoNotReadHistory measures most": `task create, task cancel, task say, run signal, run continue, queue pause, queue resume, tool pause, tool resume, tool dismiss,

@@ -23,7 +23,7 @@ const (
 		capabilities.once_within capabilities.intent_key capabilities.resource_key capabilities.sets_state`
 	// rules/sender.sql compares contractCapabilities with an operation's.
 	contractCapabilities = `kind trust_annotations capabilities.class capabilities.read_only capabilities.retention capabilities.max_request
-		capabilities.settle capabilities.absence_is_proof capabilities.key_checked_first capabilities.attempts`
+		capabilities.settle capabilities.absence_is_proof capabilities.key_checked_first capabilities.attempts capabilities.repeatable`
 )
 
 // harmless has the settings that two processes may differ in, by reason.
