@@ -4,9 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"time"
 
-	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 )
 
@@ -16,12 +14,12 @@ type SiteState struct {
 	State string `json:"state"`
 }
 
-// keyed is for a service that deduplicates requests by their idempotency key.
-var keyed = functool.Options{Class: tools.ClassIdempotencyKey, Retention: 24 * time.Hour}
+// upsert is for work that only overwrites a value.
+var upsert = functool.Options{Repeatable: true}
 
-var setState = functool.Define("set_state", keyed, logged(slog.Default(), writeState))
+var setState = functool.Define("set_state", upsert, logged(slog.Default(), writeState))
 
-var indexPage = functool.Define("index_page", keyed, logged(slog.Default(), writeIndex))
+var indexPage = functool.Define("index_page", upsert, logged(slog.Default(), writeIndex))
 
 func writeState(ctx context.Context, in SiteState) (string, error) {
 	fmt.Printf("%s is %s (key %s)\n", in.Site, in.State, functool.IdempotencyKey(ctx))
