@@ -172,7 +172,7 @@ func scheduleCause(f dbquery.RunFacts) *store.Cause {
 func (d Diagnosis) queueCause(f dbquery.RunFacts) *store.Cause {
 	if c := f.Concurrency; c != nil {
 		cause := newCause(store.CauseLimit, c.Since, fmt.Sprintf("concurrency key %s is at its limit of %d", c.Key, c.Limit),
-			"The run starts when an earlier run with this key ends.")
+			"The run starts when an earlier run with this key has ended, and so have its writes and undos.")
 		if h := f.KeyHolder; h != nil && (h.SameTenant || !d.hideShared) {
 			cause.HolderRunID = &h.RunID
 		}

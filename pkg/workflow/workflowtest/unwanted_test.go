@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/leasehold/leasehold/pkg/internal/stepctx"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
 	"github.com/leasehold/leasehold/pkg/workflow"
 	"github.com/leasehold/leasehold/pkg/workflow/workflowtest"
@@ -16,13 +17,14 @@ import (
 func TestCancelEndsAResumableCallAndGetWaitsForIt(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
-		inChild, timesOut, cancels bool
-		want                       string
+		inChild, timesOut, cancels, asAgent bool
+		want                                string
 	}{
 		"call":            {cancels: true, want: "1:0 2:2 stopped got"},
 		"child":           {inChild: true, cancels: true, want: "1:0 2:2 stopped got"},
 		"after a timeout": {timesOut: true, cancels: true, want: "1:0 got 2:2 stopped"},
 		"only a timeout":  {timesOut: true, want: "1:0 got 2:2"},
+		"by an agent":     {cancels: true, asAgent: true, want: "1:0 2:2 got"},
 		"no cancel":       {want: "1:0 2:2 got"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,6 +52,9 @@ func TestCancelEndsAResumableCallAndGetWaitsForIt(t *testing.T) {
 					if _, err := f.Get(limited); !errors.Is(err, context.DeadlineExceeded) {
 						return 0, fmt.Errorf("no timeout: %w", err)
 					}
+				}
+				if c.asAgent {
+					ctx = stepctx.WithOnlyUnsent(ctx)
 				}
 				if c.cancels {
 					if err := f.Cancel(ctx); err != nil {
