@@ -5,6 +5,7 @@ package store_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -284,5 +285,38 @@ func TestParentLearnsOfAChildsEndAfterItsResumableCalls(t *testing.T) {
 		if want == 0 {
 			b.finish(c, protocol.OperationFailedFinal)
 		}
+	}
+}
+
+func TestUndosWaitForAResumableCallThatHasNoUndo(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	h := b.running()
+	h.effect("create", compensated)
+	c := h.startCall("copy", resumable)
+	b.noError(b.operator.CancelRun(b.ctx, h.lease.RunID, store.Actor{Name: "ann", Reason: "test"}))
+	undo := b.compensation(h)
+	if got := b.originals(undo); !slices.Equal(got, []string{"unknown"}) {
+		t.Errorf("while the call works, the undo reads %q", got)
+	}
+	if got := b.valueOf(c.Claim.OperationID, `operation_id = ANY (leasehold.calls_before_undo('compensate/' || run_id))`); got != "true" {
+		t.Error("the views do not say what the undo waits for")
+	}
+	b.finish(c, protocol.OperationSucceeded)
+	if got := b.originals(undo); !slices.Equal(got, []string{"succeeded"}) {
+		t.Errorf("after the call, the undo reads %q", got)
+	}
+}
+
+func TestTerminatedCallHoldsUpNoRecovery(t *testing.T) {
+	t.Parallel()
+	b := setup(t)
+	c := b.runningAs("t").startCall("copy", resumable)
+	b.noError(b.keep("t", "ann"))
+	b.crash(c.Claim.OperationID)
+	b.running() // loseHistory needs a lease
+	b.loseHistory()
+	if got := b.text(`SELECT leasehold.family_states('{t}')::text`); got != "{}" {
+		t.Errorf("the family is %s", got)
 	}
 }

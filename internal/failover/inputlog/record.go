@@ -79,7 +79,7 @@ var kinds = map[string]kindRule{
 	"settlement":                   {action: "settle", once: true, note: "first deny or cancel the call's undo, if it has one"},
 	"resolution":                   {action: "resolve", once: true, note: "if the call has a question, answer that instead"},
 	"continue":                     {action: "continue", note: "only if the run is blocked again"},
-	"stop":                         {action: "stop", note: "only once the call has started again"},
+	"stop":                         {action: "stop", note: "if it is refused because the call has not started, repeat it once that has"},
 	"pause":                        {action: "pause"},
 	"resume":                       {action: "resume"},
 	"resend":                       {action: "authorize", never: true, note: mayRecur},

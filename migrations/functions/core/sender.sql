@@ -21,8 +21,9 @@ $$ BEGIN RETURN EXISTS (SELECT FROM operation_senders s WHERE s.operation_id = p
 -- read_only or absence_is_proof. absence_is_proof is also dropped once the service has accepted the request as a
 -- background job, whose effect can appear at any later time.
 --
--- repeatable is dropped once a cancellation was requested, which a resend must not overtake. If the service cannot recognise a
--- resend, it is also dropped after a loss of commits, and once the service has begun a job that no window bounds.
+-- repeatable is dropped once a cancellation was requested, which a resend must not overtake, and while a resumable call of a lost
+-- history may still run. If the service cannot recognise a resend, it is also dropped after a loss of commits, and once the
+-- service has begun a job that no window bounds.
 CREATE OR REPLACE FUNCTION leasehold.reliable_capabilities(p leasehold.tool_operations) RETURNS jsonb
 LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
   SELECT CASE WHEN sender_differs(p.operation_id)
@@ -34,6 +35,7 @@ LANGUAGE sql STABLE SET search_path = pg_catalog, leasehold, pg_temp AS $$
                         - CASE WHEN NOT last_promises(p) ? 'key_checked_first' THEN 'key_checked_first' ELSE '' END
                         - CASE WHEN p.capabilities ? 'repeatable' AND (
                             NOT last_promises(p) ? 'repeatable' OR cancel_requested(p.operation_id)
+                            OR (is_resumable(p.capabilities) AND lost_sends_end(p, NULL) > now())
                             OR (may_duplicate(p.capabilities) AND (has_hold(p.operation_id, 'failover') OR EXISTS (
                               SELECT FROM operation_journal j WHERE j.operation_id = p.operation_id AND j.trusted AND j.basis = 'in_progress'))))
                           THEN 'repeatable' ELSE '' END END

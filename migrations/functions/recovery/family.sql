@@ -61,6 +61,7 @@ BEGIN
       SELECT o AS whole, o.run_id, o.hold, h.operation_id IS NOT NULL AS held, h.answer ->> 'answer' AS answer, (call_lag(o, '')).reason AS lag
       FROM open_calls(p_tasks) o LEFT JOIN LATERAL (
         SELECT * FROM operation_holds x WHERE x.operation_id = o.operation_id AND x.reason = 'failover' AND x.starts_at <= now() OFFSET 0) h ON true
+      WHERE NOT is_terminated(o)  -- it stays unknown for good, and nothing follows it
     )
     SELECT CASE
       WHEN c.hold = 'repeat' THEN 'behind'

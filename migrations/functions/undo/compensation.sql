@@ -249,12 +249,15 @@ BEGIN
   IF cardinality(held_runs(ARRAY[p_run], ARRAY[p_owner], ARRAY[p_epoch])) = 0 THEN
     RETURN;
   END IF;
-  SELECT children_are_undoing(t.compensates) INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run) AND undo_waits_for_children(t.compensates);
+  SELECT (undo_waits_for_children(t.compensates) AND children_are_undoing(t.compensates))
+      -- A resumable call may still be writing into what the first undo removes, even if it has no undo of its own.
+      OR CASE WHEN NOT EXISTS (SELECT FROM tool_operations o WHERE o.run_id = p_run) THEN has_late_writes(t.compensates, true) END
+  INTO v_waits FROM agent_tasks t WHERE t.task_id = run_task(p_run);
   RETURN QUERY
     SELECT o.operation_id, o.run_id, o.step_id, o.effect_version, o.tool_name, o.request_digest,
            -- The worker undoes only a succeeded operation. Report 'cancelled' if the effect is already undone or given
            -- up, so that the worker skips it. Report 'unknown' to make the worker wait while the workflow's own undo is
-           -- open, while children must be undone first, or while a late attempt could restore the effect.
+           -- open, while other work must end first, or while a late attempt could restore the effect.
            CASE WHEN u.state IN ('undone','given_up') THEN 'cancelled'
                 WHEN u.state = 'being_undone' OR v_waits THEN 'unknown'
                 WHEN o.status = 'succeeded' AND o.attempts > 1 AND in_flight_until(o) > now() THEN 'unknown' ELSE o.status END,

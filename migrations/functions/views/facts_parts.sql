@@ -106,7 +106,7 @@ END $$;
 -- list these calls, because the compensation polls them through read_compensated.
 --
 -- A compensation cannot undo an effect while the call that causes it is still open. The compensation also waits for an
--- open call with which the workflow's own code undoes that effect. Only the first such open call is returned for each
+-- open call with which the workflow's own code undoes that effect, or a resumable call that still works. Only the first such open call is returned for each
 -- compensation. A compensation also waits for the compensations of descendant tasks, so the result
 -- includes the calls that those compensations wait for.
 CREATE OR REPLACE FUNCTION leasehold.calls_before_undo(p_task text) RETURNS text[]
@@ -120,7 +120,11 @@ BEGIN
       SELECT k.id FROM jsonb_array_elements(r.input -> 'steps') AS s(body),
         jsonb_array_elements_text(coalesce(s.body -> 'undone_by', '[]') || (s.body -> 'operation_id')) AS k(id)
       WHERE (SELECT x.status IN ('prepared','dispatching','unknown') FROM tool_operations x WHERE x.operation_id = k.id)
-        AND settlement_of(s.body ->> 'operation_id') IS NULL LIMIT 1)))
+        AND settlement_of(s.body ->> 'operation_id') IS NULL
+      UNION ALL
+      SELECT x.operation_id FROM tool_operations x
+      WHERE x.run_id = e.run_id AND CASE WHEN x.status IN ('dispatching','unknown') AND is_resumable(x.capabilities) THEN may_still_write(x, now()) END
+      LIMIT 1)))
     FROM (SELECT f.run_id FROM family_runs(v_task) f WHERE undo_waits_for_children(v_ended) AND f.task_id <> v_task UNION ALL SELECT v_ended) e
     CROSS JOIN LATERAL (SELECT x.active_run_id FROM agent_tasks x WHERE x.compensates = e.run_id OFFSET 0) t
     CROSS JOIN LATERAL (SELECT x.input, x.finished_at FROM agent_runs x WHERE x.run_id = t.active_run_id OFFSET 0) r

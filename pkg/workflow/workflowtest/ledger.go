@@ -357,7 +357,7 @@ func (e *Env) compensate() {
 	// Descendants come first.
 	slices.SortStableFunc(inOrder, func(a, b *compensation) int { return len(a.line.task.family()) - len(b.line.task.family()) })
 	for _, c := range inOrder {
-		if c.waits && slices.ContainsFunc(c.line.task.family()[1:], (*task).isUndoing) {
+		if c.line.task.isStopping() || c.waits && slices.ContainsFunc(c.line.task.family()[1:], (*task).isUndoing) {
 			continue
 		}
 		for ; len(c.operations) > 0; c.operations = c.operations[1:] {

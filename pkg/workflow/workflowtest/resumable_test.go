@@ -21,6 +21,8 @@ type counter struct {
 	step func(attempt, n int) error
 	// finishes makes the function ignore that it is unwanted.
 	finishes bool
+	// noUndo leaves the call without an undo of its own.
+	noUndo bool
 	// events has "attempt:progress" for each start, and the undos.
 	events []string
 }
@@ -57,7 +59,10 @@ func (c *counter) run(env *workflowtest.Env) error {
 		return n, nil
 	})
 	first := functool.Define("first", functool.Options{}, func(context.Context, int) (int, error) { return 0, nil }).WithUndo(undo)
-	count := functool.Define("count", c.options, c.count).WithUndo(undo)
+	count := functool.Define("count", c.options, c.count)
+	if !c.noUndo {
+		count = count.WithUndo(undo)
+	}
 	env.UseTools(first.Factory(), count.Factory(), undo.Factory())
 	_, err := workflowtest.Run(env, workflow.Define("w", func(ctx context.Context, run *workflow.Run, _ int) (int, error) {
 		if _, err := first.Call(ctx, run, "first", 0); err != nil {
@@ -118,6 +123,9 @@ func TestResumableCallIsResumedAsByTheRoles(t *testing.T) {
 			counter: counter{finishes: true}, interrupt: interruptions{1: cancel, 3: crash}, want: "1:0 2:2 undo-4 undo-0 cancelled 0s",
 		},
 		"cancel between attempts": {interrupt: interruptions{2: crash}, cancelAfter: time.Minute, want: "1:0 2:1 stopped undo-0 cancelled 1m0s"},
+		"cancel of a call without an undo": {
+			counter: counter{noUndo: true}, interrupt: interruptions{2: crash}, cancelAfter: time.Minute, want: "1:0 2:1 stopped undo-0 cancelled 1m0s",
+		},
 		"cancelled read": {
 			counter: counter{options: functool.Options{ReadOnly: true}}, interrupt: interruptions{2: crash}, cancelAfter: time.Second,
 			want: "1:0 undo-0 cancelled 1s",
