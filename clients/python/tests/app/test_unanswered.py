@@ -11,6 +11,13 @@ def status_error(status: int) -> Exception:
     return httpx.HTTPStatusError("refused", request=request, response=httpx.Response(status, request=request))
 
 
+class ResponseError(Exception):
+    """Has its status as the errors of aiohttp and urllib do."""
+
+    def __init__(self, status: int) -> None:
+        self.status = status
+
+
 def wrapped(cause: Exception) -> Exception:
     error = RuntimeError("the SDK failed")
     error.__cause__ = cause
@@ -23,6 +30,8 @@ def wrapped(cause: Exception) -> Exception:
         (status_error(503), False),
         (ConnectionRefusedError(), False),
         (ValueError(), False),
+        (ResponseError(500), False),
+        (ResponseError(502), True),
         (status_error(504), True),
         (httpx.RemoteProtocolError("disconnected"), True),
         (wrapped(TimeoutError()), True),

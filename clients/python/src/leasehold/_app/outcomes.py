@@ -11,7 +11,6 @@ import math
 import os
 import re
 import traceback
-import urllib.error
 import urllib.parse
 from dataclasses import dataclass
 from typing import Literal
@@ -173,10 +172,10 @@ def _with_causes(error: BaseException) -> list[BaseException]:
 
 def _is_unanswered(error: BaseException) -> bool:
     """Whether the function or a gateway has stopped waiting for a response, or has lost it."""
-    if isinstance(error, httpx.HTTPStatusError):
-        return error.response.status_code in (502, 504)
-    if isinstance(error, urllib.error.HTTPError):
-        return error.code in (502, 504)
+    # Each HTTP library has its own exception, with the status in one of these attributes.
+    for holder in (error, getattr(error, "response", None)):
+        if any(getattr(holder, name, None) in (502, 504) for name in ("status", "status_code")):
+            return True
     if isinstance(error, ConnectionRefusedError | httpx.ConnectError):
         return False
     return isinstance(error, TimeoutError | ConnectionError | EOFError | httpx.TransportError)
