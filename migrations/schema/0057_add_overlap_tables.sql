@@ -14,6 +14,13 @@ CREATE TABLE leasehold.resend_probes (
   PRIMARY KEY (tool_name, tenant_id)
 );
 
+CREATE TABLE leasehold.resend_successes (
+  tenant_id    text COLLATE "C" NOT NULL,
+  tool_name    text COLLATE "C" NOT NULL,
+  succeeded_at timestamptz NOT NULL,
+  PRIMARY KEY (tenant_id, tool_name)
+) WITH (fillfactor = 50);
+
 -- +goose Down
 
 -- +goose StatementBegin
@@ -30,4 +37,4 @@ BEGIN
 END $$;
 -- +goose StatementEnd
 
-DROP TABLE leasehold.busy_resources, leasehold.resend_probes;
+DROP TABLE leasehold.busy_resources, leasehold.resend_probes, leasehold.resend_successes;

@@ -50,6 +50,15 @@ CREATE TABLE leasehold.resend_probes (
   PRIMARY KEY (tool_name, tenant_id)
 );
 
+-- When a resend of a repeatable call has last succeeded, to within half a second (order/resend_probe.sql).
+-- Writers: reconcilers.
+CREATE TABLE leasehold.resend_successes (
+  tenant_id    text COLLATE "C" NOT NULL,
+  tool_name    text COLLATE "C" NOT NULL,
+  succeeded_at timestamptz NOT NULL,
+  PRIMARY KEY (tenant_id, tool_name)
+) WITH (fillfactor = 50);
+
 -- The use of a tool's fleet-wide limits (order/tool_limit.sql). The limits themselves are configuration.
 -- Writers: dispatchers, reconcilers.
 CREATE TABLE leasehold.tool_usage (

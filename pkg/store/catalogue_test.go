@@ -224,6 +224,8 @@ var withoutLease = map[string]string{
 	"read_tool_bug":             "reads two flags",
 	"has_amended_family":        "reads a flag",
 	"read_attempts":             "reads counts",
+	"in_flight_ms":              "reads a duration",
+	"resends_succeed":           "reads a flag",
 	"renew_claim":               "owner and revision of a live claim or grant; changes no status",
 	"record_absence":            "as grant_resend",
 	"grant_resend":              "reconcile owner, revision, and the tool's capability snapshot",
@@ -325,7 +327,6 @@ var withoutGate = map[string]string{
 	"receive_callback":     "the remote will not repeat its callback",
 	"pause_tenant":         "as pause_tool",
 	"suspect_queue":        "as pause_tool",
-	"end_probing":          "as pause_tool",
 	"pause_tool":           "records a Retry-After or a refused connection",
 	"hold_tool":            "lets an operator pause a tool before opening the gate",
 	"pause_queue":          "lets an operator pause a queue before opening the gate",
@@ -341,7 +342,6 @@ var mayBeLost = map[string]string{
 	"mark_drained":  "without it, a switchover is only treated as possibly lossy",
 	"pause_tenant":  "as pause_tool",
 	"suspect_queue": "as pause_tool",
-	"end_probing":   "the next probe shows the same",
 	"pause_tool":    "a tool that still cannot be reached is paused again by the next call",
 }
 

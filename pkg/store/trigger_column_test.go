@@ -68,6 +68,7 @@ var mutableColumns = map[string]map[string]string{
 	"freed_resources":       {"*": "no history: an outbox"},
 	"busy_resources":        {"*": "no history: the operation's journal has it"},
 	"resend_probes":         {"*": "no history: part of a pause"},
+	"resend_successes":      {"*": "no history: the operation's journal has it"},
 	"kept_ranges":           {"*": "no history: what a pass can skip"},
 	"running_steps":         {"*": "no history: a report"},
 	"notification_subjects": {"*": "no history: an index of notifications"},

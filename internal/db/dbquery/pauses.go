@@ -35,3 +35,10 @@ const respondingToolsSQL = `SELECT leasehold.responding_tools($1)`
 func RespondingTools(ctx context.Context, db Database, paused []string) ([]string, error) {
 	return dbcall.Query(ctx, db.Pool(), dbcall.Retried("read responding tools", respondingToolsSQL, paused), pgx.RowTo[string])
 }
+
+const resendsSucceedSQL = `SELECT leasehold.resends_succeed($1, $2)`
+
+// ResendsSucceed reports whether a tool has accepted a resend of a tenant's repeatable call in the last two seconds.
+func ResendsSucceed(ctx context.Context, db Database, tool, tenant string) (bool, error) {
+	return first(dbcall.Query(ctx, db.Pool(), dbcall.Retried("look for a successful resend", resendsSucceedSQL, tool, tenant), pgx.RowTo[bool]))
+}

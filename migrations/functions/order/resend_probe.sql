@@ -58,5 +58,26 @@ BEGIN
   END IF;
 END $$;
 
+-- note_resend_success records that a tool has accepted a resend of a tenant's repeatable call.
+CREATE OR REPLACE FUNCTION leasehold.note_resend_success(p_tool text, p_tenant text) RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, leasehold, pg_temp AS $$
+BEGIN
+  INSERT INTO resend_successes SELECT p_tenant, p_tool, now()
+  WHERE NOT EXISTS (SELECT FROM resend_successes s
+                    WHERE s.tenant_id = p_tenant AND s.tool_name = p_tool AND s.succeeded_at BETWEEN now() - interval '500 ms' AND now() + interval '1 s')
+  ON CONFLICT (tenant_id, tool_name) DO UPDATE SET succeeded_at = excluded.succeeded_at;
+END $$;
+
+-- resends_succeed reports whether a tool or pattern has just accepted a tenant's resend. Its failing first attempts are then no outage.
+CREATE OR REPLACE FUNCTION leasehold.resends_succeed(p_tool text, p_tenant text) RETURNS boolean
+LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, leasehold, pg_temp SET jit = off AS $$
+  SELECT EXISTS (SELECT FROM resend_successes s
+                 WHERE s.tenant_id = p_tenant AND p_tool IN (s.tool_name, tool_pattern(s.tool_name))
+                   AND s.succeeded_at BETWEEN now() - interval '2 s' AND now() + interval '1 s')
+$$;
+GRANT EXECUTE ON FUNCTION leasehold.resends_succeed TO leasehold_dispatcher;
+
+CREATE OR REPLACE TRIGGER resend_successes_untruncated BEFORE TRUNCATE ON leasehold.resend_successes
+  FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');
 CREATE OR REPLACE TRIGGER resend_probes_untruncated BEFORE TRUNCATE ON leasehold.resend_probes
   FOR EACH STATEMENT EXECUTE FUNCTION leasehold.refuse_illegal('the table cannot be truncated');

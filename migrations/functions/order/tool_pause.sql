@@ -127,6 +127,7 @@ DECLARE
   v_granted timestamptz := (SELECT j.created_at FROM operation_journal j
                             WHERE j.operation_id = p_id AND j.revision = p_revision AND j.entry = 0 AND j.kind = 'resend');
 BEGIN
+  PERFORM note_resend_success(v_tool, v_tenant) FROM tool_operations o WHERE o.operation_id = p_id AND o.capabilities ? 'repeatable';
   IF (paused_until(v_tool, v_tenant) <= v_granted) IS NOT TRUE THEN
     RETURN;
   END IF;

@@ -105,6 +105,7 @@ func invoke(
 	if verdict.Kind == tools.Unknown {
 		verdict.ClientError = statusOf(outcome)/100 == 4
 		verdict.Stranded = !verdict.ClientError && !req.AnnotatedReadOnly && (verdict.Attention != "" || strands(tool.Capabilities, req.Attempt))
+		verdict.Repeatable = verdict.Stranded && tool.Capabilities.Repeatable && req.Attempt == 1 && verdict.Attention == ""
 		verdict.lastError = lastError(tool, req, facts.Ended, protected)
 		verdict.bug, verdict.panicked = isBug(facts.Ended), panicked
 	}

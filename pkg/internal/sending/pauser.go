@@ -133,8 +133,14 @@ func (p *Pauser) probed() map[string]time.Time {
 func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time.Time) time.Duration {
 	whole, own := scope{tool: tool}, scope{tool, v.Tenant}
 	switch {
+	case v.Repeatable && !v.Local && p.resendsSucceed(ctx, own):
+		p.reset(whole, own)
+		return v.RetryAfter
 	case v.Stranded && !v.Local:
-		p.observeStranded(ctx, whole, own, v, began)
+		if left := p.observeStranded(ctx, whole, own, v, began); v.Repeatable {
+			// Its resend is due just when the pause ends, and so comes before the next first attempt can fail and extend that.
+			return max(left, v.RetryAfter)
+		}
 		return v.RetryAfter
 	case v.Local || v.Kind == tools.Unknown && !v.ClientError:
 		// This shows neither that the tool is up nor that it is down.
@@ -153,16 +159,29 @@ func (p *Pauser) Observe(ctx context.Context, tool string, v Verdict, began time
 // observeStranded counts a call with [Verdict.Stranded] towards a pause of its tenant (own) and of the whole tool. With
 // PauseByTenant, the call counts towards the whole tool only while its tenant is not yet failing (see isFailing). If it
 // never counted, an outage would leave several unknown calls of every tenant for an operator to decide.
-func (p *Pauser) observeStranded(ctx context.Context, whole, own scope, v Verdict, began time.Time) {
+// It returns the time until those pauses end.
+func (p *Pauser) observeStranded(ctx context.Context, whole, own scope, v Verdict, began time.Time) (left time.Duration) {
 	switch {
 	case own == whole || !v.PauseByTenant:
-		p.pause(ctx, whole, v, began)
+		left = p.pause(ctx, whole, v, began)
 	case !p.isFailing(own):
-		p.pause(ctx, whole, Verdict{Stranded: true, PauseReason: v.PauseReason}, began) // without the tenant's Retry-After
+		left = p.pause(ctx, whole, Verdict{Stranded: true, PauseReason: v.PauseReason}, began) // without the tenant's Retry-After
 	}
 	if own != whole {
-		p.pause(ctx, own, v, began)
+		left = max(left, p.pause(ctx, own, v, began))
 	}
+	return left
+}
+
+// resendsSucceed reports whether reconcilers are getting responses from a tool. If that cannot be read, it assumes that they are not.
+func (p *Pauser) resendsSucceed(ctx context.Context, s scope) bool {
+	if p.cfg.Suspects == nil {
+		return false
+	}
+	ctx, stop := context.WithTimeout(ctx, p.cfg.Timeout)
+	defer stop()
+	succeed, _ := dbquery.ResendsSucceed(ctx, p.cfg.Suspects, s.tool, s.tenant)
+	return succeed
 }
 
 func (p *Pauser) isFailing(s scope) bool {

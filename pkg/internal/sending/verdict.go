@@ -61,6 +61,8 @@ type Verdict struct {
 	// only a first attempt counts. For any other tool, a call counts if the reconciler would not resend it automatically.
 	// Stranded is never set together with ClientError, or for a call that is annotated as read-only.
 	Stranded bool
+	// Repeatable is set with Stranded if the call will soon be resent. That resend then shows whether the tool is down.
+	Repeatable bool
 	// AwaitsFix is set for a read that has used up its attempts, but is resent because its tool has a bug.
 	AwaitsFix bool
 	// Advanced is set if the attempt of a resumable call has stored new progress.

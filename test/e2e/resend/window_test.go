@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -102,4 +103,25 @@ func TestOnlyWhatALateAttemptCouldSpoilWaitsForIt(t *testing.T) {
 func TestShortOutageGetsNoFlood(t *testing.T) {
 	t.Parallel()
 	resendtest.CheckOutage(t, &programs, 100, 10*time.Second, http.StatusServiceUnavailable)
+}
+
+func TestToolWhoseResendsSucceedIsNotKeptPaused(t *testing.T) {
+	t.Parallel()
+	const calls = 300
+	w, service := labtest.New(t, &programs), lab.NewTool(t)
+	service.Change(func(f *lab.Tool) {
+		f.Arrived = func(a *lab.Arrival) {
+			if a.N == 1 {
+				a.Respond(http.StatusServiceUnavailable, "")
+			}
+		}
+	})
+	resendtest.Start(w, service, 1, map[string]string{"put": "capabilities: {repeatable: true}"})
+	began := time.Now()
+	w.SubmitAll(slices.Repeat([]store.NewTask{{Input: lab.Chain("put", 1)}}, calls)...)
+	// With a pause after every few calls, this would take half an hour.
+	w.Within(2*lab.Limit, 250*time.Millisecond, "every call has succeeded", func() bool {
+		return w.Number(`SELECT count(*) FROM leasehold.tool_operations WHERE status = 'succeeded'`) == calls
+	})
+	t.Logf("%d calls took %s", calls, time.Since(began).Round(100*time.Millisecond))
 }

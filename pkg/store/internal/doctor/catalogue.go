@@ -98,6 +98,7 @@ const Triggers = `
     ('blocked_ranges','blocked_ranges_untruncated'), ('freed_resources','freed_resources_untruncated'),
     ('kept_ranges','kept_ranges_untruncated'),
     ('busy_resources','busy_resources_untruncated'), ('resend_probes','resend_probes_untruncated'),
+    ('resend_successes','resend_successes_untruncated'),
     ('notification_subjects','notification_subjects_untruncated'),
     ('amended_steps','amended_steps_untruncated'), ('intent_resources','intent_resources_untruncated'),
     ('operation_senders','operation_senders_untruncated'), ('tool_operations','tool_operations_rules'),
