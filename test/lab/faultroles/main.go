@@ -14,8 +14,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/tools"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
+	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
+
+var httpClient = sendonce.New(sendonce.Options{Idle: 5 * time.Second}).HTTPClient()
 
 // send posts the id of this process and the number of a piece of work.
 func send(ctx context.Context, url string, piece int) error {
@@ -23,7 +26,7 @@ func send(ctx context.Context, url string, piece int) error {
 	if err != nil {
 		return err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return err
 	}

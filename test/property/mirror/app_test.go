@@ -17,8 +17,11 @@ import (
 	"github.com/leasehold/leasehold/pkg/protocol"
 	"github.com/leasehold/leasehold/pkg/runner"
 	"github.com/leasehold/leasehold/pkg/tools/functool"
+	"github.com/leasehold/leasehold/pkg/tools/sendonce"
 	"github.com/leasehold/leasehold/pkg/workflow"
 )
+
+var httpClient = sendonce.New(sendonce.Options{Idle: 5 * time.Second}).HTTPClient()
 
 // serviceVariable has the service's URL, and makes the test binary run the application.
 const serviceVariable = "MIRROR_SERVICE"
@@ -55,7 +58,7 @@ func post[T any](ctx context.Context, path string, message T) (position int, err
 	if err != nil {
 		return 0, err
 	}
-	resp, err := http.DefaultClient.Do(req)
+	resp, err := httpClient.Do(req)
 	if err != nil {
 		return 0, err
 	}
