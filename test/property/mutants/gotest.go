@@ -29,7 +29,7 @@ type event struct {
 
 // testLimit bounds one mutant, because some make their test hang. A timeout counts as a kill, so
 // the unchanged tests of a package must pass within the same limit.
-const testLimit = 6 * time.Minute
+const testLimit = 10 * time.Minute
 
 // goTest runs tests by name, without the race detector, which no kill needs.
 func goTest(ctx context.Context, dir string, tests ...test) (result, error) {

@@ -98,6 +98,9 @@ func (s *scenario) fillTimes() {
 type bounds struct{ oneTask, twoTasks int }
 
 func (b bounds) of(s *scenario) int {
+	if s.Repeatable { // overlapping attempts have so many states that a further fault would need tens of gigabytes
+		b = bounds{min(b.oneTask, 5), min(b.twoTasks, 2)}
+	}
 	if s.callCount() > 1 && !s.makesAgain { // calls that follow each other have few states together
 		return b.twoTasks
 	}
