@@ -1,6 +1,7 @@
 package store_test
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -21,7 +22,10 @@ func (b *bundle) buffers(sql string) int {
 		b.noError(conn.QueryRow(b.ctx, `SELECT pg_snapshot_xmin(pg_current_snapshot()) > $1::text::xid8`, newest).Scan(&ended))
 		return ended
 	})
-	for range 2 {
+	// Planning reads buffers too. The first execution plans, and a later one plans again if DDL in other
+	// tests' databases has overflowed the server's queue of cache invalidations. So the cheapest counts.
+	fewest := math.MaxInt
+	for range 4 {
 		tx, err := conn.Begin(b.ctx)
 		b.noError(err)
 		b.noError(tx.QueryRow(b.ctx, count).Scan(&before))
@@ -29,8 +33,9 @@ func (b *bundle) buffers(sql string) int {
 		b.noError(err)
 		b.noError(tx.QueryRow(b.ctx, count).Scan(&after))
 		b.noError(tx.Rollback(b.ctx))
+		fewest = min(fewest, after-before)
 	}
-	return after - before
+	return fewest
 }
 
 // wantGrowth requires that ten times the size takes at most factor times the buffers.
